@@ -242,6 +242,9 @@ describe('a machine', () => {
 
   it('is revoked with all its certificates, and can return with a new key', async () => {
     await cactl('renew core-01')
+    expect((await cactl('revoke core-01')).stderr).toContain('Add --yes')
+    expect(await cactl('revoke --dry-run core-01')).toMatchObject({ exit: 0 })
+    expect(await cactl('verify core-01')).toMatchObject({ exit: 0 })
     expect(await cactl('revoke --yes --reason keyCompromise core-01')).toMatchObject({
       exit: 0,
       stdout: expect.stringContaining('Revoked 2 certificates of core-01\nCopy ca.crl'),
@@ -324,6 +327,7 @@ it('a new authority takes over in three steps, each with what to do before the n
   expect((await cactl('rotate-ca --step sign')).stdout).toMatch(
     /^Created core-01\/crt signed by the new ca\/key\nCopy the/,
   )
+  expect((await cactl('rotate-ca --step finish')).stderr).toContain('Add --yes')
   expect(await cactl('rotate-ca --yes --step finish')).toMatchObject({ exit: 0 })
   expect((await cactl('chain')).stdout.match(/BEGIN/g)).toHaveLength(1)
   expect(await cactl('verify core-01')).toEqual(done('core-01: OK\n'))

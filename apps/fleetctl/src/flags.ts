@@ -1,10 +1,39 @@
 /** The flags that several commands share. They are marked as pure, so that a command's bundle has only its own. */
 
-import { booleanFlag, integerFlag, outputFlag } from '@cluster/cli'
+import { booleanFlag, defineFlag, integerFlag, outputFlag, parseDuration, renderDuration } from '@cluster/cli'
+import { err, ok, type Result } from '@cluster/prelude'
 
-export const blockAttemptsFlag = /* @__PURE__ */ integerFlag({
-  help: 'Wait for at most N times 2 seconds (0 = no limit)',
-})
+/** `--timeout`, in seconds. It takes a duration, or a plain number of seconds. */
+export const timeoutFlag = (defaultSeconds: number) =>
+  defineFlag(
+    { default: defaultSeconds, help: 'Wait at most this long, such as 90s or 5m (0 = no limit)' },
+    {
+      placeholder: 'DURATION',
+      parse: parseSeconds,
+      render: (seconds) => (seconds === 0 ? '' : renderDuration(seconds * 1000)),
+    },
+  )
+
+function parseSeconds(text: string): Result<number, string> {
+  const parsed = parseDuration(/^-?[\d.]+$/.test(text) ? `${text}s` : text)
+  if (!parsed.ok) return parsed
+  return parsed.value < 0 ? err('expected at least 0') : ok(parsed.value / 1000)
+}
+
+/** The length of one attempt of `--block-attempts`. */
+export const blockAttemptMs = 2000
+
+export type WaitLimits = { readonly timeout: number; readonly blockAttempts?: number }
+
+/** The limit of a command's wait; `undefined` if there is none. `--timeout` overrides `--block-attempts`. */
+export const timeoutMsOf = ({ timeout, blockAttempts = 0 }: WaitLimits): number | undefined =>
+  timeout * 1000 || Math.max(0, blockAttempts) * blockAttemptMs || undefined
+
+/** The limits of a wait in the commands of fleet 1.0. */
+export const blockFlags = {
+  blockAttempts: /* @__PURE__ */ integerFlag({ help: 'Like --timeout, in units of 2 seconds' }),
+  timeout: /* @__PURE__ */ timeoutFlag(0),
+}
 export const noBlockFlag = /* @__PURE__ */ booleanFlag({ help: 'Do not wait' })
 export const replaceFlag = /* @__PURE__ */ booleanFlag({
   help: 'Replace a unit in the cluster when the local file differs',

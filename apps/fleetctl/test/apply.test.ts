@@ -554,7 +554,7 @@ it('destroy removes an application, but not one of its members, nor for another 
   for (const verb of ['start', 'destroy']) expect(await type(world, `${verb} other/shop/`)).toMatchObject({ exit: 1 })
   expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
   const home = world.cluster.runsOn('db.service')
-  expect([(await type(world, 'destroy shop/')).exit, running(world), await unitsIn(world)]).toEqual([0, [], []])
+  expect([(await type(world, 'destroy --yes shop/')).exit, running(world), await unitsIn(world)]).toEqual([0, [], []])
   expect((await type(world, 'apply --yes shop/')).stdout).toMatch(/new application[\s\S]*sticky on m\d/)
   expect(world.cluster.runsOn('db.service')).toEqual(home)
 })

@@ -18,6 +18,12 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   'secret set': ['shop/pw'],
   'secret remove': ['shop/pw'],
   'secret rotate-key': [''],
+  start: ['--replace next/shop/'],
+  stop: ['shop/', 'shop'],
+  unload: ['shop/'],
+  restart: ['shop/'],
+  destroy: ['shop/', 'db shop/', 'blog/'],
+  load: [],
   move: ['db m2'],
   adopt: ['own'],
   drain: ['m1'],
@@ -49,12 +55,11 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
     ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i'],
   ],
   'it adds something or changes a setting, and all units keep running': [
-    ...['submit', 'load', 'reload', 'cordon', 'uncordon', 'secret recover', 'names setup', 'store add', 'token create'],
+    ...['submit', 'reload', 'cordon', 'uncordon', 'secret recover', 'names setup', 'store add', 'token create'],
     ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],
   "it opens or ends only the caller's own session": ['ssh', 'console', 'login', 'logout'],
-  'it is a command of fleet 1.0': ['start', 'stop', 'restart', 'unload', 'destroy'],
 }
 
 it('classifies every command, and exactly those that ask have --yes and --dry-run', async () => {
@@ -80,13 +85,22 @@ const deployedWorld = readOnlyWorld(async () => {
     'db.service': service('[X-Fleet]', 'MachineMetadata=disk=ssd'),
     'tiny/tiny.service': service(),
     'shop/web@.service': web('Nice=1'),
+    'next/shop/web@.service': web('Nice=3'),
   })
   const succeed = async (...lines: readonly string[]) => {
     for (const line of lines) expect(await type(world, line, { stdin: 'value' }), line).toMatchObject({ exit: 0 })
   }
-  await succeed('cordon m2 m3', 'start db', 'secret init', 'secret set shop/pw', 'apply --yes shop/')
+  await succeed(
+    'cordon m2 m3',
+    'start db',
+    'secret init',
+    'secret set shop/pw',
+    'secret set blog/pw',
+    'apply --yes shop/',
+  )
   world.files.set('shop/web@.service', web('Nice=2'))
   await succeed('apply --yes shop/', 'uncordon m2 m3')
+  world.files.set('db.service', service('Nice=1'))
   await advance(world, 10_000)
   return world
 })
@@ -102,9 +116,12 @@ async function openWorld() {
   const { api, cluster } = world
   const expiresAt = '2030-01-01T00:00:00.000Z'
   const counts = { wouldMove: 2, moved: 0, allowed: 1, placedUnits: 3 }
+  const shop = await cluster.client.getApplication('shop')
   api.failWith = (request) => (isWrite(request) ? refusal(403, 'read-only') : undefined)
   api.overrides = {
     authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates: [] }),
+    getApplication: async (name) =>
+      name === 'shop' && typeof shop === 'object' ? { ...shop, state: 'paused' } : 'no-such-application',
     listJoinTokens: async () => [{ id: '0000000a', role: 'agent', expiresAt, usesMax: 1, machines: [] }],
     listCredentials: async () => [
       { id: '00000000000a', user: 'ann', kind: 'token', createdAt: '', expiresAt, isExpired: false },
@@ -157,16 +174,26 @@ it.each(lines)('%s acts only after --yes or the answer "y"', async (line) => {
   expect(writes()).toEqual([...requested, ...requested])
 })
 
-it.each(['apply shop/', 'scale web@ 2', 'machine label m3 rack=1', 'secret set shop/new', 'auth token bob'])(
-  '%s goes ahead without a question, and has a dry run',
-  async (line) => {
-    const { run, writes } = await openWorld()
-    expect(await run(`${line} --dry-run`)).toMatchObject({ exit: 0 })
-    expect(writes()).toEqual([])
-    await run(line, { stdin: 'value' })
-    expect(writes()).not.toEqual([])
-  },
-)
+it.each([
+  'apply shop/',
+  'scale web@ 2',
+  'machine label m3 rack=1',
+  'secret set shop/new',
+  'auth token bob',
+  'start tiny/',
+  'stop db',
+  'unload db',
+  'restart db',
+  'destroy db',
+  'load tiny/tiny.service',
+  'start --replace db',
+])('%s goes ahead without a question, and has a dry run', async (line) => {
+  const { run, writes } = await openWorld()
+  expect(await run(`${line} --dry-run`)).toMatchObject({ exit: 0 })
+  expect(writes()).toEqual([])
+  await run(line, { stdin: 'value' })
+  expect(writes()).not.toEqual([])
+})
 
 it.each(['apply tiny/', 'scale web@ 1', 'move db m2', 'drain m1', 'reboot m1'])(
   '%s keeps its preview out of JSON output',
@@ -178,6 +205,14 @@ it.each(['apply tiny/', 'scale web@ 1', 'move db m2', 'drain m1', 'reboot m1'])(
     expect(stderr).toMatch(/\w.*\n.*\[y\/N\]/s)
   },
 )
+
+it('the preview of destroy names the units, the history and the secrets of an application', async () => {
+  const { run } = await openWorld()
+  expect((await run('destroy --dry-run shop/')).stdout).toMatch(
+    /web@2.service\n.*history of shop: 2 revisions\n.*secret shop\/pw\n$/s,
+  )
+  expect(await run('destroy --dry-run nosuch/')).toMatchObject({ exit: 1 })
+})
 
 it('a dry run leaves no event', async () => {
   const { run, cluster } = await openWorld()

@@ -43,7 +43,7 @@ it('tells the story of an application: who asked, the steps, the rollback, and a
   const other = (await store.get('/_coreos.com/fleet/job/other.service/object'))?.value ?? ''
   await store.put('/_coreos.com/fleet/job/web@1.service/object', other.replace('other', 'web@1'))
   await advance(world, 10_000)
-  await fleetctlIn(world, ['destroy', 'shop/'])
+  await fleetctlIn(world, ['destroy', '--yes', 'shop/'])
   await advance(world, 2000)
   const { stdout } = await fleetctlIn(world, ['events', 'shop/'])
   expect(withoutTimes(stdout)).toMatchInlineSnapshot(`

@@ -8,7 +8,7 @@ const install = '[Install]\nWantedBy=multi-user.target\n'
 const timer = '[Timer]\nOnCalendar=yearly\n'
 
 async function done(world: World, line: string): Promise<string> {
-  const { exit, stderr } = await fleetctlIn(world, line.split(' '))
+  const { exit, stderr } = await fleetctlIn(world, line.split(' '), { answer: 'y' })
   expect(exit, `${line}: ${stderr}`).toBe(0)
   return stderr
 }
@@ -136,16 +136,16 @@ describe('shared networks', () => {
     await done(world, 'apply --yes app/')
     for (const name of ['proxy/', 'app/']) await done(world, `diff ${name}`)
     expect(await machinesIn(world)).toHaveLength(1)
-    await done(world, 'stop proxy/')
+    await done(world, 'stop --yes proxy/')
     expect(world.cluster.runsOn('app.service')).toHaveLength(1)
     world.files.delete('proxy/front.network')
     world.files.set('proxy/caddy.container', box)
     const pruned = await fleetctlIn(world, ['apply', '--yes', '--prune', 'proxy/'])
-    const destroyed = await fleetctlIn(world, ['destroy', 'proxy/'])
+    const destroyed = await fleetctlIn(world, ['destroy', '--yes', 'proxy/'])
     const refusal = { exit: 1, stderr: expect.stringContaining('front-network.service cannot be removed: app.service') }
     expect([pruned, destroyed]).toMatchObject([refusal, refusal])
     await done(world, /or: fleetctl (.*)/.exec(destroyed.stderr)?.[1] ?? '')
-    await done(world, 'destroy proxy/')
+    await done(world, 'destroy --yes proxy/')
     expect(await unitsIn(world)).toEqual([])
   })
 

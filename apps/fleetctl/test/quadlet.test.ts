@@ -68,7 +68,12 @@ it('containers: no command touches a unit of another folder', async () => {
   const world = await worldWith({ ...shop, 'blog/web.container': image })
   await fleetctlIn(world, ['start', 'shop/'])
   const before = await world.cluster.client.listUnits()
-  for (const line of ['start blog/', 'start --replace blog/', 'destroy blog/', 'start --replace blog/web.container'])
+  for (const line of [
+    'start blog/',
+    'start --replace blog/',
+    'destroy --yes blog/',
+    'start --replace blog/web.container',
+  ])
     expect(await fleetctlIn(world, line.split(' ')), line).toMatchObject({ exit: 1 })
   expect(await world.cluster.client.listUnits()).toEqual(before)
 })

@@ -84,7 +84,7 @@ describe.each([
     expect(await until(world, () => cluster.runsOn('db.service').length > 0, 50)).toBeLessThanOrEqual(300)
     expect([values(), await granted()]).toEqual([onlyOn(to, 'first-value'), [to]])
 
-    await succeed('destroy shop/')
+    await succeed('destroy --yes shop/')
     await advance(world, 6000)
     expect([values(), await granted()]).toEqual([['', '', ''], []])
   })
@@ -140,7 +140,7 @@ it('the old process keeps its value until it has stopped, and serves on if the n
   await until(world, () => values()[1] === 'third-value')
 
   systemd.slowStop('db.service')
-  await succeed('destroy --no-block shop/')
+  await succeed('destroy --yes --no-block shop/')
   await advance(world, 12_000)
   expect(values()).toEqual(onlyOn(1, 'third-value'))
   systemd.finishStop('db.service')

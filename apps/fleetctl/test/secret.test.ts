@@ -435,7 +435,7 @@ describe('the history of grants', () => {
     expect(remedies(await revoke('member', 'replace'))).toEqual(['secret set blog/unused', 'secret set shop/pw'])
     const failing = { ...cluster.client, grantHistory: () => Promise.reject(new Error('no answer')) }
     expect(await must(remedies(await revoke('agent', 'revoke', failing)).join())).toMatch(/shop\/pw.*ffffffff/)
-    await must('destroy shop/')
+    await must('destroy --yes shop/')
     expect(await revoke('agent')).toContain('shop/pw is removed')
     await cluster.store.put(keyspace.secretIndex('shop'), '{')
     expect(await revoke('member')).toMatch(/secret set shop\/pw\nThe index of shop\/ is damaged/)
@@ -456,7 +456,7 @@ it('remove is refused while a unit names the secret; destroy deletes the values,
   expect(rollback.exit).toBe(1)
   expect(await must(remedyIn(rollback.stderr), 'two')).toContain('version 2')
   await must('rollback --yes shop/')
-  await must('destroy shop/')
+  await must('destroy --yes shop/')
   expect(await storedValues()).toHaveLength(1)
   await must('secret set --yes shop/pw', 'three')
   expect(await values(key)).toEqual({ 'blog/pw@1': 'other', 'shop/pw@3': 'three' })
@@ -486,9 +486,9 @@ it('destroy deletes the secrets of an application that was never applied, and no
   const { key, type, must, values } = await deployed()
   const before = await values(key)
   await must('secret set --yes blog/pw', 'other')
-  expect(await must('destroy blog/')).toBe('The secret blog/pw is removed\n')
+  expect(await must('destroy --yes blog/')).toBe('The secret blog/pw is removed\n')
   expect(await values(key)).toEqual(before)
-  expect(await type('destroy blog/')).toMatchObject({
+  expect(await type('destroy --yes blog/')).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('no application blog/'),
   })

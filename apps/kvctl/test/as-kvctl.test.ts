@@ -106,3 +106,15 @@ it('shows pages where they are asked for', async () => {
   expect((await kvctl(['member', 'add', '-h'])).stdout).toContain('kvctl member add')
   expect((await kvctl(['get', '--version'])).stdout).toMatch(/^kvctl version /)
 })
+
+it.each([
+  'restore --data-dir /no/data /no/backup',
+  'recover --data-dir /no/data',
+  'migrate --finish --without-missing http://127.0.0.1:1 http://127.0.0.1:2',
+])('%s needs --yes without a terminal, and has a dry run', async (line) => {
+  expect(await run(line.split(' '), { program: 'kvctl' })).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('Add --yes'),
+  })
+  expect(await run([...line.split(' '), '--dry-run'], { program: 'kvctl' })).toMatchObject({ exit: 0 })
+})

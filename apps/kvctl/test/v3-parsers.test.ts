@@ -1,6 +1,8 @@
+import { parseCommandLine } from '@cluster/cli'
 import { describe, expect, it } from 'vitest'
 import { isV3 } from '../src/commands.ts'
 import { judgePerformance } from '../src/v3/check.ts'
+import { v3CommandLine } from '../src/v3/command-line.ts'
 import { renderJson, Struct } from '../src/v3/go-json.ts'
 import { splitWords } from '../src/v3/input.ts'
 import { parseCompare, parseOperation } from '../src/v3/txn.ts'
@@ -49,6 +51,12 @@ it('runs its own commands although ETCDCTL_API=3 is set', async () => {
   const options = { program: 'kvctl', env: { ETCDCTL_API: '3' } } as const
   expect((await run(['version'], options)).stdout).toContain('API version: 3.5')
   expect((await run(['recover', '--help'], options)).stdout).toContain('kvctl recover')
+})
+
+it.each(['--output=json', '-o=json', '--json'])('takes %s for --write-out', async (flag) => {
+  expect(await parseCommandLine(v3CommandLine, [flag, 'get', 'a'])).toMatchObject({
+    globals: { values: { writeOut: 'json' } },
+  })
 })
 
 describe('check perf', () => {

@@ -15,6 +15,13 @@ type UnitEvent<Kind, Fields = unknown> = { readonly kind: Kind; readonly unit: s
 
 /** What `submitUnits` yields: each text that was sent or kept, and each problem. */
 export type SubmitEvent =
+  /** What a dry run would do with the stored unit file. `targetState` is absent if it would not be set. */
+  | {
+      readonly kind: 'planned'
+      readonly unit: string
+      readonly action: 'create' | 'replace' | 'keep'
+      readonly targetState: TargetState | undefined
+    }
   /** Reading the cluster failed; nothing was sent. */
   | { readonly kind: 'lookup-failed'; readonly units: readonly string[]; readonly error: unknown }
   | { readonly kind: 'notice'; readonly notice: SubmissionNotice }

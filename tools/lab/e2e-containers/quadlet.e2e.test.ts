@@ -46,7 +46,7 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
     expect(await pageAt(shopOn(next))).toBe('The shop is closed.\n')
     await fleetctlDone(`uncordon ${idOf(place)}`)
 
-    await fleetctlDone('destroy /tmp/shop/')
+    await fleetctlDone('destroy --yes /tmp/shop/')
     expect([await whereRuns('systemd-web'), await whereRuns('systemd-db')]).toEqual([[], []])
   })
 

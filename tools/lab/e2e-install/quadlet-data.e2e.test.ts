@@ -61,10 +61,10 @@ END
   const id = (await sh(machine, 'cat /etc/machine-id')).trim()
   await sh(
     'm1',
-    `cd /home; fleetctl uncordon ${hostName}; fleetctl destroy ${name}/
+    `cd /home; fleetctl uncordon ${hostName}; fleetctl destroy --yes ${name}/
     printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nMachineID=${id}\\n' > busy.service
     fleetctl start busy; fleetctl ${verb} ${name}/`,
   )
   expect(await increment()).toEqual({ machine, count: 5 })
-  await sh('m1', `fleetctl destroy ${name}/; fleetctl destroy busy`)
+  await sh('m1', `fleetctl destroy --yes ${name}/; fleetctl destroy busy`)
 })

@@ -33,7 +33,7 @@ it('starts two folders that share a network, and runs no job', async () => {
   await guideLab.sh('m1', 'fleetctl start app/ proxy/')
   const fetch = '! podman container exists systemd-proxy || podman exec systemd-proxy wget -qO- http://systemd-app/'
   expect((await onBoth(`test ! -e /srv/wiped; ${fetch}`)).join('')).toBe('app\n')
-  await guideLab.sh('m1', 'fleetctl destroy app/ proxy/')
+  await guideLab.sh('m1', 'fleetctl destroy --yes app/ proxy/')
 })
 
 it('applies a template with automatic ports and a database with a seeded directory, and updates both', async () => {

@@ -132,7 +132,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     await apply('bad', container(lines, 'exposed', 'env'))
     expect(await all('m1', 'fleetctl lint bad/')).toContain("write a container's environment to the disk")
     expect(filesWith('m2', [exposed])).not.toBe('')
-    await sh('m1', 'fleetctl destroy bad/')
+    await sh('m1', 'fleetctl destroy --yes bad/')
   })
 
   it('Restart= works while fleetd is away, and the secrets come back after a reboot', async () => {
@@ -157,11 +157,11 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     expect(shown).toContain('bad key [secret]')
     expect(`${failure}${shown}`).not.toContain(printed)
     expect(filesWith('m1', [printed])).toBe('')
-    await sh('m1', 'fleetctl destroy loud/')
+    await sh('m1', 'fleetctl destroy --yes loud/')
   })
 
   it.runIf(engine === 'podman')('fleetd refuses to write a secret to a disk, until the remedy is typed', async () => {
-    await sh('m1', 'fleetctl destroy shop/')
+    await sh('m1', 'fleetctl destroy --yes shop/')
     await awaitOutput('m2', 'ls -A /run/fleet/secrets | wc -l', /^0\n/)
     await sh('m2', 'mkdir -m 700 /var/disk; mount --bind /var/disk /run/fleet/secrets')
     await setSecret('shop/db-password', first)

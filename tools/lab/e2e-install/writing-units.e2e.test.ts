@@ -57,7 +57,7 @@ it('ships bytes and owners, keeps what a container wrote, and says when both sid
   await sh(`printf '\\0\\377' > notes/conf/.logo; chown -R 1000 notes/conf; fleetctl start notes/`)
   const inside = (command: string): Promise<string> => sh(`podman exec systemd-notes sh -c '${command}'`)
   expect(await inside('echo theirs > /conf/settings.ini; od -An -tx1 /conf/.logo')).toContain('00 ff')
-  await sh('fleetctl restart notes/')
+  await sh('fleetctl restart --yes notes/')
   expect(await inside('cat /conf/settings.ini')).toBe('theirs\n')
   expect(await sh('echo newer > notes/conf/settings.ini; fleetctl start --replace notes/ 2>&1')).toContain(
     'conf/settings.ini was changed on this machine and stays',

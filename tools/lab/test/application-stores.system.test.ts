@@ -111,7 +111,7 @@ describe.skipIf(reason !== undefined)('an application with a binary file of 1 Mi
       what: 'the event of the rollback',
       is: (text) => text.includes('revision 3'),
     })
-    await fleetctl('destroy', 'shop/')
+    await fleetctl('destroy', '--yes', 'shop/')
     expect(await fleetctl('list-unit-files', '--no-legend')).toBe('')
   })
 

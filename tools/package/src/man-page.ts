@@ -43,6 +43,10 @@ export async function commandLinePage<Context>(
   line: CommandLine<Context>,
   environmentPrefix = line.environmentPrefix,
 ): Promise<ManPage> {
+  const aliases = Object.entries(line.aliases ?? {}).map(([alias, target]) => ({
+    line: `${line.program} ${alias}`,
+    about: `The same as "${target}"`,
+  }))
   const variables = `Each global flag --some-flag is also the variable ${environmentPrefix}SOME_FLAG; the flag wins.`
   return {
     name: line.program,
@@ -52,7 +56,7 @@ export async function commandLinePage<Context>(
     sections: [
       ['examples', [{ kind: 'examples', examples: line.examples }]],
       ['commands', (await loadAllCommands(line)).map(commandBlock)],
-      ['aliases', line.aliases === undefined ? [] : [{ kind: 'flags', rows: Object.entries(line.aliases) }]],
+      ['aliases', aliases.length === 0 ? [] : [{ kind: 'examples', examples: aliases }]],
       ['global flags', [{ kind: 'flags', rows: flagHelpRows(line.flags) }]],
       ['environment', environmentPrefix === undefined ? [] : [{ kind: 'paragraph', text: variables }]],
     ],

@@ -1,16 +1,6 @@
 /** What the commands of applications share: flags, refusals, and the progress and the end of an update. */
 
-import {
-  booleanFlag,
-  choiceFlag,
-  exitCodes,
-  type FlagValues,
-  isInterruption,
-  numberFlag,
-  printJson,
-  renderLines,
-  startProgress,
-} from '@cluster/cli'
+import { booleanFlag, choiceFlag, exitCodes, isInterruption, printJson, renderLines, startProgress } from '@cluster/cli'
 import {
   type ApplicationMember,
   type ApplicationPlan,
@@ -40,7 +30,7 @@ import {
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
-import { noBlockFlag } from '../flags.ts'
+import { noBlockFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
 import {
   describeFailure,
   FleetctlError,
@@ -61,7 +51,7 @@ export const textOrJsonFlag = choiceFlag({
 export const watchFlags = {
   noBlock: noBlockFlag,
   output: textOrJsonFlag,
-  timeout: numberFlag({ placeholder: 'SECONDS', default: 0, help: 'Watch at most this long (0 = no limit)' }),
+  timeout: timeoutFlag(0),
 }
 
 export const forceFlag = booleanFlag({
@@ -134,13 +124,10 @@ export async function followApplication(
   context: FleetContext,
   name: string,
   goal: ApplicationGoal,
-  {
-    noBlock,
-    output,
-    timeout,
-  }: Pick<FlagValues<typeof watchFlags>, 'noBlock' | 'timeout'> & { readonly output: string },
+  flags: WaitLimits & { readonly noBlock: boolean; readonly output: string },
 ): Promise<number> {
   const { io, clock } = context
+  const { noBlock, output } = flags
   const [isJson, plan] = [output === 'json', 'plan' in goal ? goal.plan : undefined]
   const goesOn = `The update continues; to see its progress: fleetctl status ${name}/`
   if (noBlock) {
@@ -152,7 +139,7 @@ export async function followApplication(
   try {
     const machines = await readKnownMachinesOrNone(context)
     const describe = createEventDescriber(machines)
-    const watching = watchApplication(context, name, goal, { timeoutMs: timeout > 0 ? timeout * 1000 : undefined })
+    const watching = watchApplication(context, name, goal, { timeoutMs: timeoutMsOf(flags) })
     const outcome = await runOperation(watching, (event) => {
       if (event.kind === 'application-progress') return progress.show(progressText(event.status))
       if (event.kind === 'waiting') return progress.show('waiting for the removed units to stop')

@@ -2,10 +2,22 @@
 import { exitCodes } from '@cluster/cli'
 import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import type { ResolvedName } from '@cluster/fleet-ops'
-import { membersOf, unknownNameError } from '@cluster/fleet-ops/internal'
+import { membersOf, pluralize, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
-import { askToChange, followApplication, printResultJson } from './application-command.ts'
+import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'
+
+/** The lines of a preview that name the history and the secrets of an application. */
+export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName) {
+  const history = exists ? await askAbout(context, name, context.fleet.applicationHistory(name, context.signal)) : []
+  const secrets = (await listSecretNames(context, name)).map((secret) => `Deletes the secret ${name}/${secret}`)
+  return exists ? [`Deletes the history of ${name}: ${pluralize(history.length, 'revision')}`, ...secrets] : secrets
+}
+
+async function listSecretNames({ fleet, signal }: FleetContext, name: string): Promise<readonly string[]> {
+  const list = await catchUnsupportedRoute(fleet.listSecrets(signal))
+  return list === 'unsupported' ? [] : list.secrets.flatMap((each) => (each.application === name ? each.name : []))
+}
 
 /** Returns the exit code. */
 export async function destroyApplication(
@@ -27,10 +39,9 @@ export async function destroyApplication(
 async function destroySecrets(context: FleetContext, unknown: ResolvedName, flags: { readonly output: string }) {
   const { fleet, io, signal } = context
   const { name } = unknown
-  const list = await catchUnsupportedRoute(fleet.listSecrets(signal))
-  const own = list === 'unsupported' ? [] : list.secrets.filter(({ application }) => application === name)
+  const own = await listSecretNames(context, name)
   if (own.length === 0) return printFailure(context, '', await unknownNameError(context, unknown))
-  for (const { name: secret } of own) {
+  for (const secret of own) {
     await askToChange(context, name, fleet.removeSecret(name, { secret }, signal), flags)
     if (flags.output !== 'json') io.stdout.write(`The secret ${name}/${secret} is removed\n`)
   }

@@ -8,6 +8,7 @@ import {
   confirm,
   confirmationFlags,
   exitCodes,
+  type FlagValues,
   type Invocation,
   renderLines,
   stringFlag,
@@ -24,6 +25,7 @@ import {
 import { renderOptions } from '@cluster/unit-file'
 import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager/internal'
 import type { FleetContext } from '../context.ts'
+import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { runWithProgress } from '../print/progress.ts'
@@ -38,6 +40,7 @@ const adoptFlags = {
     help: 'Where fleetd of this machine keeps its unit files',
   }),
   ...confirmationFlags,
+  timeout: timeoutFlag(90),
 }
 
 export const command = defineFleetCommand({
@@ -98,7 +101,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   ])
   const ended = await confirm(context, flags, { plan, question: 'Take them over?' })
   if (ended !== undefined) return ended || exitCode
-  for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
+  for (const candidate of candidates) await adopt(context, candidate, flags)
   return exitCode
 }
 
@@ -109,13 +112,17 @@ const originsOf = ({ files, source }: HostUnit): readonly string[] =>
 /** A service with `RemainAfterExit=yes` is active without a process. */
 const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
 
-async function adopt(context: FleetContext, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
+async function adopt(
+  context: FleetContext,
+  { own, options }: AdoptionCandidate,
+  flags: FlagValues<typeof adoptFlags>,
+): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
   // Submitting it as `launched` first is safe: the agent ignores a unit while the host has its own unit file for it.
   await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
   try {
-    await host.takeOver(own, renderOptions(options), directory)
+    await host.takeOver(own, renderOptions(options), flags.unitsDirectory)
   } catch (error) {
     await fleet.deleteUnit(name)
     throw error
@@ -124,7 +131,7 @@ async function adopt(context: FleetContext, { own, options }: AdoptionCandidate,
     names: [name],
     goal: 'adopted',
     check: (_, { unit }) => ({ isDone: unit?.currentState === 'launched' }),
-    timeoutMs: 90_000,
+    timeoutMs: timeoutMsOf(flags),
   })
   const timedOut = await runWithProgress(context, adopted)
   io.stdout.write(`Unit ${name} belongs to the cluster, and still runs${asProcess(own)}\n`)

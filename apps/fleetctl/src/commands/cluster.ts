@@ -1,23 +1,16 @@
 /** `fleetctl cluster`: makes, joins, restores and repairs a cluster, and renews its certificates. Not in the original. */
 
-import {
-  booleanFlag,
-  type CommandGroup,
-  confirm,
-  confirmationFlags,
-  exitCodes,
-  integerFlag,
-  stringFlag,
-} from '@cluster/cli'
+import { booleanFlag, type CommandGroup, confirm, confirmationFlags, exitCodes, stringFlag } from '@cluster/cli'
 import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
+import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
 import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
 
 const addressHelp = 'ADDRESS is where other machines reach this one; name it if there are several.'
 
-const timeoutFlags = { timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }) }
+const timeoutFlags = { timeout: timeoutFlag(120) }
 
 const init = defineLocalSubcommand('cluster', {
   name: 'init',
@@ -99,7 +92,7 @@ const renew = defineAuthoritySubcommand('cluster', {
   argsMax: 0,
   run: async (context, { flags }) => {
     const { certificates, machines } = await readCertifiedMachines(context)
-    const { isDone, pending } = await renewCertificates(context, machines, flags.timeout * 1000)
+    const { isDone, pending } = await renewCertificates(context, machines, timeoutMsOf(flags))
     const names = pending.map((id) => machineLabel(id, machines)).join(', ')
     if (!isDone)
       return printErrorLines(context, `These machines have no new certificate yet: ${names}`, 'See: fleetctl status')
@@ -122,7 +115,7 @@ const rotateCa = defineAuthoritySubcommand('cluster', {
     const ended = await confirm(context, flags, { effects, question: 'Rotate the CA?' })
     if (ended !== undefined) return ended
     printStderr(context, 'Machines learn the new CA, get new certificates, and then forget the old CA.')
-    const { isDone, pending } = await rotateAuthority(context, flags.timeout * 1000)
+    const { isDone, pending } = await rotateAuthority(context, timeoutMsOf(flags))
     const { certificates, machines } = await readCertifiedMachines(context)
     const lineOf = (id: string): string =>
       `  ${id} ${machines.get(id)?.primaryIp} ${machines.get(id)?.hostName ?? ''}`.trimEnd()

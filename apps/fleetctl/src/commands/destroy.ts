@@ -3,34 +3,38 @@
  * (docs/rules/fleet.md trap 24).
  */
 
-import { exitCodes, outputFlag } from '@cluster/cli'
+import { confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
 import { type RemovalWaitOptions, resolveNames, waitForRemoval } from '@cluster/fleet-ops'
 import { findUnitStates, isActiveOrChanging, renderFailureReasons, toUnitSelection } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
+import { blockFlags, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
+import { confirmUnits } from '../shared/confirm-units.ts'
 
 export const command = defineUnitsCommand({
-  usage: '[--no-block | --block-attempts N] NAME...',
+  usage: '[--no-block | --timeout DURATION] NAME...',
   description: 'Waits until the machines have stopped them. Local files stay, and so does the data on the machines.',
   examples: [
     { line: 'fleetctl destroy hello.service web@1', about: 'Two units' },
     { line: "fleetctl destroy 'web-*'", about: 'All units with a matching name' },
     { line: 'fleetctl destroy shop/', about: 'An application: its units, history and secrets' },
   ],
-  flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
+  flags: { ...confirmationFlags, ...blockFlags, noBlock: noBlockFlag, output: outputFlag },
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
-    const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+    const timeoutMs = timeoutMsOf(flags)
     const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })
+    const ended = await confirmUnits(context, flags, 'Destroy', names, async (application) =>
+      (await import('../applications/destroy-application.ts')).describeDeletions(context, application),
+    )
+    if (ended !== undefined) return ended
     let exitCode: number = exitCodes.done
     for (const application of names.filter(({ kind }) => kind === 'application')) {
       const { destroyApplication } = await import('../applications/destroy-application.ts')
-      exitCode =
-        (await destroyApplication(context, application, { ...flags, timeout: (timeoutMs ?? 0) / 1000 })) || exitCode
+      exitCode = (await destroyApplication(context, application, flags)) || exitCode
       if (exitCode === exitCodes.interrupted) return exitCode
     }
     const named = toUnitSelection(names.filter(({ kind }) => kind !== 'application'))

@@ -6,7 +6,6 @@ import {
   confirmationFlags,
   exitCodes,
   type FlagValues,
-  numberFlag,
   outputFlag,
   type Preview,
   printJson,
@@ -34,7 +33,7 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
+import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
@@ -58,12 +57,12 @@ const drainFlags = {
   force: booleanFlag({ help: 'Do not wait for members that are unavailable already; still one at a time' }),
   full: fullIdsFlag,
   output: outputFlag,
-  timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
+  timeout: timeoutFlag(300),
   ...confirmationFlags,
 }
 
 export const command = defineFleetCommand({
-  usage: '[--yes] [--force] [--timeout SECONDS] MACHINE...',
+  usage: '[--yes] [--force] [--timeout DURATION] MACHINE...',
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
     'their units, within the budget (MaxUnavailable=) of each group. What fits nowhere else stays until it fits.\n' +
@@ -79,7 +78,6 @@ export const command = defineFleetCommand({
   run: async (context, { args, flags }) => {
     const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
-    if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     const [snapshot] = await Promise.all([
       readSnapshot(fleet, signal),
       requireSupportedRoute('drain', fleet.listCordons(signal)),
@@ -110,7 +108,7 @@ async function carryOut(drain: Drain): Promise<number> {
   const cordoned: string[] = []
   const progress = startProgress(context.io, context.clock)
   const printWaits = createWaitPrinter(context, progress, snapshot.knownMachines)
-  const timeoutMs = flags.timeout === 0 ? undefined : flags.timeout * 1000
+  const timeoutMs = timeoutMsOf(flags)
   try {
     const result = await runOperation(
       drainAndWait(context, ids, { snapshot, timeoutMs, isForced: flags.force }),

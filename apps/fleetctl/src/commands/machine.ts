@@ -19,7 +19,7 @@ import {
   waitForRevocations,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { machineCompletionArgs, noLegendFlag, outputFlags } from '../flags.ts'
+import { machineCompletionArgs, noLegendFlag, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { joinLine } from '../print/join-line.ts'
 import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
@@ -28,6 +28,8 @@ import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
 import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
+
+const revocationFlags = { ...confirmationFlags, timeout: timeoutFlag(120) }
 
 /** Warns of the data on these machines, and returns the preview of their revocation. */
 async function previewRevocation(
@@ -53,6 +55,7 @@ async function revokeMachines(
   ids: readonly string[],
   { certificates, machines }: CertifiedMachines,
   keep: 'nothing' | 'identity',
+  timeoutMs: number | undefined,
 ): Promise<number> {
   const { io, fleet, signal } = context
   const namesOf = (some: readonly string[]): string => some.map((id) => machineLabel(id, machines)).join(', ')
@@ -62,7 +65,7 @@ async function revokeMachines(
   // Machines that are down go first: the store may need the vote of one that is up.
   for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
     await fleet.revokeMachine(id, { keep }, signal)
-  const { isDone, pending } = await waitForRevocations(context, ids, machines)
+  const { isDone, pending } = await waitForRevocations(context, ids, machines, timeoutMs)
   const members = certificates.flatMap(({ machineId, role }) =>
     role === 'member' && ids.includes(machineId) ? machineId : [],
   )
@@ -107,7 +110,7 @@ const revoke = defineAuthoritySubcommand('machine', {
   ],
   flags: {
     token: stringFlag({ placeholder: 'ID', help: 'Cancel this token, and revoke all machines that joined with it' }),
-    ...confirmationFlags,
+    ...revocationFlags,
   },
   completionsFrom: machineCompletionArgs,
   run: async (context, { args, flags }) => {
@@ -128,7 +131,7 @@ const revoke = defineAuthoritySubcommand('machine', {
     // More machines may have joined with the token until now.
     const certified = token === '' ? before : await readCertifiedMachines(context)
     const ids = choose(certified)
-    if (ids.length > 0) return await revokeMachines(context, ids, certified, 'nothing')
+    if (ids.length > 0) return await revokeMachines(context, ids, certified, 'nothing', timeoutMsOf(flags))
     return isCancelled
       ? exitCodes.done
       : printErrorLines(
@@ -145,7 +148,7 @@ const replace = defineAuthoritySubcommand('machine', {
   description:
     'The new machine gets its role, its ID and its labels, and so the units that only it can run. The line is valid for a day.',
   examples: [{ line: 'fleetctl machine replace m3', about: 'Its disk is lost, or it was reinstalled' }],
-  flags: confirmationFlags,
+  flags: revocationFlags,
   completionsFrom: machineCompletionArgs,
   argsMax: 1,
   run: async (context, { args, flags }) => {
@@ -154,7 +157,7 @@ const replace = defineAuthoritySubcommand('machine', {
     const replaces = [...unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))]
     const ended = await confirm(context, flags, await previewRevocation(context, replaces, certified))
     if (ended !== undefined) return ended
-    const exit = await revokeMachines(context, replaces, certified, 'identity')
+    const exit = await revokeMachines(context, replaces, certified, 'identity', timeoutMsOf(flags))
     if (exit !== exitCodes.done) return exit
     const token = await context.fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, context.signal)
     printStderr(context, 'Paste this line on the new machine:')

@@ -7,7 +7,6 @@ import {
   confirmationFlags,
   exitCodes,
   type FlagValues,
-  numberFlag,
   type Preview,
   printJson,
   startProgress,
@@ -28,7 +27,7 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
+import { fullIdsFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   FleetctlError,
@@ -47,7 +46,7 @@ const moveFlags = {
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
   output: choiceFlag({ choices: ['text', 'json'], default: 'text', placeholder: 'FORM', help: 'text or json' }),
-  timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
+  timeout: timeoutFlag(300),
 }
 
 type Move = {
@@ -74,7 +73,6 @@ export const command = defineFleetCommand({
   errorPrefix: 'Error moving the unit: ',
   run: async (context, { args: [typed, machine], flags }) => {
     if (typed === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
-    if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     const { fleet, signal } = context
     const [snapshot] = await Promise.all([
       readSnapshot(fleet, signal),
@@ -117,7 +115,7 @@ async function carryOut(move: Move, to: string | undefined): Promise<MoveResult 
   const { knownMachines } = snapshot
   const progress = startProgress(context.io, context.clock)
   const printWaits = createWaitPrinter(context, progress, knownMachines)
-  const timeoutMs = flags.timeout === 0 ? undefined : flags.timeout * 1000
+  const timeoutMs = timeoutMsOf(flags)
   const options = { snapshot, to, leavesData: flags.leaveData, isForced: flags.force, timeoutMs }
   let isRequested = false
   try {

@@ -28,7 +28,7 @@ import {
 import { renderAmount } from '@cluster/unit-file/internal'
 import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag } from '../flags.ts'
+import { fullIdsFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
@@ -78,7 +78,6 @@ export const command = defineFleetCommand({
     const { maxMoves } = flags
     if (maxMoves < 1 || maxMoves > movesMax)
       return printUsage(context, `--max-moves takes 1 to ${movesMax}, not ${maxMoves}`, 'rebalance --max-moves 10')
-    if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     if (flags.cancel && flags.dryRun) return printUsage(context, 'Give one of --cancel and --dry-run')
     const { fleet, signal } = context
     const [machines, steps] = await Promise.all([
@@ -180,19 +179,16 @@ async function follow(run: Run, plan: Omit<Report, 'outcome'>): Promise<number> 
   })
   const intent = 'the rebalance continues; to end it: fleetctl rebalance --cancel'
   try {
-    const isOver = await runOperation(
-      followRebalance(context, plan.moves, flags.timeout * 1000 || undefined),
-      (event) => {
-        if (event.kind === 'moving') {
-          printWaits(event.waitsFor)
-          progress.show(`${pluralize(event.left, 'move')} left`)
-          return
-        }
-        progress.clear()
-        outcomes.set(event.unit, event.outcome)
-        printOutcome(run, event)
-      },
-    ).finally(progress.clear)
+    const isOver = await runOperation(followRebalance(context, plan.moves, timeoutMsOf(flags)), (event) => {
+      if (event.kind === 'moving') {
+        printWaits(event.waitsFor)
+        progress.show(`${pluralize(event.left, 'move')} left`)
+        return
+      }
+      progress.clear()
+      outcomes.set(event.unit, event.outcome)
+      printOutcome(run, event)
+    }).finally(progress.clear)
     if (!isOver)
       return finish(run, report('under-way'), printErrorLines(context, `Not done after ${flags.timeout} s; ${intent}`))
   } catch (error) {

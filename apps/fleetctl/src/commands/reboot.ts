@@ -5,7 +5,6 @@ import {
   confirmationFlags,
   exitCodes,
   type FlagValues,
-  numberFlag,
   outputFlag,
   printJson,
   printTable,
@@ -28,7 +27,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { machineCompletionArgs, noBlockFlag, noLegendFlag } from '../flags.ts'
+import { machineCompletionArgs, noBlockFlag, noLegendFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   printErrorLines,
@@ -49,7 +48,7 @@ const rebootFlags = {
   noBlock: noBlockFlag,
   noLegend: noLegendFlag,
   output: outputFlag,
-  timeout: numberFlag({ placeholder: 'SECONDS', default: 0, min: 0, help: 'Wait at most this long (0 = no limit)' }),
+  timeout: timeoutFlag(0),
   ...confirmationFlags,
 }
 
@@ -221,7 +220,7 @@ async function watch(call: Call, targets: readonly MachineDetails[], own: string
     } else if (flags.output !== 'json') context.io.stdout.write(`${labelOf(call, event.machineId)}: ${event.kind}\n`)
   }
   const bootIds = new Map(targets.map(({ id, bootId }) => [id, bootId]))
-  const options = { timeoutMs: flags.timeout === 0 ? undefined : flags.timeout * 1000, until: own }
+  const options = { timeoutMs: timeoutMsOf(flags), until: own }
   try {
     const { problem, hasReached, ...outcome } = await runOperation(waitForReboots(context, bootIds, options), print)
     if (flags.output === 'json') printJson(context.io, outcome)

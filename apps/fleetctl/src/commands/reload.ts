@@ -5,16 +5,16 @@ import { resolveNames } from '@cluster/fleet-ops'
 import { reloadUnits } from '@cluster/fleet-ops/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
-import { blockAttemptsFlag } from '../flags.ts'
+import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFailure, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabelCache, runWithProgress } from '../print/progress.ts'
+import { createMachineLabelCache, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
 
-const reloadFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
+const reloadFlags = { ...blockFlags, output: outputFlag }
 
 export const command = defineUnitsCommand({
-  usage: '[--block-attempts N] NAME...',
+  usage: '[--timeout DURATION] NAME...',
   description:
     'Runs the ExecReload= of one unit after another, and of a global unit on one machine after another.\n' +
     'The processes keep running. The first reload that fails ends the command.',
@@ -34,7 +34,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof rel
     // Few units of an application can be reloaded. If none can, the first one says so.
     const able = named.units.filter(({ name, options }) => !named.implied.has(name) || options.some(isReloadSetting))
     const units = able.length > 0 ? able : named.units
-    const options = { timeoutMs: blockTimeoutMs(flags.blockAttempts), onlyIfRunning: named.implied }
+    const options = { timeoutMs: timeoutMsOf(flags), onlyIfRunning: named.implied }
     const isDone = await runWithProgress(context, reloadUnits(context, units, options), async (event) => {
       if (event.kind === 'waiting') return
       const { unit, machineId } = event

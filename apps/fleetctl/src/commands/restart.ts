@@ -1,6 +1,6 @@
 /** `fleetctl restart`: a rolling restart of units. */
 
-import { booleanFlag, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
+import { booleanFlag, confirmationFlags, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import {
   parseUnitArguments,
@@ -13,21 +13,23 @@ import {
 import { chooseUnitSource, localFileDiffers, membersOf } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
-import { blockAttemptsFlag } from '../flags.ts'
+import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFailure, printLogLine, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector, printUnitsNotFound, type UnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
+import { confirmUnits } from '../shared/confirm-units.ts'
 
 const restartFlags = {
-  blockAttempts: blockAttemptsFlag,
+  ...confirmationFlags,
+  ...blockFlags,
   force: booleanFlag({ help: 'Do not count members that are unavailable already against MaxUnavailable=' }),
   output: outputFlag,
 }
 
 export const command = defineUnitsCommand({
-  usage: '[--block-attempts N] [--force] NAME...',
+  usage: '[--timeout DURATION] [--force] NAME...',
   description:
     'Restarts one unit after another: the next one stops only when the one before runs again.\n' +
     'Of several instances, or machines of a global unit, each must stay ready for MinReadySec=, and MaxUnavailable= applies.',
@@ -38,14 +40,23 @@ export const command = defineUnitsCommand({
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, files } = context
-  using results = createUnitResultCollector(io, flags.output)
-  const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+  const timeoutMs = timeoutMsOf(flags)
   /** The unit restart that is in progress, if any. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {
     const named = await resolveNames(context, args)
     const given = parseUnitArguments(named.names.flatMap(({ kind, typed }) => (kind === 'unit' ? typed : [])))
     const [{ toRun }, local] = await Promise.all([selectUnitsToRun(context, named), readUnitFiles(files, given)])
+    const restarted = new Set(
+      toRun.flatMap(({ name, targetState }) => (targetState === 'launched' || !named.implied.has(name) ? name : [])),
+    )
+    const affected = named.names.map((each) => ({
+      ...each,
+      units: each.units.filter(({ name }) => restarted.has(name)),
+    }))
+    const ended = await confirmUnits(context, flags, 'Restart', affected)
+    if (ended !== undefined) return ended
+    using results = createUnitResultCollector(io, flags.output)
     const exitCode = await printUnitsNotFound(context, results, named)
     if (
       given.length === 0 &&

@@ -36,7 +36,7 @@ import {
 } from '../applications/application-command.ts'
 import { renderPlan } from '../applications/plan-text.ts'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { noLegendFlag, outputFlags } from '../flags.ts'
+import { noLegendFlag, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { FleetctlError, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
@@ -317,7 +317,7 @@ const rotateKey = define({
     '"cluster init", later backups get the new key, too. If the old key has leaked, change all values as well.',
   examples: [{ line: '(umask 077 && fleetctl secret rotate-key > new.key)', about: 'After the theft of a member' }],
   argsMax: 0,
-  flags: confirmationFlags,
+  flags: { ...confirmationFlags, timeout: timeoutFlag(0) },
   run: async (context, { flags }) => {
     const { fleet, signal } = context
     const ended = await confirm(context, flags, keyRotationPreview)
@@ -325,7 +325,7 @@ const rotateKey = define({
     const advice = 'The key may have been replaced. Run the same command again, to get a key that you can keep.'
     printKey(context, await withAdvice(context, ask(context, fleet.rotateSecretKey(signal)), advice))
     // From here on the command must succeed: a script keeps the printed key only then.
-    const problem = await awaitReencryption(context).catch((error: unknown) => {
+    const problem = await awaitReencryption(context, timeoutMsOf(flags)).catch((error: unknown) => {
       signal.throwIfAborted()
       return `the secrets cannot be checked: ${describeError(error).join(': ')}`
     })
@@ -336,7 +336,11 @@ const rotateKey = define({
 })
 
 /** Waits until all values are encrypted to the newest key. Resolves to what is left if the leader makes no progress. */
-async function awaitReencryption({ io, fleet, clock, signal }: FleetContext): Promise<string | undefined> {
+async function awaitReencryption(
+  { io, fleet, clock, signal }: FleetContext,
+  timeoutMs = Infinity,
+): Promise<string | undefined> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
   const progress = startProgress(io, clock)
   try {
     for (let [fewest, untilMs] = [Infinity, 0]; ; await clock.sleep(250, signal)) {
@@ -345,7 +349,7 @@ async function awaitReencryption({ io, fleet, clock, signal }: FleetContext): Pr
       if (left === 0) return undefined
       if (left < fewest) [fewest, untilMs] = [left, clock.monotonicMs() + rotationStallMs]
       const text = `${pluralize(left, 'secret')} must still be encrypted to the new key`
-      if (clock.monotonicMs() > untilMs) return text
+      if (clock.monotonicMs() > Math.min(untilMs, deadlineMs)) return text
       progress.show(text)
     }
   } finally {

@@ -3,10 +3,10 @@
 import {
   booleanFlag,
   type CommandGroup,
-  type ConfirmationFlags,
   confirm,
   confirmationFlags,
   exitCodes,
+  type FlagValues,
   isInterruption,
   type OutputFormat,
   outputFlag,
@@ -29,7 +29,7 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { machineCompletionArgs, outputFlags } from '../flags.ts'
+import { machineCompletionArgs, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   describeFailure,
@@ -40,6 +40,13 @@ import {
   unwrapOrThrow,
 } from '../print/messages.ts'
 import { buildListTable, type ListColumns } from '../shared/lists.ts'
+
+const addFlags = { ...outputFlags, timeout: timeoutFlag(0) }
+const removeFlags = {
+  ...addFlags,
+  ...confirmationFlags,
+  force: booleanFlag({ help: 'Remove it even if the others would not form a quorum' }),
+}
 
 const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletionArgs } as const
 
@@ -84,9 +91,9 @@ export const command: CommandGroup<CommandContext> = {
       ...defineFleetCommand({
         ...changeOperand,
         description: 'Waits until the machine has caught up and votes.',
-        flags: outputFlags,
-        run: (context, { args: [wanted = ''] }) =>
-          runChange(context, 'add', wanted, (store, machines) => add(context, store, wanted, machines)),
+        flags: addFlags,
+        run: (context, { args: [wanted = ''], flags }) =>
+          runChange(context, 'add', wanted, (store, machines) => add(context, store, wanted, machines, flags)),
       }),
     },
     {
@@ -95,11 +102,7 @@ export const command: CommandGroup<CommandContext> = {
       ...defineFleetCommand({
         ...changeOperand,
         description: 'Refused if the others would not form a quorum.',
-        flags: {
-          ...confirmationFlags,
-          ...outputFlags,
-          force: booleanFlag({ help: 'Remove it even if the others would not form a quorum' }),
-        },
+        flags: removeFlags,
         run: (context, { args: [wanted = ''], flags }) =>
           runChange(context, 'remove', wanted, (store, machines) => remove(context, store, wanted, machines, flags)),
       }),
@@ -154,6 +157,7 @@ async function add(
   store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
+  flags: FlagValues<typeof addFlags>,
 ): Promise<number> {
   const { io, fleet, clock, signal } = context
   const url = unwrapOrThrow('Nothing done: ', derivePeerUrl(wanted, store, machines))
@@ -168,7 +172,7 @@ async function add(
   }
   const peers = [...store.members.flatMap(({ peerUrls }) => peerUrls).filter((one) => one !== url), url]
   const intent = `${url} joins as soon as its fleetd runs. To take that back: fleetctl store remove ${url}`
-  return await untilStore(context, intent, ({ members }) => {
+  return await untilStore(context, flags, intent, ({ members }) => {
     const member = members.find(isIt)
     if (member === undefined) throw new Error(`somebody has removed ${url}`)
     if (member.behind !== undefined && !member.votes) tellOnce('It runs, and gets the data.\n')
@@ -191,7 +195,7 @@ async function remove(
   store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
-  { force: isForced, ...flags }: ConfirmationFlags & { readonly force: boolean },
+  { force: isForced, ...flags }: FlagValues<typeof removeFlags>,
 ): Promise<number> {
   const { io, fleet, signal } = context
   const [member, ...more] = findStoreMembers(wanted, store, machines)
@@ -216,12 +220,18 @@ async function remove(
   }
   const isLed = ({ members }: FleetStoreMembership): boolean =>
     members.some(({ id, leads }) => leads && id !== member.id)
-  if (member.behind === undefined) return await untilStore(context, 'the member is removed', isLed)
+  if (member.behind === undefined) return await untilStore(context, flags, 'the member is removed', isLed)
   io.stdout.write(
     'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n',
   )
   // The removed member may be the fleetd that this command is connected to.
-  return await untilStore(context, 'the member is removed', isLed, 'On another machine, see: fleetctl store status\n')
+  return await untilStore(
+    context,
+    flags,
+    'the member is removed',
+    isLed,
+    'On another machine, see: fleetctl store status\n',
+  )
 }
 
 /**
@@ -231,18 +241,22 @@ async function remove(
  */
 async function untilStore(
   context: FleetContext,
+  flags: { readonly timeout: number },
   intent: string,
   isWanted: (store: FleetStoreMembership) => boolean,
   ifGone?: string,
 ): Promise<number> {
   const { io } = context
   try {
-    for await (const store of pollStoreMembership(context, { retries: ifGone === undefined })) {
+    for await (const store of pollStoreMembership(context, {
+      retries: ifGone === undefined,
+      timeoutMs: timeoutMsOf(flags),
+    })) {
       if (!isWanted(store)) continue
       io.stdout.write(faultToleranceText(store))
-      break
+      return exitCodes.done
     }
-    return exitCodes.done
+    return printErrorLines(context, `Not finished after ${flags.timeout} s; ${intent}`)
   } catch (error) {
     if (isInterruption(error)) {
       io.stderr.write(`Interrupted. ${intent}\n`)

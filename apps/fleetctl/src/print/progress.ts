@@ -19,13 +19,6 @@ import type { FleetContext } from '../context.ts'
 import { describeFailure, printErrorLines, printStderr } from './messages.ts'
 import { machineFormatFor } from './text-style.ts'
 
-/** The length of one attempt of `--block-attempts`. */
-export const blockAttemptMs = 2000
-
-/** `--block-attempts` as a timeout; 0 means no limit. */
-export const blockTimeoutMs = (attempts: number): number | undefined =>
-  attempts <= 0 ? undefined : attempts * blockAttemptMs
-
 const goalTexts: Readonly<Record<WaitGoal, string>> = {
   loaded: 'to be loaded',
   started: 'to start',

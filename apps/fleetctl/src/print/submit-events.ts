@@ -1,6 +1,6 @@
 /** Prints the progress of submitting units, with the same texts and on the same streams as the original fleetctl. */
 
-import { exitCodes, isInterruption } from '@cluster/cli'
+import { type ConfirmationFlags, confirm, exitCodes, isInterruption } from '@cluster/cli'
 import {
   type SubmitCommandName,
   type SubmitEvent,
@@ -17,7 +17,7 @@ import type { UnitResultCollector } from './results.ts'
 /** Submits the units and prints the progress. @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
   context: FleetContext,
-  results: UnitResultCollector,
+  results: Pick<UnitResultCollector, 'line' | 'note'>,
   options: Omit<SubmitOptions, 'files'>,
 ): Promise<readonly SubmittedUnit[] | number> {
   let exitCode: number = exitCodes.failed
@@ -36,6 +36,21 @@ export async function submitAndPrint(
   return submitted ?? exitCode
 }
 
+/** The dry run of `load` and `start`. Returns the exit code. */
+export async function previewSubmission(
+  context: FleetContext,
+  flags: ConfirmationFlags,
+  options: Omit<SubmitOptions, 'files'>,
+): Promise<number> {
+  const effects: string[] = []
+  const results = { line: (text: string) => void effects.push(text), note() {} }
+  const planned = await submitAndPrint(context, results, { ...options, isDryRun: true })
+  if (typeof planned === 'number') return planned
+  return (await confirm(context, flags, { effects, question: '', isHarmless: true })) ?? exitCodes.done
+}
+
+const plannedVerbs = { create: 'Creates', replace: 'Replaces', keep: 'Keeps' }
+
 const errorPrefixes = {
   submit: 'Error creating units: ',
   load: 'Error loading units: ',
@@ -44,7 +59,7 @@ const errorPrefixes = {
 
 async function printSubmitEvent(
   context: FleetContext,
-  results: UnitResultCollector,
+  results: Pick<UnitResultCollector, 'line' | 'note'>,
   verb: SubmitCommandName,
   event: SubmitEvent,
 ): Promise<void> {
@@ -68,6 +83,10 @@ async function printSubmitEvent(
     }
     case 'daemon-warning':
       return printLogLine(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
+    case 'planned': {
+      const { unit, action, targetState } = event
+      return results.line(`${plannedVerbs[action]} ${unit}${targetState ? `, to be ${targetState}` : ''}`)
+    }
     case 'sent': {
       const { unit, action, targetState } = event
       return results.note(unit, { action, targetState, currentState: 'inactive' })

@@ -11,6 +11,7 @@ import {
 } from '@cluster/cli'
 import { defaultConfigFile, defaultStateDirectory } from '@cluster/fleet-api/internal'
 import type { CommandContext } from '../context.ts'
+import { timeoutFlag } from '../flags.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
 
 /** Where a machine keeps its configuration and its data, and how it is known. */
@@ -25,6 +26,7 @@ export const machineFlags = {
   port: integerFlag({
     help: 'The first of three ports: for store clients, peers, and the API with joins (default 2379)',
   }),
+  timeout: timeoutFlag(120),
 }
 
 export type MachineFlags = FlagValues<typeof machineFlags>

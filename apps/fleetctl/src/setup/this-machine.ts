@@ -10,6 +10,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
+import { timeoutMsOf } from '../flags.ts'
 import { settingsError } from '../print/messages.ts'
 import type { MachineFlags } from './local-command.ts'
 
@@ -70,7 +71,11 @@ export async function readThisMachine(context: CommandContext, flags: MachineFla
       ensureDirectory(join(store, '..'), 0o755)
       await writeFileAtomic(filesBesideStore(store).request, request, { mode: 0o600, fsync: true })
     },
-    fleetd: createFleetdService(context, flags.config === defaultConfigFile && existsSync('/run/systemd/system')),
+    fleetd: createFleetdService(
+      context,
+      flags,
+      flags.config === defaultConfigFile && existsSync('/run/systemd/system'),
+    ),
   }
 }
 
@@ -108,7 +113,7 @@ export function refuseConfiguredStore({ conf, configFile }: ThisMachine): void {
 const invocationLink = '/run/systemd/units/invocation:fleetd.service'
 
 /** @param isManaged false if fleetd has another configuration than the package's, so that the user starts it */
-function createFleetdService({ runProgram, clock, signal }: CommandContext, isManaged: boolean) {
+function createFleetdService({ runProgram, clock, signal }: CommandContext, flags: MachineFlags, isManaged: boolean) {
   const succeeds = async (...args: readonly string[]): Promise<boolean> =>
     isManaged && (await runProgram(['systemctl', '--quiet', ...args], signal)) === 0
   const systemctl = async (...args: readonly string[]): Promise<void> => {
@@ -149,17 +154,20 @@ function createFleetdService({ runProgram, clock, signal }: CommandContext, isMa
     /**
      * Polls this machine's fleetd until `read` gives a value.
      *
-     * @throws FleetctlError after two minutes; the errors of `read` that are not those of the API
+     * @throws FleetctlError after `--timeout`; the errors of `read` that are not those of the API
      */
     async waitFor<Value>(what: string, read: (fleet: FleetClient) => Promise<Value | undefined>): Promise<Value> {
-      const deadlineMs = clock.monotonicMs() + 120_000
+      const deadlineMs = clock.monotonicMs() + (timeoutMsOf(flags) ?? Infinity)
       while (clock.monotonicMs() < deadlineMs) {
         await clock.sleep(500, signal)
         signal.throwIfAborted()
         const value = await ask(read)
         if (value !== undefined) return value
       }
-      throw settingsError(`fleetd did not ${what} within two minutes`, 'it keeps trying; see: journalctl -u fleetd')
+      throw settingsError(
+        `fleetd did not ${what} within ${flags.timeout} s`,
+        'it keeps trying; see: journalctl -u fleetd',
+      )
     },
   }
 }

@@ -3,17 +3,17 @@ import { booleanFlag, type Command, confirmationFlags, exitCodes, outputFlag } f
 import { activateUnits } from '@cluster/fleet-ops'
 import { parseName, resolveName, targetStateByVerb } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
+import { blockFlags, noBlockFlag, replaceFlag, signFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFileWarnings } from '../print/file-warnings.ts'
 import { printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { replaceAndPrint } from '../print/replacement.ts'
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
-import { submitAndPrint } from '../print/submit-events.ts'
+import { previewSubmission, submitAndPrint } from '../print/submit-events.ts'
 
-const applyDefaults = { force: false, name: '', prune: false, restart: false, retry: false, dryRun: false }
+const applyDefaults = { force: false, name: '', prune: false, restart: false, retry: false }
 
 /** As with a unit file, a directory is sent only if the cluster does not have its application, or with `--replace`. */
 async function findDirectoriesToApply(context: FleetContext, args: readonly string[], isReplacing: boolean) {
@@ -33,19 +33,19 @@ export const defineLoadOrStartCommand = (
 ) =>
   defineUnitsCommand({
     ...help,
-    usage: '[--replace] [--no-block | --block-attempts N] NAME|FILE...',
+    usage: '[--replace] [--no-block | --timeout DURATION] NAME|FILE...',
     flags: {
-      blockAttempts: blockAttemptsFlag,
+      ...blockFlags,
       noBlock: noBlockFlag,
       replace: replaceFlag,
       sign: signFlag,
       wait: booleanFlag({ help: 'Wait also for units that an original fleetd was told to start before', hidden: true }),
       output: outputFlag,
-      yes: confirmationFlags.yes,
+      ...confirmationFlags,
     },
     quadlet: 'start',
     run: async (context, { args: given, flags }) => {
-      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+      const timeoutMs = timeoutMsOf(flags)
       const directories = verb === 'start' ? await findDirectoriesToApply(context, given, flags.replace) : []
       for (const path of directories) {
         printStderr(context, `A directory is deployed as an application: fleetctl apply ${path}`)
@@ -53,6 +53,7 @@ export const defineLoadOrStartCommand = (
           ...applyDefaults,
           isCreationConfirmed: true,
           yes: flags.yes,
+          dryRun: flags.dryRun,
           noBlock: flags.noBlock,
           output: flags.output === 'json' ? 'json' : 'text',
           timeout: (timeoutMs ?? 0) / 1000,
@@ -61,6 +62,7 @@ export const defineLoadOrStartCommand = (
       }
       const args = given.filter((arg) => !directories.includes(arg))
       if (args.length === 0) return exitCodes.done
+      if (flags.dryRun) return await previewSubmission(context, flags, { verb, args, replace: flags.replace })
       using results = createUnitResultCollector(context.io, flags.output)
       const units = await submitAndPrint(context, results, {
         verb,

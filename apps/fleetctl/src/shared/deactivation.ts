@@ -1,5 +1,6 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
-import { type Command, exitCodes, outputFlag } from '@cluster/cli'
+
+import { type Command, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
 import { resolveNames, type StopEvent, stopUnits } from '@cluster/fleet-ops'
 import {
   deriveUnitFailureReason,
@@ -8,16 +9,17 @@ import {
   renderFailureReasons,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
+import { blockFlags, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import {
   createUnitResultCollector,
   printUnitState,
   printUnitsNotFound,
   type UnitResultCollector,
 } from '../print/results.ts'
+import { confirmUnits } from './confirm-units.ts'
 
 type Verb = 'stop' | 'unload'
 
@@ -28,17 +30,19 @@ export const defineStopOrUnloadCommand = (
 ) =>
   defineUnitsCommand({
     ...help,
-    usage: '[--no-block | --block-attempts N] NAME...',
-    flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
+    usage: '[--no-block | --timeout DURATION] NAME...',
+    flags: { ...confirmationFlags, ...blockFlags, noBlock: noBlockFlag, output: outputFlag },
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       const named = await resolveNames(context, args)
+      const ended = await confirmUnits(context, flags, verb === 'stop' ? 'Stop' : 'Unload', named.names)
+      if (ended !== undefined) return ended
       const { units } = named
       const names = units.map(({ name }) => name)
       const states = await findUnitStates(fleet, names, signal)
       using results = createUnitResultCollector(io, flags.output)
       const exitCode = await printUnitsNotFound(context, results, named)
-      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+      const timeoutMs = timeoutMsOf(flags)
       const options = { verb, states, onlyIfRunning: named.implied, noBlock: flags.noBlock, timeoutMs }
       const print = createStopPrinter(context, results, verb, timeoutMs)
       let intent: string | undefined

@@ -43,7 +43,7 @@ export function findCertifiedMachines(
 /** Polls the CA until `isDone`, or for `timeoutMs`. Returns its last state either way. */
 async function waitForAuthority(
   context: OpsContext,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
   isDone: (authority: FleetAuthority, elapsedMs: number) => boolean,
 ): Promise<{ readonly isDone: boolean; readonly authority: FleetAuthority }> {
   let last: FleetAuthority | undefined
@@ -81,12 +81,13 @@ export async function waitForRevocations(
   context: OpsContext,
   revoked: readonly string[],
   machines: MachinesById,
+  timeoutMs: number | undefined,
 ): Promise<AuthorityOutcome> {
   const unconfirmed = ({ certificates }: FleetAuthority) =>
     idsOf(certificates.filter((one) => one.hasCurrentCrl !== true))
   const { isDone, authority } = await waitForAuthority(
     context,
-    60_000 + 1000 * revoked.length,
+    timeoutMs,
     (state, elapsedMs) =>
       !state.revoking.some((id) => revoked.includes(id)) &&
       (elapsedMs > confirmationMs || !unconfirmed(state).some((id) => isUp(id, machines))),
@@ -103,7 +104,7 @@ function isUp(id: string, machines: MachinesById): boolean {
 export async function renewCertificates(
   context: OpsContext,
   machines: MachinesById,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
 ): Promise<AuthorityOutcome> {
   await context.fleet.renewCertificates(context.signal)
   const renewing = ({ certificates }: FleetAuthority) => idsOf(certificates.filter((one) => one.isRenewing === true))
@@ -119,7 +120,7 @@ export async function renewCertificates(
  * Replaces the CA by one that is made now, and waits for the end. A rotation that is in progress is finished first: its
  * new CA may be known to a member that has been revoked since. After a timeout, the current rotation goes on by itself.
  */
-export async function rotateAuthority(context: OpsContext, timeoutMs: number): Promise<AuthorityOutcome> {
+export async function rotateAuthority(context: OpsContext, timeoutMs: number | undefined): Promise<AuthorityOutcome> {
   const { fleet, signal } = context
   const rotate = async (): Promise<AuthorityOutcome> => {
     const next = await fleet.rotateAuthority(signal)

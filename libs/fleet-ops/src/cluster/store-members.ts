@@ -13,7 +13,7 @@ import { hostNames, type MachinesById } from './machine-label.ts'
  */
 export const pollStoreMembership = (
   context: OpsContext,
-  { retries = true } = {},
+  { retries, timeoutMs }: { readonly retries: boolean; readonly timeoutMs: number | undefined },
 ): AsyncIterable<FleetStoreMembership> =>
   poll<FleetStoreMembership>(context, {
     async *attempt() {
@@ -24,6 +24,7 @@ export const pollStoreMembership = (
     isRetryable: (error) => retries && isClusterError(error),
     firstPauseMs: 500,
     pauseMsMax: 500,
+    timeoutMs,
   })
 
 /** Derives a machine's peer URL, with the scheme and port of the existing members. A URL argument is used as given. */

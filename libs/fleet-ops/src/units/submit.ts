@@ -41,6 +41,8 @@ export type SubmitOptions = {
   readonly replace?: boolean | undefined
   /** With `start` and `replace`: send no text that would restart several copies at once, but leave it to the caller. */
   readonly isRolling?: boolean | undefined
+  /** Check everything, yield a `planned` event for each unit, and send nothing. The result is then empty. */
+  readonly isDryRun?: boolean | undefined
 }
 
 /** The target state that each of the commands `submit`, `load` and `start` sets. */
@@ -126,6 +128,11 @@ async function* send(
     const unit = nameOf(step)
     const verb = command.verb === 'start' && loadOnly.has(unit) ? 'load' : command.verb
     const targetState: TargetState = targetStateByVerb[verb]
+    if (command.isDryRun) {
+      const isUnchanged = step.kind === 'keep' && !needsRetarget(step.unit, verb)
+      yield { kind: 'planned', unit, action: step.kind, targetState: isUnchanged ? undefined : targetState }
+      continue
+    }
     const replaces = rolling.has(unit) ? remote.get(unit) : undefined
     if (replaces !== undefined) {
       const { options } = step.kind === 'keep' ? step.unit : step
