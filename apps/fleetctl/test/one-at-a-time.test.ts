@@ -44,18 +44,6 @@ async function threeCopies(file: string, ...fleet: string[]) {
   return { world, seen, versions, gapsMs }
 }
 
-/** Types the commands that follow "To go back:". */
-async function goBack(world: World, stderr: string): Promise<void> {
-  const lines = stderr.split('To go back:\n  mkdir -p previous\n')[1]?.trim().split('\n') ?? []
-  expect(lines).toHaveLength(2)
-  for (const line of lines) {
-    const [command = '', file] = line.trim().replace('fleetctl ', '').split(' > ')
-    const { exit, stdout } = await run(world, command)
-    expect(exit).toBe(0)
-    if (file !== undefined) world.files.set(file, stdout)
-  }
-}
-
 describe.each([
   ['instances', 'web@.service', instances, []],
   ['a global unit', 'edge.service', 'edge', ['Global=true']],
@@ -79,20 +67,21 @@ describe.each([
     const { exit, stderr } = await run(world, `start --replace ${names}`)
     expect([exit, versions()]).toEqual([1, ['bad', 'v1', 'v1']])
     expect(stderr).toContain('it did not stay ready for 5 s')
-    expect(stderr).toMatch(
-      /^Replaced: (web@1.service. Not replaced: web@2.service, web@3.service|edge.service on m1. Not replaced: edge.service on its other machines).$/m,
-    )
+    expect(stderr).toMatch(/^Not replaced: (web@2.service web@3.service|edge.service on the remaining machines).$/m)
     expect([(await run(world, `start --replace ${names}`)).exit, versions()]).toEqual([1, ['bad', 'v1', 'v1']])
-    await goBack(world, stderr)
+    world.files.set(file, version('v1', ...fleet))
+    expect(await run(world, `start --replace ${names}`)).toMatchObject({ exit: 0 })
     expect(versions()).toEqual(['v1', 'v1', 'v1'])
     expect(seen.starts.filter(({ id }) => id !== first)).toEqual([])
   })
 
-  it('after Ctrl-C the same command goes on where it was', async () => {
+  it('after Ctrl-C the leader goes on, and the same command follows it again', async () => {
     const { world, versions, seen } = await threeCopies(file, ...fleet, 'MinReadySec=1')
     world.files.set(file, version('v2', ...fleet, 'MinReadySec=1'))
     const interrupted = await run(world, `start --replace ${names}`, { interruptAfterMs: 1000 })
-    expect(interrupted).toMatchObject({ exit: 130, stderr: expect.stringContaining('Not replaced: ') })
+    expect(interrupted).toMatchObject({ exit: 130, stderr: expect.stringContaining('Your request stands') })
+    await advance(world, 500)
+    expect(versions()).toEqual(['v2', 'v2', 'v1'])
     expect([(await run(world, `start --replace ${names}`)).exit, versions()]).toEqual([0, ['v2', 'v2', 'v2']])
     expect(seen.starts).toHaveLength(3)
   })
@@ -114,7 +103,6 @@ describe.each([
       const { world, seen, gapsMs } = await threeCopies(file, ...fleet, ...budget)
       expect(await run(world, `restart ${names}`)).toMatchObject({ exit: 0 })
       expect(gapsMs().map((ms) => ms >= 5000)).toEqual([true, true])
-      expect(world.api.requests.includes('requestStep')).toBe(budget.length > 0)
       await advance(world, 6000)
       seen.starts.length = 0
       const { meanwhile } = world
@@ -124,7 +112,9 @@ describe.each([
       }
       const { exit, stderr } = await run(world, `restart ${names}`)
       expect([exit, seen.starts.map(({ id }) => id)]).toEqual([1, [first]])
-      expect(stderr).toMatch(/Not restarted: web@2.service web@3.service|was not restarted on 2 machines/)
+      expect(stderr).toMatch(
+        /Not restarted: web@2.service web@3.service|Not restarted: edge.service on the remaining machines/,
+      )
     },
   )
 })
@@ -145,6 +135,21 @@ it('restart waits while another member uses up the budget; a single restart and 
   // The broken member is restarted first, wherever it is named.
   seen.starts.length = 0
   expect([(await run(world, `restart ${instances}`)).exit, seen.starts[0]?.id]).toEqual([0, second])
+})
+
+it('start --replace waits while another instance uses up the budget, also with --no-block, but not with --force', async () => {
+  const { world, versions } = await threeCopies('web@.service', 'MaxUnavailable=1')
+  const { systemd } = world.cluster.machine(second)
+  systemd.failNextStart('web@2.service')
+  systemd.crash('web@2.service')
+  await advance(world)
+  world.files.set('web@.service', version('v2', 'MaxUnavailable=1', 'MinReadySec=1'))
+  expect(await run(world, 'start --replace --no-block web@1')).toMatchObject({ exit: 0 })
+  const waited = await run(world, 'start --replace --block-attempts 1 web@1 web@3')
+  expect(waited).toMatchObject({ exit: 1, stderr: expect.stringMatching(/waits: .*web@2.*\n.*--force/) })
+  expect(versions()).toEqual(['v1', '', 'v1'])
+  expect(await run(world, 'start --replace --force web@1 web@3')).toMatchObject({ exit: 0 })
+  expect(versions()).toEqual(['v2', '', 'v2'])
 })
 
 it('a global unit leaves a machine that its new text excludes', async () => {

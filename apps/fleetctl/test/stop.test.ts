@@ -1,6 +1,6 @@
 /** What stop, unload, destroy and restart make of units, with machines of ours. */
 import { describe, expect, it } from 'vitest'
-import { advance, createWorld, first, fleetctlIn, loseMachine, second, third, type World } from './world.ts'
+import { advance, createWorld, first, fleetctlIn, loseMachine, second, type World } from './world.ts'
 
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/sleep 1\n${lines.join('\n')}\n`
 
@@ -224,21 +224,6 @@ describe('restart', () => {
       stderr: expect.stringMatching(/ INFO fleetctl: Unit\(a\.service\) was restarted\.\n$/),
     })
     expect(changes(world)).toEqual(['ORDER a.service restart'])
-  })
-
-  it('of a global unit goes machine by machine', async () => {
-    const world = await started({ 'g.service': service('[X-Fleet]', 'Global=true') })
-    const { exit, stdout } = await fleetctlIn(world, ['restart', 'g'])
-    expect([exit, stdout.split('\n')]).toEqual([0, expect.objectContaining({ length: 4 })])
-    expect(changes(world)).toEqual([first, second, third].map((machine) => `ORDER g.service restart ${machine}`))
-  })
-
-  it('of a global unit leaves the other machines alone when it does not come back on one', async () => {
-    const world = await started({ 'g.service': service('[X-Fleet]', 'Global=true') })
-    world.cluster.machine(first).systemd.failNextStart('g.service')
-    const { exit, stderr } = await fleetctlIn(world, ['restart', 'g'])
-    expect([exit, changes(world)]).toEqual([1, [`ORDER g.service restart ${first}`]])
-    expect(stderr).toContain('g.service was not restarted on 2 machines.\n')
   })
 
   it('of what cannot restart is a failure; the others restart', async () => {

@@ -44,7 +44,7 @@ it('failed requests with long paths do not displace the entry of a change', asyn
   const long = '"'.repeat(16_000)
   // One user's open requests, whose clients hang up together.
   for (let count = 0; count < 256; count++) audit({ user: 'ann', method: 'PUT', path: long, status: 500, rule: long })
-  const longestPath = `/fleet/v1/units/${'%61'.repeat(247)}.service/machine-text`
+  const longestPath = `/fleet/v1/units/${'%61'.repeat(247)}.service/step-request`
   audit({ user: 'ann', method: 'PUT', path: longestPath, status: 204, rule: 'role deployer may submit' })
   await flush()
   expect(readFileSync(path, 'utf8').includes(longestPath)).toBe(true)

@@ -21,6 +21,7 @@ import {
   parseLabelChanges,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'
 import {
@@ -234,7 +235,7 @@ async function stop(given: OpsContext, cluster: Cluster, names: readonly string[
 
 const restartTimeoutMs = 300_000
 
-/** A rolling restart is a series of requests. It is accepted with the first, and goes on while the session is open. */
+/** A restart is accepted with its first request. It goes on to the next group only while the session is open. */
 function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
   return new Promise((resolve) => {
     let progress: Progress = asked()
@@ -248,10 +249,10 @@ function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
         restartUnits(context, units, { timeoutMs: restartTimeoutMs, onlyIfRunning }),
         (event) => {
           onEvent(event)
-          if (event.kind === 'step-waits') progress = asked(`${event.unit} waits: ${event.text}`)
+          if (event.kind === 'step-waits') progress = asked(`${event.unit} waits: ${event.wait.message}`)
           if (event.kind !== 'restart-begun') return
           remaining = event.remaining
-          if (names.length > 1) progress = asked(`${names.length - remaining.length} of ${names.length}: ${event.unit}`)
+          if (names.length > 1) progress = asked(`restarting ${groupOf(event.unit)}`)
         },
       )
       return isDone ? undefined : lines()

@@ -1,6 +1,7 @@
 /** Saves the text of a unit. */
 import { type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
-import { isTemplate } from '@cluster/fleet-ops/internal'
+import { isGlobalUnit, isTemplate } from '@cluster/fleet-ops/internal'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
 import type { Action, ActionResult } from './actions.ts'
 
 /**
@@ -13,8 +14,14 @@ export async function submitUnit(
   { unit, text, baseHash }: Extract<Action, { kind: 'submit' }>,
 ): Promise<ActionResult> {
   const targetState = baseHash === undefined && !isTemplate(unit) ? 'launched' : undefined
+  const isRolling = isGlobalUnit(unit, readOptionsOrEmpty(text)) || undefined
   try {
-    await fleet.putUnit(unit, { text, targetState, onlyIf: baseHash === undefined ? 'absent' : { hash: baseHash } })
+    await fleet.putUnit(unit, {
+      text,
+      targetState,
+      isRolling,
+      onlyIf: baseHash === undefined ? 'absent' : { hash: baseHash },
+    })
     return { kind: 'accepted' }
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 412) throw error

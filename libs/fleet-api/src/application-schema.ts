@@ -2,10 +2,10 @@
  * The entities of applications, which the original fleet does not have. `@cluster/rollout` documents the fields of
  * revisions and plans; the compiler checks in the handlers that both agree.
  */
-import { instanceFailureSchema, revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
+import { revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
-import { unitReason } from './schema.ts'
+import { updateFailure as failure, unitReason } from './schema.ts'
 import { unitStatusKinds } from './unit-status.ts'
 import { type DecodedValue, isDryRun, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
 
@@ -127,10 +127,6 @@ export const plan = wireObject({
 
 /** Extension: what an `apply`, a rollback or a change of a count does to each unit, and why it is refused, if it is. */
 export type ApplicationPlan = DecodedValue<typeof plan>
-
-const failure = v.optional(
-  v.object({ unit: text, machine: optionalText, reason: withMessage(instanceFailureSchema), log: optionalTexts }),
-)
 
 const recordFields = {
   number: count,

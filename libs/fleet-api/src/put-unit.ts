@@ -19,12 +19,16 @@ export type UnitChange = {
    * not exist. Otherwise `fleet-api/refused` is thrown, with status 412. An original fleetd ignores the condition.
    */
   readonly onlyIf?: { readonly hash: string } | 'absent' | undefined
+  /** Have the leader replace a running unit in steps, one instance of its group at a time. `MaxUnavailable=` implies it. */
+  readonly isRolling?: boolean | undefined
+  /** For those steps, instances that are unavailable already do not count against the budget. */
+  readonly isForced?: boolean | undefined
 }
 
 export async function putUnit(
   caller: RouteCaller,
   name: string,
-  { text, options, targetState, onlyIf, ...unknown }: UnitChange,
+  { text, options, targetState, onlyIf, isRolling, isForced, ...unknown }: UnitChange,
   signal: AbortSignal | undefined,
 ): Promise<PutUnitResult> {
   const [field] = Object.keys(unknown)
@@ -32,11 +36,16 @@ export async function putUnit(
   if (text !== undefined && options !== undefined) throw invalidChange(name, 'both "text" and "options"')
   if (text !== undefined) {
     const headers = conditionHeaders(onlyIf)
-    const reply = await caller.send(eagerRoutes.putUnitText, { name, input: { text, targetState }, headers, signal })
+    const reply = await caller.send(eagerRoutes.putUnitText, {
+      name,
+      input: { text, targetState, isRolling, isForced },
+      headers,
+      signal,
+    })
     return reply.decode(eagerRoutes.putUnitText.reply, reply.body)
   }
   try {
-    return await putOptions(caller, name, { options, targetState, onlyIf }, signal)
+    return await putOptions(caller, name, { options, targetState, onlyIf, isRolling, isForced }, signal)
   } catch (error) {
     const isMissing = options === undefined && isFleetApiError(error) && error.answer?.message === noContent
     const inherited = isMissing ? await templateOptions(caller, name, signal) : undefined

@@ -74,13 +74,18 @@ const originalRoutes = {
         'The whole content; absent: it stays as it is',
         v.optional(limitedArray(schema.unitOption, unitOptionsMax)),
       ),
+      ...schema.replacementFields,
     }),
     bodyBytesMax: unitBodyBytesMax,
     reply: withOpenApiDescription(
       'Extension, sent only for "Prefer: return=representation"',
       v.optional(schema.putUnitResultSchema),
     ),
-    statuses: { 201: 'Created, or replaced', 204: 'Only the target state was set' },
+    statuses: {
+      201: 'Created, or replaced',
+      202: 'The leader will replace it in steps',
+      204: 'Only the target state was set',
+    },
     isOriginal: true,
   }),
   deleteUnit: route('DELETE', '/fleet/v1/units/{name}', 'run', {
@@ -126,19 +131,13 @@ export const eagerRoutes = {
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file; takes the same conditions',
     isIdempotent: true,
-    body: wireObject({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: unitText }),
-    bodyBytesMax: unitBodyBytesMax,
-    reply: schema.putUnitResultSchema,
-  }),
-  /** Gives a global unit another content on one machine, until the next `putUnit` with content. */
-  putMachineText: route('PUT', '/fleet/v1/units/{name}/machine-text', 'run', {
-    summary: 'Replace the content of a global unit on one machine',
-    isIdempotent: true,
     body: wireObject({
-      machineId: withWireName('machineID', schema.machineIdSchema()),
-      options: limitedArray(schema.unitOption, unitOptionsMax),
+      targetState: withWireName('desiredState', v.optional(schema.targetState)),
+      text: unitText,
+      ...schema.replacementFields,
     }),
     bodyBytesMax: unitBodyBytesMax,
+    reply: schema.putUnitResultSchema,
   }),
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {

@@ -3,7 +3,7 @@
  * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
-import { stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
+import { instanceFailureSchema, stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import { unitFailureKinds } from '@cluster/unit-file'
@@ -79,9 +79,17 @@ export const unit = wireObject({
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
 export type FleetUnit = DecodedValue<typeof unit>
 
+const isForced = withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count')
+
+/** Extension: how a running unit gets a new text. */
+export const replacementFields = {
+  isRolling: withWireName('rolling', v.optional(v.boolean()), 'Replace it in steps even without MaxUnavailable='),
+  isForced,
+}
+
 export const putUnitResultSchema = wireObject({
   hash: withOpenApiDescription("SHA-1 of the unit's content, as its states have it", optionalString),
-  kind: v.picklist(['created', 'replaced', 'updated']),
+  kind: v.picklist(['created', 'replaced', 'requested', 'updated']),
   warningKinds: withOpenApiDescription(
     'A stable code for each of the warnings, in the same order',
     v.optional(stringArray),
@@ -91,7 +99,8 @@ export const putUnitResultSchema = wireObject({
 
 /**
  * The result of `putUnit`. `updated`: only the target state was set. `hash` identifies the unit file in published unit
- * states. An original fleetd gives no hash, and says `created` for `replaced`.
+ * states. An original fleetd gives no hash, and says `created` for `replaced`. `requested`: the unit keeps its text
+ * until the leader takes its step; `listSteps` shows the request.
  */
 export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
 
@@ -359,19 +368,18 @@ export const machineCordon = wireObject({
 export type FleetCordon = DecodedValue<typeof machineCordon>
 
 const invalidStepRequest = 'expect an object with "move" or "restart" under "kind"'
-const requestKind = v.picklist(['move', 'restart'], invalidStepRequest)
 
 export const stepRequest = wireObject(
   {
-    kind: requestKind,
+    kind: v.picklist(['move', 'restart'], invalidStepRequest),
     machineId: withWireName(
       'machineID',
       v.optional(machineIdSchema()),
-      "restart: the machine of a global unit's member",
+      'restart: one machine of a global unit; absent: each in turn',
     ),
     to: withOpenApiDescription('move: the ID of the new machine; absent: any that fits', v.optional(machineIdSchema())),
     isDryRun,
-    isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
+    isForced,
     leavesData: withWireName(
       'leaveData',
       v.optional(v.boolean()),
@@ -393,7 +401,17 @@ export const stepRequestResult = wireObject({
   ),
 })
 
+export const updateFailure = v.optional(
+  v.object({
+    unit: v.string(),
+    machine: v.optional(v.string()),
+    reason: withMessage(instanceFailureSchema),
+    log: v.optional(stringArray),
+  }),
+)
+
 const stepFields = {
+  kind: v.picklist(['update', 'move', 'restart']),
   unit: v.string(),
   machineId: withWireName('machineID', optionalString, "The machine that a unit leaves, or of a global unit's member"),
   to: optionalString,
@@ -405,13 +423,13 @@ export const steps = wireObject({
   groups: v.array(
     wireObject({
       group: withOpenApiDescription('A template, or a single unit', v.string()),
-      steps: v.array(wireObject({ kind: v.picklist(['update', 'move', 'restart']), ...stepFields, cause })),
+      steps: v.array(wireObject({ ...stepFields, cause })),
       waitsFor: withOpenApiDescription("Why the group's next step waits", v.optional(withMessage(stepWaitSchema))),
     }),
   ),
   requests: withOpenApiDescription(
-    'Not yet turned into steps',
-    v.array(wireObject({ kind: requestKind, ...stepFields, cause: optionalString })),
+    'A move until its step begins; others until their instances have passed. One with "failure" has halted',
+    v.array(wireObject({ ...stepFields, cause: optionalString, failure: updateFailure })),
   ),
   transitions: withOpenApiDescription(
     'Units that a move or restart took away while they were ready, and new spares and instances, until ReadyTimeoutSec=',

@@ -2,6 +2,7 @@
 
 import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
+import { renderUpdateFailure } from './applications/outcome-text.ts'
 import type { DrainEvent } from './cluster/drain.ts'
 import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import type { SubmissionError } from './units/submission.ts'
@@ -105,6 +106,16 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
       return refused(`cannot stop ${event.unit}: fleet did not start it`)
     case 'restart-stop-timed-out':
       return new FleetOpsError('fleet-ops/timeout', `${event.unit} did not stop in time`, { hint: 'start it again' })
+    case 'steps-halted':
+      return new FleetOpsError('fleet-ops/start-failed', renderUpdateFailure(event.failure).join('\n  '))
+    case 'steps-pending':
+      return new FleetOpsError(
+        'fleet-ops/timeout',
+        `the ${event.request} of ${event.units.join(', ')} is not done yet`,
+        { hint: 'the leader goes on with it' },
+      )
+    case 'request-dropped':
+      return new FleetOpsError('fleet-ops/withdrawn', `${event.unit} was stopped or changed, or has lost its machine`)
     case 'withdrawn':
       return new FleetOpsError('fleet-ops/withdrawn', `another client stopped or destroyed ${event.unit}`)
     case 'unschedulable': {

@@ -1,5 +1,5 @@
 /** The events that operations on units yield. `unit` is always the unit's name. */
-import type { FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api/browser'
+import type { FleetSteps, FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
 import type { FleetSnapshot } from './cluster/read-snapshot.ts'
 import type { PlacementDiagnosis } from './explain/why.ts'
@@ -67,20 +67,29 @@ export type StartEvent =
   | UnitEvent<'start-finished', { results: readonly MachineStartResult[]; source: UnitSource }>
   /** The last event of a wait. The machines keep trying to start the units that timed out. */
   | { readonly kind: 'start-wait-ended'; readonly timedOut: readonly AwaitedUnit[] }
+  | StepEvent
 
-export type ReplaceEvent =
-  | StartEvent
-  /** The new text was sent. With `machineId`, only that machine of a global unit has it. */
-  | UnitEvent<'replaced', { machineId?: string }>
-  | UnitEvent<'machine-passed', { machineId: string }>
-  /** The machine's fleetd has not taken the text that was sent for it alone. */
-  | UnitEvent<'machine-text-ignored', { machineId: string }>
+type StepRequestKind = 'update' | 'restart'
+
+/** The events of a wait for the leader, which replaces or restarts instances one at a time. */
+export type StepEvent =
+  | UnitEvent<'step-waits', { wait: NonNullable<FleetSteps['groups'][number]['waitsFor']> }>
+  /** The request has ended without effect: the unit was stopped, has lost its machine, or has got another text. */
+  | UnitEvent<'request-dropped'>
+  /** An instance has failed, so the leader leaves `skipped` alone, and the remaining machines of a global unit. */
+  | {
+      readonly kind: 'steps-halted'
+      readonly request: StepRequestKind
+      readonly failure: NonNullable<FleetSteps['requests'][number]['failure']>
+      readonly isGlobal: boolean
+      readonly skipped: readonly string[]
+    }
+  /** The wait is over, but the requests of these units stay in effect. */
+  | { readonly kind: 'steps-pending'; readonly request: StepRequestKind; readonly units: readonly string[] }
 
 /** What `restartUnits` yields: the events of a start, and those that only a restart has. */
 export type RestartEvent =
   | StartEvent
-  /** The group's budget does not allow the restart yet. */
-  | UnitEvent<'step-waits', { text: string }>
   /** The unit is on no machine, so it is skipped. */
   | UnitEvent<'not-restartable', { stored: FleetUnit }>
   /** If this restart fails, the units in `remaining` are left alone. */
@@ -91,9 +100,6 @@ export type RestartEvent =
   /** A global unit cannot be restarted machine by machine if any of its machines runs an original agent. */
   | UnitEvent<'global-restart-unsupported'>
   | UnitEvent<'on-no-machine'>
-  | UnitEvent<'machine-restarted', { machineId: string }>
-  /** A global unit failed on one machine, so these machines were left alone. */
-  | UnitEvent<'machines-skipped', { machineIds: readonly string[] }>
   /** `wasRunning`: the unit is not global, and was stopped first. */
   | UnitEvent<'restart-finished', { wasRunning: boolean }>
 

@@ -217,7 +217,7 @@ function submitText({ context, name }: Call, verb: 'submit' | 'start', text: str
   if (text !== undefined && (isGlobPattern(name) || name.includes('/')))
     throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
   const files = createMemoryFileReader(new Map(text === undefined ? [] : [[withDefaultServiceSuffix(name), text]]))
-  return submitUnits(context, { verb, args: [name], files, replace: text !== undefined })
+  return submitUnits(context, { verb, args: [name], files, replace: text !== undefined, isRolling: true })
 }
 
 async function* submit(call: Call, text: string): OperationEvents<FleetOpsEvent> {

@@ -27,7 +27,15 @@ export { type FleetSnapshot, readSnapshot } from './cluster/read-snapshot.ts'
 export type { OpsContext } from './context.ts'
 export type { DrainProgress } from './effects/drain.ts'
 export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
-export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
+export type {
+  MachineStartResult,
+  OperationEvents,
+  RestartEvent,
+  StartEvent,
+  StepEvent,
+  StopEvent,
+  SubmitEvent,
+} from './events.ts'
 export type { MachinePlacementReason, PlacementReasonGroup } from './explain/machine-reasons.ts'
 export type { UnprotectedUnit } from './explain/unit-data.ts'
 export {

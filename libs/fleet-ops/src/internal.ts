@@ -65,7 +65,6 @@ export {
 export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
 export { drainProgress } from './effects/drain.ts'
 export { failureEventToError } from './errors.ts'
-export type { ReplaceEvent } from './events.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export { expandPlacementReasons, groupBy, groupPlacementReasons } from './explain/machine-reasons.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
@@ -107,7 +106,6 @@ export {
   machinesWithUnit,
 } from './units/lookup.ts'
 export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
-export { replaceUnits } from './units/replace.ts'
 export {
   requireApplicationName,
   requireNames,

@@ -137,8 +137,8 @@ it('submit does not replace a launched unit', async () => {
 it('restart resolves with a new invocation, and does a global unit one machine at a time', async () => {
   const { cluster, fleet, wait } = await setUp()
   const before = await wait(fleet.start('agent', service('/bin/agent', '[X-Fleet]', 'Global=true')))
-  const restarted: string[] = []
-  const onEvent = (event: FleetOpsEvent) => void (event.kind === 'machine-restarted' && restarted.push(event.machineId))
+  const restarted: unknown[] = []
+  const onEvent = (event: FleetOpsEvent) => void (event.kind === 'reached' && restarted.push(event.machineId))
   const after = await wait(fleet.restart('agent', { onEvent }))
   expect(restarted).toEqual(cluster.machines.map(({ id }) => id))
   for (const [index, { report }] of after.entries())

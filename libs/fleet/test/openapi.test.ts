@@ -104,12 +104,6 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/units/{name}/log', 'a.service'],
   ['PUT', '/fleet/v1/units/{name}/order', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/events'],
-  [
-    'PUT',
-    '/fleet/v1/units/{name}/machine-text',
-    'a.service',
-    { machineID: machineIdAt(0), options: parseUnitOptions(sleepServiceText()) },
-  ],
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],

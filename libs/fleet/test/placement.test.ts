@@ -81,7 +81,7 @@ it.each([
   [{ kind: 'move' }, 'nobody.service', 404],
   [{ kind: 'restart' }, 'nobody.service', 404],
   [{ kind: 'update' }, 'a.service', 400],
-  [{ kind: 'restart' }, 'all.service', 400],
+  [{ kind: 'restart', machineID: 'nowhere' }, 'all.service', 409],
   [{ kind: 'move' }, 'all.service', 409],
   [{ kind: 'move' }, 'a.service', 409],
   [{ kind: 'move', to: 'nowhere' }, 'a.service', 409],

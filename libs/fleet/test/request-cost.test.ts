@@ -199,12 +199,7 @@ describe('stored data', () => {
     const [{ api }, options] = [start(), readOptionsOrEmpty(text)]
     const put = ({ path, method }: Route, body: object) =>
       createApiRequest(method, path.replace('{name}', 'a.service'), body)
-    const requests = [
-      putText('a.service', text),
-      put(routes.putUnit, { options }),
-      put(routes.putMachineText, { machineID: 'm', options }),
-      commit([text]),
-    ]
+    const requests = [putText('a.service', text), put(routes.putUnit, { options }), commit([text])]
     for (const request of requests) expect((await api(request)).body).toContain(message)
   })
 

@@ -1,5 +1,6 @@
 /** A step makes one member of a group unavailable on purpose, and lasts until that member has passed. */
 import { parseFleetName } from '@cluster/unit-file/internal'
+import type { UpdateFailure } from './application.ts'
 import type { StepCause } from './facts/cause.ts'
 import type { StepWait } from './facts/wait.ts'
 
@@ -51,12 +52,16 @@ export type GroupSteps = {
 
 /** An operator's request for a step. */
 export type StepRequest = {
-  readonly kind: 'move' | 'restart'
-  /** `move`: the machine that the unit is on. `restart`: the machine of a global unit's member. */
+  readonly kind: Step['kind']
+  /** `move`: the machine that the unit is on. `restart`: one machine of a global unit; absent for all. */
   readonly machine?: string | undefined
   readonly to?: string | undefined
   /** `restart`: the ID of its order, which the leader adds. */
   readonly order?: string | undefined
+  /** `update`: the hash of the new text. */
+  readonly hash?: string | undefined
+  /** `update`, `restart`: the failure in the group that has halted the request. It then causes no further step. */
+  readonly failure?: UpdateFailure | undefined
   /** `--force`: members that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
   /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */

@@ -93,6 +93,8 @@ export function createFakeCluster() {
     isAnyMachineMissing: () => [...machines.values()].includes('missing'),
     machinesOf,
     home: () => undefined,
+    text: () => undefined,
+    reasonToLeave: () => undefined,
     canMove: (unit, { avoid = [] }) =>
       !units.get(unit)?.text.includes('Sticky=yes') && usable([...avoid, units.get(unit)?.machine]).length > 0,
     canPlace: () => state.hasRoom,

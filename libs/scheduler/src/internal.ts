@@ -11,10 +11,18 @@ export { isTargetState, targetStates } from './model.ts'
 export { agentKeys, readPlacementSettings } from './placement-settings.ts'
 export { createPlannerYielding } from './planner.ts'
 export { planRebalanceYielding } from './rebalance/plan-rebalance.ts'
-export { hasRequiredLabels, matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
+export { differInLabels, hasRequiredLabels, matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export { renderBrakeReason } from './rules/brake.ts'
-export { deriveConstraints, indexCompanions, ownHomeOf, replacedMachineId } from './rules/constraints.ts'
+export { isReplacing } from './rules/conflict.ts'
+export {
+  deriveConstraints,
+  indexCompanions,
+  ownHomeOf,
+  replacedMachineId,
+  runsWithBudget,
+} from './rules/constraints.ts'
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
 export { hasMetadata, metadataWarnings } from './rules/metadata.ts'
 export { amountTexts, type Excess, findExcesses } from './rules/resources.ts'
+export { belongsOn } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

@@ -83,6 +83,8 @@ export type UnitConstraints = {
   /** The unit stays on its drained machine until `move` takes it away. */
   readonly isHeld?: true | undefined
   readonly move?: UnitMove | undefined
+  /** A new text has changed the labels that the unit requires. Its budget does not keep it on a machine without them. */
+  readonly requiresNewLabels?: true | undefined
   /** A temporary instance, which `Spread=` does not count. */
   readonly isSpare?: true | undefined
 }

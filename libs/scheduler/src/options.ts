@@ -20,7 +20,7 @@ export type CheckedOptions = {
 }
 
 const policyKeys = Object.keys(defaultPolicy) as readonly (keyof Policy)[]
-export const plannerOptionKeys = ['policy', 'filters', 'scores'] as const
+export const plannerOptionKeys = ['policy', 'filters', 'scores', 'defersPlannedMoves'] as const
 
 /** @throws SchedulerError scheduler/invalid-option */
 export function checkOptions<UnitData, MachineData>(
@@ -76,7 +76,7 @@ export function checkOptions<UnitData, MachineData>(
       failure = undefined
       if (error !== undefined) throw error
     },
-    given: { policy, filters: [...filters], scores: [...scores] },
+    given: { ...given, policy, filters: [...filters], scores: [...scores] },
   }
 }
 

@@ -80,7 +80,7 @@ const constrainedUnit = fc
       fc.record({
         hasKeys: fc.constant(true),
         keepsData: fc.constant(false),
-        hasBudget: fc.constant(false),
+        hasBudget: fc.boolean(),
         spread: seldom(fc.constantFrom('machine', 'az')),
         ports: rarely(fc.constantFrom('80/tcp', '80/udp')),
         publishedPorts: fc.subarray(['80/tcp', '127.0.0.1:80/tcp', '10.0.0.1:80/tcp'], { maxLength: 1 }),

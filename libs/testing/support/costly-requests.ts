@@ -106,7 +106,6 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   changeMetadata: () => [{ body: times(10_000, (at) => ({ op: 'add', path: `/m${at}/metadata/k`, value: 'v' })) }],
   putUnit: () => [{ body: { options: options(80_000) } }, { body: { desiredState: 'loaded' }, headers: manyTags }],
   putUnitText: () => [3200, 800_000].flatMap(unitTexts).map((text) => ({ body: { text }, headers: manyTags })),
-  putMachineText: () => [{ body: { machineID: 'm', options: options(80_000) } }],
   why: fixed({ query: 'all=true' }),
   order: fixed({ body: { kind: 'restart' } }),
   requestStep: fixed({ body: { kind: 'move' } }),

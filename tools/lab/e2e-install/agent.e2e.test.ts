@@ -107,7 +107,7 @@ it.each([
   )
   expect(failed).toMatch(/did not stay ready for 5 s[\s\S]*#1\n$/)
   expect(await running()).toEqual(['7001'])
-  await sh(failed.split('To go back:\n')[1] ?? 'false')
+  await sh(`${write('/bin/sleep 7001')}; fleetctl start --replace ${names}`)
   expect(await running()).toEqual(['7001', '7001'])
   await sh(`${write('/bin/sleep 7002')}; fleetctl start --replace ${names}; fleetctl restart ${names}`)
   expect(await running()).toEqual(['7002', '7002'])

@@ -35,7 +35,7 @@ it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (
 })
 
 it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(21)
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(19)
   expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
 })
 
@@ -65,6 +65,26 @@ it('all reports agree about a unit that keeps crashing', () =>
     fleetctl apply --yes shop/
     sleep 35
     check
+  `))
+
+it('a removed label moves instances within their budget', () =>
+  expectNoFailure(`
+    cluster machines=2
+    write units/api@.service MaxUnavailable=1 MachineMetadata=pool=a
+    write units/announce@.service
+    write units/ledger.service
+    fleetctl start units/api@1.service units/api@2.service units/api@3.service units/announce@1.service units/announce@2.service units/announce@3.service units/ledger.service
+    fleetctl machine label --yes @api pool-
+  `))
+
+it('a replacement waits while a lost instance uses up the budget', () =>
+  expectNoFailure(`
+    write units/api@.service Port=auto MaxUnavailable=1 Conflicts=api@*.service
+    fleetctl start units/api@1.service units/api@2.service units/api@3.service
+    power-off @api@3
+    sleep 20
+    edit units/api@.service version=2
+    fleetctl start --replace units/api@1.service units/api@2.service
   `))
 
 it('a unit that moves while its machine loads it starts only at its new place', () =>

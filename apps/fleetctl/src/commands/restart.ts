@@ -126,15 +126,8 @@ function createRestartPrinter(context: FleetContext, results: UnitResultCollecto
         results.note(event.unit, { action: 'failed', reason })
         return printStderr(context, `Unable to restart global unit ${event.unit}: ${reason}`)
       }
-      case 'step-waits':
-        return printStderr(context, `${event.unit} waits: ${event.text}`, 'To continue anyway, run it with --force.')
       case 'on-no-machine':
         return printStderr(context, `${event.unit} is on no machine`)
-      case 'machine-restarted':
-        results.note(event.unit, { action: 'restarted', targetState: 'launched' })
-        return results.line(`Unit ${event.unit} launched${await labels.onInResult(event.machineId)}`)
-      case 'machines-skipped':
-        return printStderr(context, `${event.unit} was not restarted${await labels.on(event.machineIds)}.`)
       case 'restart-finished':
         return event.wasRunning ? printLogLine(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
       default:

@@ -27,8 +27,7 @@ const goalTexts: Readonly<Record<WaitGoal, string>> = {
   gone: 'to be gone',
   adopted: 'to be taken over',
   condition: 'to change',
-  stable: 'to stay ready',
-  step: 'to get its turn',
+  step: 'to restart in turn',
 }
 
 const isWaiting = (event: { readonly kind: string }): event is WaitProgressEvent => event.kind === 'waiting'

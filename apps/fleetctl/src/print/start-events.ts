@@ -4,7 +4,7 @@
  */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
-import type { AwaitedUnit, StartEvent } from '@cluster/fleet-ops'
+import type { AwaitedUnit, StartEvent, StepEvent } from '@cluster/fleet-ops'
 import {
   deriveUnitFailureReason,
   hasRestartJobFailed,
@@ -79,8 +79,52 @@ export function createStartEventPrinter(
         originalFailures.push(...printTimedOut(context, output, event.timedOut))
         return printOriginalFailures(context, originalFailures.splice(0), output.timeoutMs)
       default:
-        return event satisfies never
+        return await printStepEvent(context, output, event)
     }
+  }
+}
+
+const pastTenses = { update: 'replaced', restart: 'restarted' } as const
+
+async function printStepEvent(
+  context: FleetContext,
+  { results, labels }: StartOutput,
+  event: StepEvent,
+): Promise<void> {
+  switch (event.kind) {
+    case 'step-waits': {
+      const { kind, message } = event.wait
+      const hint = kind === 'budget' || kind === 'instance' ? 'To continue anyway, run it with --force.' : undefined
+      return printStderr(context, `${event.unit} waits: ${message}`, hint)
+    }
+    case 'request-dropped': {
+      const reason = 'it was stopped or changed meanwhile, or has lost its machine'
+      results.note(event.unit, { action: 'failed', reason })
+      return printStderr(context, `Unable to restart unit ${event.unit}: ${reason}`)
+    }
+    case 'steps-pending':
+      for (const unit of event.units)
+        results.note(unit, { action: 'failed', reason: 'not done yet; the request stands' })
+      return printStderr(
+        context,
+        `Not ${pastTenses[event.request]} yet: ${event.units.join(' ')}. Your request stands.`,
+      )
+    case 'steps-halted': {
+      const { request, failure, isGlobal, skipped } = event
+      const { unit, machine, reason, log = [] } = failure
+      results.note(unit, { action: 'failed', reason: reason.message })
+      for (const each of skipped) results.note(each, { action: 'unchanged' })
+      const left = isGlobal ? [...skipped, `${unit} on the remaining machines`] : skipped
+      return printStderr(
+        context,
+        `${unit} failed${await labels.on(machine === undefined ? [] : [machine])}: ${reason.message}`,
+        ...log.map((line) => `  ${line}`),
+        left.length === 0 ? undefined : `Not ${pastTenses[request]}: ${left.join(' ')}.`,
+        request === 'update' ? 'To go back, restore the previous file and run this command again.' : undefined,
+      )
+    }
+    default:
+      return event satisfies never
   }
 }
 

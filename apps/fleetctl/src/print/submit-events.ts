@@ -30,8 +30,8 @@ export async function submitAndPrint(
     },
   )
   // The original fleetctl prints each new unit's state only after it has created the last unit.
-  for (const { name, isGlobal, kept } of submitted ?? []) {
-    if (kept === undefined) results.line(`Unit ${name} ${isGlobal ? '' : 'inactive'}`)
+  for (const { name, isGlobal, kept, isRequested } of submitted ?? []) {
+    if (kept === undefined && !isRequested) results.line(`Unit ${name} ${isGlobal ? '' : 'inactive'}`)
   }
   return submitted ?? exitCode
 }

@@ -8,12 +8,11 @@ import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFileWarnings } from '../print/file-warnings.ts'
 import { printStderr } from '../print/messages.ts'
 import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
-import { replaceAndPrint } from '../print/replacement.ts'
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 import { previewSubmission, submitAndPrint } from '../print/submit-events.ts'
 
-const applyDefaults = { force: false, name: '', prune: false, restart: false, retry: false }
+const applyDefaults = { name: '', prune: false, restart: false, retry: false }
 
 /** As with a unit file, a directory is sent only if the cluster does not have its application, or with `--replace`. */
 async function findDirectoriesToApply(context: FleetContext, args: readonly string[], isReplacing: boolean) {
@@ -38,6 +37,10 @@ export const defineLoadOrStartCommand = (
       ...blockFlags,
       noBlock: noBlockFlag,
       replace: replaceFlag,
+      force: booleanFlag({
+        help: 'With --replace: do not count instances that are unavailable already against MaxUnavailable=',
+        hidden: verb === 'load',
+      }),
       sign: signFlag,
       wait: booleanFlag({ help: 'Wait also for units that an original fleetd was told to start before', hidden: true }),
       output: outputFlag,
@@ -53,6 +56,7 @@ export const defineLoadOrStartCommand = (
           ...applyDefaults,
           isCreationConfirmed: true,
           yes: flags.yes,
+          force: flags.force,
           dryRun: flags.dryRun,
           noBlock: flags.noBlock,
           output: flags.output === 'json' ? 'json' : 'text',
@@ -69,6 +73,7 @@ export const defineLoadOrStartCommand = (
         args,
         replace: flags.replace,
         isRolling: !flags.noBlock,
+        isForced: flags.force,
       })
       if (typeof units === 'number') return units
       const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
@@ -78,20 +83,13 @@ export const defineLoadOrStartCommand = (
         labels: createMachineLabelCache(context),
         timeoutMs,
       })
-      const sent = units.filter(({ replaces }) => replaces === undefined)
-      const intent = `${sent.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
-      const exitCode = await runWithProgress(context, activateUnits(context, units, options), print).then(
+      const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
+      return await runWithProgress(context, activateUnits(context, units, options), print).then(
         async (isDone) => {
-          if (isDone && verb === 'start' && !flags.noBlock) await printFileWarnings(context, sent)
+          if (isDone && verb === 'start' && !flags.noBlock) await printFileWarnings(context, units)
           return isDone ? exitCodes.done : exitCodes.failed
         },
         (error: unknown) => printAbortedWait(context, intent, error),
       )
-      const later = units.flatMap(({ name, replaces }) => (replaces === undefined ? [] : name))
-      if (later.length === 0) return exitCode
-      if (exitCode === exitCodes.done)
-        return await replaceAndPrint(context, units, { results, printStart: print, timeoutMs })
-      printStderr(context, `Not replaced: ${later.join(', ')}.`)
-      return exitCode
     },
   })

@@ -78,8 +78,7 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
     const where = pluralize(machines.length, 'machine')
     const details = [joinTruncated(machines.map(cluster.label), 6)]
     if (!restarts) return { tone: machines.length === 0 ? 'waiting' : 'ok', text: `It would run on ${where}`, details }
-    const rolling = '"fleetctl start --replace" restarts it on one machine at a time.'
-    return { tone: 'waiting', text: `It would restart on ${where} at once`, details: [...details, rolling] }
+    return { tone: 'progress', text: `It would restart on ${where}, one at a time`, details }
   }
   const unplaced = impact.unplaced.find((each) => each.unit === unit)
   if (unplaced !== undefined || impact.stillUnplaced.includes(unit)) {

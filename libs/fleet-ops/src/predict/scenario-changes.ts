@@ -1,6 +1,7 @@
 /** Building blocks of what-if scenarios. */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import type { Amounts, ClusterChange, Planner, Unit } from '@cluster/scheduler'
+import { differInLabels } from '@cluster/scheduler/internal'
 import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 
 /** Placeholder IDs for added machines. */
@@ -35,11 +36,16 @@ export function unitChanges(
   const tiesOf = ({ requirements, constraints }: Unit): string => JSON.stringify([requirements.machineOf, constraints])
   const tiesBefore = new Map(snapshot.state.units.map((unit) => [unit.name, tiesOf(unit)]))
   const isPut = new Set(put.map(({ name }) => name))
+  const inPlace = (unit: Unit): Unit => {
+    const placed = { ...unit, machine: planner.placeOf(unit.name) }
+    const isSame = !differInLabels(planner.unitByName(unit.name) ?? unit, unit)
+    return isSame ? placed : { ...placed, constraints: { ...unit.constraints, requiresNewLabels: true } }
+  }
   const changed = toSchedulerUnits([...after.values()], snapshot.homes).filter(
     (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
   )
   return [
     ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
-    ...changed.map((unit) => ({ kind: 'put-unit', unit: { ...unit, machine: planner.placeOf(unit.name) } }) as const),
+    ...changed.map((unit) => ({ kind: 'put-unit', unit: inPlace(unit) }) as const),
   ]
 }

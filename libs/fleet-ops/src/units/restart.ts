@@ -1,20 +1,18 @@
 /**
- * Rolling restart: one unit at a time, and a global unit one machine at a time. The first failure ends it. Of several
- * members of one group, each stays ready before the next is touched, and with a budget each is a step of the leader.
+ * Restarts units group by group, until the first failure. The leader restarts several instances of a group, or a global
+ * unit, in steps. A single unit gets an order.
  */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
-import { readFleetSettings } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
-import { type StartingUnit, type StartWaitOptions, waitForStart } from '../wait/wait-for-start.ts'
-import { isServing, waitForStableStart } from '../wait/wait-until-stable.ts'
+import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
+import { waitForSteps } from '../wait/wait-for-steps.ts'
 import { findUnitStates } from './lookup.ts'
 import { relaunch } from './relaunch.ts'
-import { requestRestartStep } from './restart-step.ts'
 
 /** The options of `restartUnits`. */
 export type RestartOptions = {
@@ -28,23 +26,11 @@ export type RestartOptions = {
   readonly sourceOf?: ((unit: FleetUnit) => UnitSource) | undefined
 }
 
-/** How one member is restarted. */
-type Turn = StartWaitOptions &
-  Pick<RestartOptions, 'isForced'> & {
-    /** The command restarts other members of the group too. */
-    readonly isOneOfSeveral: boolean
-    /** One of those comes later. */
-    readonly isFollowed: boolean
-  }
-
 const isRunning = ({ name, options, targetState, currentState }: FleetUnit): boolean =>
   (isGlobalUnit(name, options) ? targetState : currentState) === 'launched'
 
-const hasBudget = ({ name, options }: Pick<FleetUnit, 'name' | 'options'>): boolean =>
-  readFleetSettings(name, options).maxUnavailable !== undefined
-
 /**
- * Restarts the units in the order given, and waits until each is up before it touches the next.
+ * Restarts the groups of these units in the order given, and waits until each is up before it touches the next.
  * @returns whether every restart has succeeded; the events tell why one has not
  * @throws FleetApiError if the signal fires, or if fleetd refuses the polling or stays unreachable
  */
@@ -53,80 +39,103 @@ export async function* restartUnits(
   given: readonly FleetUnit[],
   { timeoutMs, onlyIfRunning, isForced, sourceOf = storedUnitSource }: RestartOptions = {},
 ): OperationEvents<RestartEvent> {
-  const units = await withBrokenMembersFirst(context, given)
-  const groups = groupBy(units.filter(isRunning), ({ name }) => groupOf(name))
+  const isSkipped = (unit: FleetUnit): boolean =>
+    (!isRunning(unit) || unit.targetState === 'loaded') && onlyIfRunning?.has(unit.name) === true
+  const batches = [
+    ...groupBy(
+      given.filter((unit) => !isSkipped(unit)),
+      (unit) => (isRunning(unit) ? groupOf(unit.name) : unit),
+    ).values(),
+  ]
   let hasFailed = false
-  for (const [index, stored] of units.entries()) {
-    const { name, options, currentState } = stored
-    const [global, wasRunning] = [isGlobalUnit(name, options), isRunning(stored)]
-    if ((!wasRunning || stored.targetState === 'loaded') && onlyIfRunning?.has(name) === true) continue
-    if (!wasRunning && currentState !== 'loaded') {
-      yield { kind: 'not-restartable', unit: name, stored }
-      hasFailed = true
-      continue
+  for (const [index, batch] of batches.entries()) {
+    const later = batches.slice(index + 1).flatMap(namesOf)
+    const states = await findUnitStates(context.fleet, namesOf(batch), context.signal)
+    const units = batch.map((stored): RestartingUnit => {
+      const { name, options } = stored
+      const statesBefore = states.filter((state) => state.name === name)
+      return { name, options, stored, isGlobal: isGlobalUnit(name, options), source: sourceOf(stored), statesBefore }
+    })
+    const outcome = needsSteps(units)
+      ? yield* restartInSteps(context, units, later, { timeoutMs, isForced })
+      : 'no-steps'
+    if (outcome === 'failed') return false
+    if (outcome === 'done') continue
+    for (const [at, unit] of units.entries()) {
+      const { name, stored } = unit
+      if (!isRunning(stored) && stored.currentState !== 'loaded') {
+        yield { kind: 'not-restartable', unit: name, stored }
+        hasFailed = true
+        continue
+      }
+      yield { kind: 'restart-begun', unit: name, stored, remaining: [...namesOf(batch.slice(at + 1)), ...later] }
+      if (!(yield* restartAtOnce(context, unit, timeoutMs))) return false
+      yield finished(unit)
     }
-    const statesBefore = await findUnitStates(context.fleet, [name], context.signal)
-    const unit: StartingUnit = { name, options, isGlobal: global, source: sourceOf(stored), statesBefore }
-    yield { kind: 'restart-begun', unit: name, stored, remaining: units.slice(index + 1).map((other) => other.name) }
-    // A stop is still under way. Without this, the unit would run again while its target state says that it should not.
-    if (wasRunning && stored.targetState === 'loaded')
-      await context.fleet.setTargetState(name, 'launched', context.signal)
-    const members = groups.get(groupOf(stored.name)) ?? []
-    const place = { isOneOfSeveral: members.length > 1, isFollowed: members.length > 1 && members.at(-1) !== stored }
-    const restart = global ? restartGlobal : wasRunning ? restartMember : startLoaded
-    if (!(yield* restart(context, unit, { targetState: 'launched', timeoutMs, isForced, ...place }))) return false
-    yield { kind: 'restart-finished', unit: name, wasRunning: wasRunning && !global }
   }
   return !hasFailed
 }
 
-/** A member that is not ready uses up the budget, so the others of its group would wait for its restart for ever. */
-async function withBrokenMembersFirst({ fleet, signal }: OpsContext, units: readonly FleetUnit[]) {
-  const names = units.filter((unit) => groupOf(unit.name) !== unit.name && hasBudget(unit)).map(({ name }) => name)
-  const states = names.length > 1 ? await findUnitStates(fleet, names, signal) : []
-  const broken = new Set(states.filter((state) => !isServing(state)).map(({ name }) => name))
-  return units.toSorted((one, other) => Number(broken.has(other.name)) - Number(broken.has(one.name)))
+type RestartingUnit = StartingUnit & { readonly stored: FleetUnit }
+
+const namesOf = (units: readonly { readonly name: string }[]): readonly string[] => units.map(({ name }) => name)
+
+const finished = ({ name, stored, isGlobal }: RestartingUnit): RestartEvent => ({
+  kind: 'restart-finished',
+  unit: name,
+  wasRunning: isRunning(stored) && !isGlobal,
+})
+
+/** Whether these units of one group have several instances, none of them on an original agent. */
+function needsSteps(units: readonly RestartingUnit[]): boolean {
+  const states = units.flatMap(({ statesBefore }) => statesBefore)
+  const areSeveral = units.length > 1 || units.some(({ isGlobal, stored }) => isGlobal && isRunning(stored))
+  return areSeveral && states.length > 0 && states.every(({ report }) => report !== undefined)
 }
 
-async function* startLoaded(context: OpsContext, unit: StartingUnit, turn: Turn): OperationEvents<RestartEvent> {
-  yield { kind: 'starting-loaded', unit: unit.name }
-  await context.fleet.setTargetState(unit.name, 'launched', context.signal)
-  yield { kind: 'restart-requested', unit: unit.name }
-  return yield* waitForStart(context, [unit], turn)
-}
-
-async function* restartMember(context: OpsContext, unit: StartingUnit, turn: Turn): OperationEvents<RestartEvent> {
-  const { onlyOn: machineId } = unit
-  const starting = yield* turn.isOneOfSeveral && hasBudget(unit)
-    ? requestRestartStep(context, unit, { ...turn, machineId })
-    : relaunch(context, unit, { kind: 'restart', machineId }, turn.timeoutMs)
-  if (machineId === undefined) yield { kind: 'restart-requested', unit: unit.name }
-  if (starting === undefined) return false
-  return yield* turn.isFollowed ? waitForStableStart(context, starting, turn) : waitForStart(context, [starting], turn)
-}
-
-/** One machine at a time, so that the unit is never down on all of them. */
-async function* restartGlobal(context: OpsContext, unit: StartingUnit, turn: Turn): OperationEvents<RestartEvent> {
-  const { name, statesBefore } = unit
-  if (statesBefore.some((state) => state.report === undefined)) {
-    yield { kind: 'global-restart-unsupported', unit: name }
-    return false
-  }
-  const machineIds = statesBefore
-    .toSorted((one, other) => (hasBudget(unit) ? Number(isServing(one)) - Number(isServing(other)) : 0))
-    .map(({ machineId }) => machineId)
-  if (machineIds.length === 0) yield { kind: 'on-no-machine', unit: name }
-  for (const [index, machineId] of machineIds.entries()) {
-    const skipped = machineIds.slice(index + 1)
-    const place = {
-      isOneOfSeveral: turn.isOneOfSeveral || machineIds.length > 1,
-      isFollowed: turn.isFollowed || skipped.length > 0,
+/** Sends all requests before it waits, so that the restart does not depend on this client. */
+async function* restartInSteps(
+  context: OpsContext,
+  units: readonly RestartingUnit[],
+  later: readonly string[],
+  { timeoutMs, isForced }: RestartOptions,
+): AsyncGenerator<RestartEvent, 'done' | 'failed' | 'no-steps'> {
+  const requested: RestartingUnit[] = []
+  for (const unit of units) {
+    try {
+      await context.fleet.requestStep(unit.name, { kind: 'restart', isForced }, context.signal)
+      requested.push(unit)
+    } catch (error) {
+      if (!isFleetApiError(error)) throw error
+      if (error.answer?.status === 412) return 'no-steps'
+      if (error.answer?.status !== 409) throw error
+      yield { kind: 'order-refused', unit: unit.name, order: 'restart', message: error.answer.message }
     }
-    if (!(yield* restartMember(context, { ...unit, onlyOn: machineId }, { ...turn, ...place }))) {
-      if (skipped.length > 0) yield { kind: 'machines-skipped', unit: name, machineIds: skipped }
-      return false
-    }
-    yield { kind: 'machine-restarted', unit: name, machineId }
   }
-  return true
+  for (const { name, stored } of requested) {
+    yield { kind: 'restart-begun', unit: name, stored, remaining: later }
+    yield { kind: 'restart-requested', unit: name }
+  }
+  const isDone = yield* waitForSteps(context, requested, { request: 'restart', timeoutMs })
+  if (!isDone || requested.length < units.length) return 'failed'
+  yield* units.map(finished)
+  return 'done'
+}
+
+async function* restartAtOnce(
+  context: OpsContext,
+  unit: RestartingUnit,
+  timeoutMs: number | undefined,
+): OperationEvents<RestartEvent> {
+  const { name, stored, isGlobal, statesBefore } = unit
+  if (isGlobal) {
+    yield { kind: statesBefore.length === 0 ? 'on-no-machine' : 'global-restart-unsupported', unit: name }
+    return statesBefore.length === 0
+  }
+  if (!isRunning(stored)) yield { kind: 'starting-loaded', unit: name }
+  // A stop that is still under way may end before the order arrives, and fleetd would then not cancel it.
+  if (stored.targetState !== 'launched') await context.fleet.setTargetState(name, 'launched', context.signal)
+  const starting = isRunning(stored) ? yield* relaunch(context, unit, { kind: 'restart' }, timeoutMs) : unit
+  yield { kind: 'restart-requested', unit: name }
+  return starting !== undefined && (yield* waitForStart(context, [starting], { targetState: 'launched', timeoutMs }))
 }

@@ -3,6 +3,7 @@ import { catchUnsupportedRoute, type FleetUnitState, isUnitRunning } from '@clus
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
+import { waitForSteps } from '../wait/wait-for-steps.ts'
 import { relaunch } from './relaunch.ts'
 import { type SubmittedUnit, targetStateByVerb } from './submit.ts'
 
@@ -46,17 +47,24 @@ async function* activate(
   let hasFailed = submitted.some(({ isRefused }) => isRefused)
   const units: StartingUnit[] = []
   for (const unit of submitted) {
-    if (unit.replaces !== undefined) continue
+    if (unit.isRequested) continue
     const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, options)
     if (starting === 'failed') hasFailed = true
     if (typeof starting === 'string') continue
     if (unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: true, verb }
     units.push(starting)
   }
-  if (!noBlock)
-    return (yield* waitForStart(context, units, { targetState: targetStateByVerb[verb], timeoutMs })) && !hasFailed
-  for (const { name, isGlobal } of units) if (!isGlobal) yield { kind: 'triggered', unit: name, isGlobal, verb }
-  return !hasFailed
+  const requested = submitted.filter(({ isRequested }) => isRequested)
+  if (noBlock) {
+    for (const { name, isGlobal } of [...units.filter((unit) => !unit.isGlobal), ...requested])
+      yield { kind: 'triggered', unit: name, isGlobal, verb }
+    return !hasFailed
+  }
+  if ((yield* waitForStart(context, units, { targetState: targetStateByVerb[verb], timeoutMs })) && !hasFailed)
+    return yield* waitForSteps(context, requested, { request: 'update', timeoutMs })
+  // The steps may wait for the unit that has just failed.
+  if (requested.length > 0) yield { kind: 'steps-pending', request: 'update', units: requested.map(({ name }) => name) }
+  return false
 }
 
 /**

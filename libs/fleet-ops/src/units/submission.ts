@@ -48,6 +48,8 @@ export type SubmissionInput = {
   /** Units in the cluster by name: the named ones, and the templates of {@link templatesToFetch}. */
   readonly remote: ReadonlyMap<string, FleetUnit>
   readonly files: UnitFiles
+  /** The units with an unfinished replacement. Their text is sent even if it is the stored one, which calls that off. */
+  readonly halfway?: ReadonlySet<string> | undefined
 }
 
 export type SubmissionStep =
@@ -238,7 +240,7 @@ function planUnit(input: SubmissionInput, unit: UnitArgument, notices: Submissio
   }
   if (source.kind === 'absent')
     return err({ kind: 'no-replacement', argument: unit, template: templateNameOfInstance(name) })
-  if (!differs) {
+  if (!differs && !input.halfway?.has(name)) {
     notices.push({ kind: 'same', unit: name })
     return keep
   }

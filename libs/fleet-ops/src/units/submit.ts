@@ -1,11 +1,14 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
 
 import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
+import { groupBy } from '@cluster/prelude/internal'
+import { groupOf } from '@cluster/rollout/internal'
 import type { TargetState } from '@cluster/scheduler'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
+import { readSteps } from '../cluster/step-progress.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
 import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
@@ -13,19 +16,20 @@ import { type UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits } from './lookup.ts'
-import { findRollingReplacements, type ReplacingUnit } from './replace.ts'
 import { parseName } from './resolve-names.ts'
 import { planSubmission, type SubmissionStep, type SubmitCommandName, templatesToFetch } from './submission.ts'
 import { resolveSubmitArguments, type SubmitArguments } from './submit-arguments.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
-export type SubmittedUnit = ReplacingUnit & {
+export type SubmittedUnit = StartingUnit & {
   /** The command's verb, or `load` for a job that `start` leaves loaded. */
   readonly verb: SubmitCommandName
   /** Whether this call changed the unit's target state. */
   readonly isRetargeted: boolean
   /** Whether the unit should have been replaced, but its target state does not allow this command to do so. */
   readonly isRefused: boolean
+  /** The leader will give the unit its text in steps. */
+  readonly isRequested?: boolean | undefined
   /** The stored unit, if its text was kept; absent if a text was sent. */
   readonly kept?: FleetUnit | undefined
 }
@@ -39,10 +43,12 @@ export type SubmitOptions = {
   readonly files: UnitFileReader
   /** Replace a stored unit whose file differs. Default: false. */
   readonly replace?: boolean | undefined
-  /** With `start` and `replace`: send no text that would restart several copies at once, but leave it to the caller. */
+  /** With `start` and `replace`: several instances of a group go one at a time, even without `MaxUnavailable=`. */
   readonly isRolling?: boolean | undefined
   /** Check everything, yield a `planned` event for each unit, and send nothing. The result is then empty. */
   readonly isDryRun?: boolean | undefined
+  /** Instances that are unavailable already do not count against a budget. */
+  readonly isForced?: boolean | undefined
 }
 
 /** The target state that each of the commands `submit`, `load` and `start` sets. */
@@ -52,6 +58,7 @@ type Observed = SubmitArguments & {
   readonly remote: ReadonlyMap<string, FleetUnit>
   readonly files: UnitFiles
   readonly states: readonly FleetUnitState[]
+  readonly halfway: ReadonlySet<string>
 }
 
 /**
@@ -80,12 +87,7 @@ export async function* submitUnits(
   }
   const { notices, outcome } = planSubmission({ ...observed, verb, replace })
   for (const notice of notices) yield { kind: 'notice', notice }
-  if (outcome.ok) {
-    const mayRoll = (step: SubmissionStep): boolean =>
-      options.isRolling === true && replace && verb === 'start' && !observed.loadOnly.has(nameOf(step))
-    const rolling = findRollingReplacements(outcome.value.filter(mayRoll), observed.remote, observed.states)
-    return yield* send(context, options, { ...observed, rolling }, outcome.value)
-  }
+  if (outcome.ok) return yield* send(context, options, observed, outcome.value)
   yield { kind: 'rejected', error: outcome.error }
   return undefined
 }
@@ -104,7 +106,13 @@ async function observe(
   const remote = new Map(found)
   const templates = templatesToFetch({ units, remote, files, replace }).filter((name) => !remote.has(name))
   for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
-  return { units, implied, loadOnly, remote, files, states }
+  const reported = replace && verb === 'start' ? states.filter(({ report }) => report !== undefined) : []
+  const { requests = [] } = reported.length === 0 ? {} : await readSteps({ fleet, signal })
+  const halfway = new Set([
+    ...requests.flatMap(({ kind, unit, failure }) => (kind === 'update' && failure === undefined ? unit : [])),
+    ...reported.flatMap(({ name, report }) => (report?.machineText === undefined ? [] : name)),
+  ])
+  return { units, implied, loadOnly, remote, files, states, halfway }
 }
 
 const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.unit.name : step.unit)
@@ -112,7 +120,7 @@ const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.un
 async function* send(
   { fleet, signal }: OpsContext,
   command: SubmitOptions,
-  { units, loadOnly, files, states, remote, rolling }: Observed & { readonly rolling: ReadonlySet<string> },
+  { units, loadOnly, files, states, remote }: Observed,
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
   const submitted: SubmittedUnit[] = []
@@ -123,6 +131,12 @@ async function* send(
     source: chooseUnitSource({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
     statesBefore: states.filter((state) => state.name === name),
   })
+  const launched = groupBy(
+    steps.map(nameOf).filter((name) => remote.get(name)?.targetState === 'launched'),
+    groupOf,
+  )
+  const isOneOfSeveral = ({ name, options }: FleetUnit): boolean =>
+    isGlobalUnit(name, options) || (launched.get(groupOf(name))?.length ?? 0) > 1
   const ordered = inSendingOrder(steps)
   for (const [index, step] of ordered.entries()) {
     const unit = nameOf(step)
@@ -131,20 +145,6 @@ async function* send(
     if (command.isDryRun) {
       const isUnchanged = step.kind === 'keep' && !needsRetarget(step.unit, verb)
       yield { kind: 'planned', unit, action: step.kind, targetState: isUnchanged ? undefined : targetState }
-      continue
-    }
-    const replaces = rolling.has(unit) ? remote.get(unit) : undefined
-    if (replaces !== undefined) {
-      const { options } = step.kind === 'keep' ? step.unit : step
-      submitted.push({
-        ...describe(unit, options),
-        verb,
-        isRetargeted: false,
-        isRefused: false,
-        kept: replaces,
-        replaces,
-      })
-      yield { kind: 'kept', unit, before: replaces }
       continue
     }
     try {
@@ -159,8 +159,10 @@ async function* send(
       const { options } = step
       const before = remote.get(unit)
       const onlyIf = before && { hash: hashOptions(before.options) }
+      const isRolling = (command.isRolling && before && isOneOfSeveral(before)) || undefined
+      const change = { options, onlyIf, isRolling, isForced: command.isForced || undefined }
       // `submit` sends no target state. Only then does fleetd reject a replacement whose text is unchanged.
-      const outcome = await fleet.putUnit(unit, { options, onlyIf, ...(verb !== 'submit' && { targetState }) }, signal)
+      const outcome = await fleet.putUnit(unit, { ...change, ...(verb !== 'submit' && { targetState }) }, signal)
       for (const text of newWarnings(unit, options, outcome)) yield { kind: 'daemon-warning', unit, text }
       const expectedHash = hashOptions(options)
       submitted.push({
@@ -168,6 +170,7 @@ async function* send(
         verb,
         expectedHash,
         isRetargeted: verb !== 'submit',
+        isRequested: outcome.kind === 'requested',
         isRefused: false,
       })
       yield { kind: 'sent', unit, action: step.kind === 'create' ? 'created' : 'replaced', targetState }

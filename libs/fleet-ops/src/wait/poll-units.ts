@@ -7,16 +7,7 @@ import { poll } from './poll.ts'
 import type { UnitStatus } from './unit-status.ts'
 
 /** The state that the polled units are expected to reach. */
-export type WaitGoal =
-  | 'loaded'
-  | 'started'
-  | 'reloaded'
-  | 'stopped'
-  | 'gone'
-  | 'adopted'
-  | 'condition'
-  | 'stable'
-  | 'step'
+export type WaitGoal = 'loaded' | 'started' | 'reloaded' | 'stopped' | 'gone' | 'adopted' | 'condition' | 'step'
 
 /** Progress of a wait, yielded before each pause. */
 export type WaitProgressEvent = {

@@ -29,8 +29,6 @@ export type StartingUnit = {
   readonly statesBefore: readonly FleetUnitState[]
   /** ID of the one-time start command (order); absent if the unit is started by a change of its target state. */
   readonly order?: string | undefined
-  /** For a global unit: wait for this machine only. */
-  readonly onlyOn?: string | undefined
 }
 
 export type StartWaitOptions = {
@@ -74,10 +72,8 @@ export async function* waitForStart(
 
 /** For a global unit, keeps only the states of machines that are still awaited, so that messages cite one of those. */
 function withLateMachines({ name, status }: AwaitedUnit, units: readonly StartingUnit[]): AwaitedUnit {
-  const { isGlobal = false, onlyOn } = units.find((unit) => unit.name === name) ?? {}
-  const states = status.states.filter(({ machineId, report }) =>
-    onlyOn === undefined ? report?.start?.status !== 'succeeded' : machineId === onlyOn,
-  )
+  const { isGlobal = false } = units.find((unit) => unit.name === name) ?? {}
+  const states = status.states.filter(({ report }) => report?.start?.status !== 'succeeded')
   return { name, status: isGlobal && states.length > 0 ? { ...status, states } : status }
 }
 
@@ -134,7 +130,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
 }
 
 function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
-  const { name, source, onlyOn } = unit
+  const { name, source } = unit
   const why = createThrottledPlacementQuery(context, name, 0)
   const checkers = new Map<string, StartOutcomeChecker>()
   const results = new Map<string, MachineStartResult>()
@@ -145,9 +141,7 @@ function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOpti
     if (latest === 'unsupported') return { isDone: true }
     explanation = latest ?? explanation
     if (explanation?.situation !== 'global') return notYet
-    const machineIds = explanation.machines.flatMap(({ fits, machineId }) =>
-      fits && (onlyOn ?? machineId) === machineId ? [machineId] : [],
-    )
+    const machineIds = explanation.machines.flatMap(({ fits, machineId }) => (fits ? [machineId] : []))
     if (machineIds.length === 0) return await unschedulable(context, unit, explanation)
     for (const state of states) {
       const { machineId } = state

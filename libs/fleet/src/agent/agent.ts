@@ -9,7 +9,6 @@
 
 import { createTrigger } from '@cluster/prelude/internal'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
-import type { LocalMachineIdentity } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -42,7 +41,6 @@ export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStep
     readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
     readonly secretSets: SecretSets
     readonly policy: Policy
-    readonly machine: () => LocalMachineIdentity
     readonly registrationStatus: () => RegistrationStatus
     readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
     /** Time between two rounds when nothing triggers one. */

@@ -7,6 +7,7 @@ import type { Clock, Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
 import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
+import type { LocalMachineIdentity } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysByUnit } from './back-off.ts'
 import type { AgentContext } from './context.ts'
@@ -14,6 +15,7 @@ import { runUnitSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { unitHashAndTarget } from './observe.ts'
 import { type AgentStep, isStartOrRestart } from './round-plan.ts'
+import { targetStateOnMachine } from './target.ts'
 import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<
@@ -21,6 +23,7 @@ export type StepRunnerOptions = Pick<
   'units' | 'observed' | 'runtimeCache' | 'checkpointer' | 'events'
 > & {
   readonly managed: ManagedUnits
+  readonly machine: () => LocalMachineIdentity
   /** Called after every step, because the state to publish may have changed. */
   readonly onActed: () => void
   /** Called when a slow unload or an `ExecReload=`, which went on after its reconcile round, has finished. */
@@ -90,6 +93,8 @@ export function createStepRunner(options: StepRunnerOptions) {
     onBackgroundStepEnded()
   }
 
+  const targetStateIn = (view: ClusterView, unit: string) => targetStateOnMachine(view, unit, options.machine())
+
   const run = async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysByUnit(steps, {
@@ -119,8 +124,7 @@ export function createStepRunner(options: StepRunnerOptions) {
     const outcome = await runUnitSteps(ready, {
       units,
       content: (unit) => view.units.get(unit),
-      isWithdrawn: (unit) =>
-        (options.observed.view() ?? view).units.get(unit)?.machine !== view.units.get(unit)?.machine,
+      isWithdrawn: (unit) => targetStateIn(options.observed.view() ?? view, unit) !== targetStateIn(view, unit),
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
         else if (step.kind !== 'reload-unit')

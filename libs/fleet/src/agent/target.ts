@@ -7,6 +7,7 @@ import {
   type MachineTargetUnits,
   type Policy,
 } from '@cluster/scheduler'
+import { belongsOn } from '@cluster/scheduler/internal'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { LocalMachineIdentity } from '../controller.ts'
 import { type ClusterView, mergeMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
@@ -24,19 +25,25 @@ export const isScheduledHereOrGlobal = (unit: RegistryUnit | undefined, ownId: s
  */
 export function targetUnitsForMachine(
   view: ClusterView,
-  { id, metadata }: LocalMachineIdentity,
+  machine: LocalMachineIdentity,
   policy: Policy,
 ): MachineTargetUnits {
-  const effective = mergeMetadata(metadata, view.dynamicMetadata.get(id))
-  const units = [...view.units.values()].filter((unit) => isScheduledHereOrGlobal(unit, id))
-  const own = {
-    id,
-    metadata: effective,
-    apiMetadata: view.dynamicMetadata.get(id),
-    isRegistered: view.machines.has(id),
-  }
-  return computeTargetUnits({ machines: [], units }, own, policy)
+  const units = [...view.units.values()].filter((unit) => isScheduledHereOrGlobal(unit, machine.id))
+  return computeTargetUnits({ machines: [], units }, ownMachine(view, machine), policy)
 }
+
+/** The target state of one unit; `undefined` if it does not belong on this machine. */
+export function targetStateOnMachine(view: ClusterView, name: string, machine: LocalMachineIdentity) {
+  const unit = view.units.get(name)
+  return unit !== undefined && belongsOn(unit, ownMachine(view, machine)) ? unit.targetState : undefined
+}
+
+const ownMachine = ({ dynamicMetadata, machines }: ClusterView, { id, metadata }: LocalMachineIdentity) => ({
+  id,
+  metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
+  apiMetadata: dynamicMetadata.get(id),
+  isRegistered: machines.has(id),
+})
 
 /**
  * The lifecycle of a unit that an earlier fleetd process has loaded. A unit that runs but is not in the checkpoint was

@@ -4,7 +4,7 @@ import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { Application, Revision, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
-import { describeInstanceFailure, describeRevisionCause, describeWait, type UpdateFailure } from '@cluster/rollout'
+import { describeRevisionCause, describeWait } from '@cluster/rollout'
 import {
   changedSources,
   groupOf,
@@ -19,7 +19,7 @@ import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { RouteHandler } from './context.ts'
-import { described } from './fact-message.ts'
+import { described, toFailure } from './fact-message.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
@@ -75,9 +75,6 @@ const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<R
   outcome,
   failure: toFailure(failure),
 })
-
-const toFailure = (failure: UpdateFailure | undefined) =>
-  failure && { ...failure, reason: described(failure.reason, describeInstanceFailure) }
 
 /** The entries of `records.owner` by application, so that many applications need only one pass over all units. */
 const ownedByOwners = new WeakMap<object, ReadonlyMap<string, readonly (readonly [string, string])[]>>()

@@ -24,7 +24,7 @@ import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { listNames } from './names.ts'
 import { postUnitCommand } from './orders.ts'
-import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
+import { putUnit, putUnitText } from './put-unit.ts'
 import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
@@ -76,7 +76,6 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   metrics: ({ metricsText }) => metricsText?.() ?? errorReply(404, ''),
   openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
   putUnitText,
-  putMachineText,
   why: explainPlacement,
   order: postUnitCommand,
   requestStep,

@@ -4,12 +4,14 @@
  */
 
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
+import { runsWithBudget } from '@cluster/scheduler/internal'
 import { canReload } from '@cluster/unit-manager/internal'
 import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
 import { nextOrderId } from '../registry/order-id.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
+import { cancelPendingStop, storeRequest } from './step-requests.ts'
 import { lookUpUnit, requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 /** Limit on compare-and-swap attempts, when other clients start, stop or restart the same unit concurrently. */
@@ -29,6 +31,9 @@ export const postUnitCommand: RouteHandler<'order'> = async (
     if (objection !== undefined) return errorReply(409, objection)
     const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
+    if (kind === 'restart') await cancelPendingStop(registry, stored, unit)
+    if (restartsWholeGroup(input, unit))
+      return (await storeRequest(registry, name, { kind: 'restart', order: id })) ?? id
     const order: RegistryUnitCommand = { id, kind, machine }
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
     const given = await registry.api.giveOrder(name, order, before, signal)
@@ -36,6 +41,10 @@ export const postUnitCommand: RouteHandler<'order'> = async (
   }
   return errorReply(409, `others give orders to ${name} all the time: try again`)
 }
+
+/** Whether the order would restart a global unit with a budget everywhere at once. The leader gives it to each machine in turn. */
+const restartsWholeGroup = ({ kind, machineId }: OneTimeUnitCommand, unit: RegistryUnit): boolean =>
+  kind === 'restart' && machineId === undefined && unit.requirements.global && runsWithBudget(unit)
 
 /** The reason why no agent would carry out this start, stop or restart command; `undefined` if one will. */
 async function whyUndeliverable(

@@ -6,12 +6,13 @@ import { getHeader, readText } from '@cluster/http/internal/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler/internal'
 import { checkUnit, type UnitOption } from '@cluster/unit-file'
-import { findApplyOnlySettings, readRequirements, renderUnitProblem } from '@cluster/unit-file/internal'
+import { findApplyOnlySettings, renderUnitProblem } from '@cluster/unit-file/internal'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { refuseTakenName } from './names.ts'
 import { changedReply, checkPrecondition, isConditional } from './precondition.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
+import { isLedByOriginal, needsUpdateSteps, storeRequest } from './step-requests.ts'
 import {
   checkContentType,
   checkTargetState,
@@ -19,7 +20,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeUnitSubmit, lookUpUnit, refuseMember, requireReadableUnit, unitNotFoundReply } from './units.ts'
+import { authorizeUnitSubmit, refuseMember } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -32,13 +33,13 @@ export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   if (getHeader(headers, 'Prefer') === 'return=representation') return outcome.value
   const { kind, warnings } = outcome.value
   return customReply(undefined, {
-    status: kind === 'updated' ? 204 : 201,
+    status: statuses[kind],
     headers: warnings.map((warning) => ['Warning', encodeWarningHeader(warning)]),
   })
 }
 
 export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) => {
-  const { text, targetState } = call.input
+  const { text, targetState, ...stepping } = call.input
   const unit = checkUnit(call.name, [{ path: call.name, text }])
   if (!unit.ok) return errorReply(400, renderUnitProblem(unit.error))
   const { options } = unit.value
@@ -46,30 +47,15 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
   if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
   // An editor knows only the target state of a moment ago, and would undo a stop by sending it.
   const isEdit = getHeader(call.request.headers, 'If-Match') !== undefined
-  const outcome = await writeUnit(context, call, { options, targetState: targetState ?? (isEdit ? undefined : '') })
+  const outcome = await writeUnit(context, call, {
+    ...stepping,
+    options,
+    targetState: targetState ?? (isEdit ? undefined : ''),
+  })
   return outcome.ok ? outcome.value : outcome.error
 }
 
-export const putMachineText: RouteHandler<'putMachineText'> = async ({ registry }, call) => {
-  const { name, input, signal, guard, noteChange, noteRequest } = call
-  const { machineId, options } = input
-  const checked = validateUnitContent(name, options)
-  if (!checked.ok) return checked.error
-  const { warnings: _, ...content } = checked.value
-  noteChange(`machine ${machineId}; content ${content.hash}`)
-  const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
-  if (denial !== undefined) return denial
-  const stored = await lookUpUnit(registry, name, signal)
-  if (stored === undefined) return unitNotFoundReply()
-  const refusal = (await refuseMember(registry, name, stored, signal)) ?? refuseApplyOnlyKey(options)
-  if (refusal !== undefined) return refusal
-  if (!requireReadableUnit(stored, name).requirements.global || !readRequirements(name, options).global)
-    return errorReply(409, `${name} must be global, in its present content and in the new one`)
-  if (stored.states.get(name)?.has(machineId) !== true) return errorReply(409, `${name} is not on machine ${machineId}`)
-  noteRequest('unit', name, `start --replace on ${machineId}`)
-  await registry.api.setMachineText(content, machineId)
-  return undefined
-}
+const statuses = { created: 201, replaced: 201, requested: 202, updated: 204 } as const
 
 /** The command that sets each target state, for the event log. */
 const verbs = { inactive: 'submit', loaded: 'load', launched: 'start' } as const
@@ -78,13 +64,19 @@ const verbs = { inactive: 'submit', loaded: 'load', launched: 'start' } as const
 async function writeUnit(
   context: ApiContext,
   call: RouteRequest,
-  { options, targetState: asked }: Pick<UnitRequest, 'options'> & { readonly targetState: string | undefined },
+  {
+    options,
+    targetState: asked,
+    isRolling = false,
+    isForced,
+  }: Omit<UnitRequest, 'targetState'> & { readonly targetState: string | undefined },
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
   const { name, request, signal, guard, noteChange, noteRequest } = call
   const stored = await registry.readUnit(name, signal)
-  const storedHash = stored?.units.get(name)?.hash
-  const stateText = asked ?? stored?.units.get(name)?.targetState ?? ''
+  const unit = stored?.units.get(name)
+  const storedHash = unit?.hash
+  const stateText = asked ?? unit?.targetState ?? ''
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
   noteChange(state)
 
@@ -93,15 +85,15 @@ async function writeUnit(
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
-    const before = stored?.units.get(name)?.targetState
+    const before = unit?.targetState
     const action = before === 'launched' && targetState.value === 'loaded' ? 'stop' : verbs[targetState.value]
     if (before !== targetState.value) noteRequest('unit', name, action === 'submit' ? 'unload' : action)
-    await registry.api.setTargetState(name, targetState.value, stored?.units.get(name), signal)
+    await registry.api.setTargetState(name, targetState.value, unit, signal)
     return ok({ kind: 'updated', hash: storedHash, warnings: [] })
   }
   const checked = options.length === 0 ? undefined : validateUnitContent(name, options)
   if (checked?.ok === false) return checked
-  const hasState = stored?.units.get(name)?.targetState === (stateText || 'inactive')
+  const hasState = unit?.targetState === (stateText || 'inactive')
   const isApplied = checked !== undefined && checked.value.hash === storedHash && hasState
   const unmet = checkPrecondition(request.headers, name, stored, isApplied)
   if (unmet !== undefined) return err(unmet)
@@ -112,7 +104,10 @@ async function writeUnit(
   const { warnings, ...content } = checked.value
   // The texts of single machines are the leader's if an application owns the unit.
   const ownTexts = stored === undefined || stored.records.owner.has(name) ? [] : [...stored.records.machineText.keys()]
-  if (storedHash === content.hash && ownTexts.length === 0) return retarget()
+  const requestKey = registry.api.keys.stepRequest(name)
+  const pending = stored && (await requestKey.get(signal))
+  const isUpdatePending = pending?.kind === 'update' && pending.failure === undefined
+  if (storedHash === content.hash && ownTexts.length === 0 && !isUpdatePending) return retarget()
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
@@ -124,6 +119,24 @@ async function writeUnit(
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
   noteRequest('unit', name, `${verbs[targetState.value]}${stored === undefined ? '' : ' --replace'}`)
+  const resultOf = (kind: PutUnitResult['kind'], cycles: readonly string[] = []): PutUnitResult => ({
+    kind,
+    hash: content.hash,
+    warningKinds: [...warnings.map(({ kind }) => kind), ...cycles.map(() => 'machine-of-cycle')],
+    warnings: [...warnings.map(renderUnitProblem), ...cycles],
+  })
+  const staysLaunched = stored !== undefined && unit?.targetState === 'launched' && targetState.value === 'launched'
+  const isStepped = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
+  if (isStepped && !(await isLedByOriginal(registry, signal))) {
+    await registry.api.keepText(content)
+    const conflict = await storeRequest(registry, name, {
+      kind: 'update',
+      hash: content.hash,
+      isForced: isForced || undefined,
+    })
+    return conflict === undefined ? ok(resultOf('requested')) : err(conflict)
+  }
+  if (pending?.kind === 'update') await requestKey.delete()
   // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
   if (isConditional(request.headers) && (stored === undefined || storedHash !== undefined)) {
     const next = asked === undefined ? undefined : targetState.value
@@ -134,13 +147,7 @@ async function writeUnit(
     name,
     ownTexts.map((path) => path.slice(name.length + 1)),
   )
-  const cycles = await cycleWarnings(context, call, content.text)
-  return ok({
-    kind: stored === undefined ? 'created' : 'replaced',
-    hash: content.hash,
-    warningKinds: [...warnings.map(({ kind }) => kind), ...cycles.map(() => 'machine-of-cycle')],
-    warnings: [...warnings.map(renderUnitProblem), ...cycles],
-  })
+  return ok(resultOf(stored === undefined ? 'created' : 'replaced', await cycleWarnings(context, call, content.text)))
 }
 
 function refuseApplyOnlyKey(options: readonly UnitOption[]): ErrorReply | undefined {

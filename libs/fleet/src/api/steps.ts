@@ -1,16 +1,15 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
 import type { FleetSteps } from '@cluster/fleet-api'
-import type { StepRequest } from '@cluster/rollout'
 import { describeStepCause, describeWait, type StepCause } from '@cluster/rollout'
 import { instanceName } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
-import type { Registry } from '../registry/registry.ts'
 import type { RouteHandler } from './context.ts'
-import { described } from './fact-message.ts'
+import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
+import { cancelPendingStop, isLedByOriginal, storeRequest } from './step-requests.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 const byKey = <Value>(map: ReadonlyMap<string, Value>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1))
@@ -34,12 +33,13 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
       })),
       waitsFor: waitsFor && described(waitsFor, describeWait, view),
     })),
-    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to, cause }]) => ({
+    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to, cause, failure }]) => ({
       kind,
       unit,
       machineId: machine,
       to,
       cause,
+      failure: toFailure(failure),
     })),
   }
 }
@@ -101,10 +101,13 @@ export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readV
   if (view.unreadableUnits.has(name)) requireReadableUnit(view, name)
   if (input.kind === 'restart') {
     const { machineId: machine } = input
-    const refusal =
-      checkRestart(view, name, machine) ??
-      (input.isDryRun ? undefined : await storeRequest(registry, view, name, { kind: 'restart', machine, isForced }))
-    return refusal ?? { companions: [] }
+    const refusal = checkRestart(view, name, machine)
+    if (refusal !== undefined) return refusal
+    if (await isLedByOriginal(registry, signal))
+      return errorReply(412, 'the leader is an original fleetd, which takes no steps')
+    if (input.isDryRun) return { companions: [] }
+    await cancelPendingStop(registry, view, requireReadableUnit(view, name))
+    return (await storeRequest(registry, name, { kind: 'restart', machine, isForced })) ?? { companions: [] }
   }
   const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
   if (!plan.ok) return plan.error
@@ -112,7 +115,7 @@ export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readV
   if (input.isDryRun) return move
   // No abort signal is passed: these writes belong together. The request comes first, because the engine withdraws
   // `leaving` from a data location if no move is under way.
-  const refusal = request && (await storeRequest(registry, view, name, { ...request, isForced }))
+  const refusal = request && (await storeRequest(registry, name, { ...request, isForced }))
   if (refusal !== undefined) return refusal
   for (const write of writes) {
     if (!(await swapDataRecord(registry.api.keys, write)).ok)
@@ -129,23 +132,10 @@ function checkRestart(
   const unit = units.get(name)
   if (unit === undefined) return unitNotFoundReply()
   if (machine === undefined) {
-    if (unit.requirements.global) return errorReply(400, `${name} is global: name a machine under "machineID"`)
-    return unit.machine === undefined
+    return unit.machine === undefined && !unit.requirements.global
       ? errorReply(409, `no machine has ${name}: "fleetctl why ${name}" shows the reason`)
       : undefined
   }
   const hasIt = unit.requirements.global ? states.get(name)?.has(machine) : unit.machine === machine
   return hasIt ? undefined : errorReply(409, `${name} is not on machine ${machine}`)
-}
-
-/** A request replaces an earlier one of its kind for the same member, and no other. */
-async function storeRequest(registry: Registry, { records }: ClusterView, name: string, request: StepRequest) {
-  const [key, before] = [registry.api.keys.stepRequest(name), records.stepRequest.get(name)]
-  const isOther = before !== undefined && (before.kind !== request.kind || before.machine !== request.machine)
-  if (!isOther) {
-    const written = await key.put(request, { onlyIf: key.holds(before) })
-    // The leader may have just taken the earlier request.
-    if (written.ok || (await key.put(request, { onlyIf: key.holds(undefined) })).ok) return undefined
-  }
-  return errorReply(409, `${name} waits for a requested ${before?.kind ?? 'step'} already; try again after that`)
 }

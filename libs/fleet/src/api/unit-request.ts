@@ -27,6 +27,8 @@ export type UnitRequest = {
   readonly options: readonly UnitOption[]
   /** As sent; `''` when absent. */
   readonly targetState: string
+  readonly isRolling?: boolean | undefined
+  readonly isForced?: boolean | undefined
 }
 
 /** Requires exactly one `Content-Type`, `application/json`. The comparison is case-sensitive and ignores parameters. */
@@ -69,7 +71,8 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
   }
   const checked = checkUnitName(name)
   if (!checked.ok) return err(errorReply(400, renderUnitProblem(checked.error)))
-  return ok({ options, targetState: texts.desiredState })
+  const isSet = (field: string): boolean => caseInsensitiveField(value, field) === true
+  return ok({ options, targetState: texts.desiredState, isRolling: isSet('rolling'), isForced: isSet('force') })
 }
 
 function readOption(item: unknown, index: number): Result<UnitOption, string> {

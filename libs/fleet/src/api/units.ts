@@ -68,6 +68,8 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
   const refusal = denial ?? (await refuseMember(registry, name, stored, signal))
   if (refusal !== undefined) return refusal
   noteRequest('unit', name, 'destroy')
+  // A new unit of this name must not inherit the request.
+  await registry.api.keys.stepRequest(name).delete({ signal })
   await registry.api.destroyUnit(name, signal)
   return undefined
 }

@@ -26,7 +26,6 @@ export const workerRoutes: ReadonlyMap<string, number> = new Map<RouteName, numb
   ['openApi', 0],
   ['putUnit', largeBodyBytes],
   ['putUnitText', largeBodyBytes],
-  ['putMachineText', largeBodyBytes],
   ['changeMetadata', largeBodyBytes],
   ['findMissingBlobs', largeBodyBytes],
   ['putBlob', largeBodyBytes],

@@ -100,12 +100,8 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       if (!written.ok) await keepText(content)
       return true
     },
-    /** Gives a global unit another text on one machine. */
-    async setMachineText(content: UnitContent, machine: string): Promise<void> {
-      const written = await writeText(content)
-      await keys.machineText(content.name, machine).put(content.hash)
-      if (!written.ok) await keepText(content)
-    },
+    /** Stores a unit file that a request is about to refer to. */
+    keepText,
     /** Lets these machines run the text of the unit's `object` again. */
     removeMachineTexts: (unit: string, machines: readonly string[]): Promise<void> =>
       forEachLimited(machines, 16, async (machine) => void (await keys.machineText(unit, machine).delete())),

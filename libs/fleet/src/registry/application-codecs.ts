@@ -93,7 +93,9 @@ export const groupSteps = jsonCodec<GroupSteps>(
 
 export const stepRequest = jsonCodec<StepRequest>(
   v.object({
-    kind: v.picklist(['move', 'restart']),
+    kind: v.picklist(['update', 'move', 'restart']),
+    hash: optionalText,
+    failure: updateFailure,
     machine: optionalText,
     to: optionalText,
     order: optionalText,

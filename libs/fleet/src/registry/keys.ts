@@ -346,7 +346,7 @@ export const registryKeys = {
     wakes: ['engine', 'rollout'],
     isRecord: true,
   },
-  /** An operator's request to move or restart a unit as a step. The leader deletes it when it has written the step. */
+  /** An operator's request to move, restart or update a unit in steps. The leader deletes it. */
   stepRequest: {
     kind: 'step-request',
     path: '/requests/{unit}',

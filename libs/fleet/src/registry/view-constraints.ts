@@ -1,11 +1,13 @@
 /** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, drains and spares. Pure. */
-import type { PlacementFacts, Unit } from '@cluster/scheduler'
+import { type PlacementFacts, type Unit, unitFromText } from '@cluster/scheduler'
+import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
 import type { Cordon, MachineObject, UnitState } from './codec.ts'
 import type { DecodedValuesByKind } from './keys.ts'
 
 /** The parts of a `ClusterView` that the facts come from. */
 type ClusterView = {
   readonly units: ReadonlyMap<string, Unit>
+  readonly unitTexts: ReadonlyMap<string, { readonly text: string }>
   readonly machines: ReadonlyMap<string, MachineObject & { readonly isLeavingForReboot?: true | undefined }>
   readonly cordons: ReadonlyMap<string, Cordon>
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
@@ -23,6 +25,15 @@ export const isRefusedBy = ({ states }: Pick<ClusterView, 'states'>, unit: strin
 export const requestedDestinations = ({ records }: Pick<ClusterView, 'records'>): readonly string[] => [
   ...new Set([...records.stepRequest.values()].flatMap(({ to }) => to ?? [])),
 ]
+
+/** An unknown text counts as different. Without a state nothing is known to have changed, so the unit keeps its budget. */
+function requiresNewLabels({ states, unitTexts }: ClusterView, unit: Unit): boolean {
+  const requiresNone = matchesMetadata(unit, { metadata: {} })
+  const loadedHash = requiresNone ? undefined : states.get(unit.name)?.get(unit.machine ?? '')?.hash
+  if (!loadedHash || loadedHash === unit.hash) return false
+  const loaded = unitTexts.get(loadedHash)
+  return loaded === undefined || differInLabels(unitFromText(unit.name, loaded.text), unit)
+}
 
 /** @param more moves that no step names yet */
 export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] = []): PlacementFacts {
@@ -61,5 +72,6 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     moves: [...refused, ...ofSpares, ...steps, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares,
+    requiresNewLabels: (unit) => requiresNewLabels(view, unit),
   }
 }

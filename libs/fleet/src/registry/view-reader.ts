@@ -5,6 +5,7 @@
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { entryWeight, forEachYielding, runSync, type YieldingComputation } from '../yielding.ts'
+import { stepRequest } from './application-codecs.ts'
 import { type ClusterView, decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createMachineKeyDecoder } from './view-machines.ts'
@@ -53,7 +54,12 @@ export function createClusterViewReader(keyspace: Keyspace) {
         return units.take(meaning, entry)
       case 'machine-text':
         records.take(meaning, entry)
-        return units.takeMachineText(meaning.unit, key, entry?.value)
+        return units.takeTextReference(meaning.unit, key, entry?.value)
+      case 'step-request': {
+        records.take(meaning, entry)
+        const request = entry && stepRequest.decode(entry.value)
+        return units.takeTextReference(meaning.unit, key, request?.ok ? request.value.hash : undefined)
+      }
       case 'unit-state':
       case 'order':
         return states.take(meaning, entry)

@@ -36,10 +36,10 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   /** Parsed unit files by hash. The value is `undefined` if the file exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
   const readableTexts = createSnapshotMap<string, ParsedText>()
-  /** The `text-MACHINE` keys of each unit, and those that refer to each hash. */
-  const machineTextKeys = new SetMultimap<string, Key>()
-  const machineTextUsers = new SetMultimap<string, Key>()
-  const hashOfMachineText = new Map<Key, string>()
+  /** The keys beside `object` that refer to a text, by unit and by hash. */
+  const referencesOfUnit = new SetMultimap<string, Key>()
+  const referencesToText = new SetMultimap<string, Key>()
+  const hashOfReference = new Map<Key, string>()
   /** The hash of the unit file that each unit refers to, and the units that refer to each hash. */
   const hashOfUnit = new Map<string, string>()
   const users = new SetMultimap<string, string>()
@@ -135,7 +135,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     units.set(name, unit)
     if (unit === undefined) parsed.delete(name)
     unreadableUnits.set(name, found !== undefined && 'problem' in found ? found : undefined)
-    if (object === undefined && (job !== undefined || machineTextKeys.get(name).size > 0)) leftoverUnits.add(name)
+    if (object === undefined && (job !== undefined || referencesOfUnit.get(name).size > 0)) leftoverUnits.add(name)
     else leftoverUnits.delete(name)
   }
 
@@ -150,15 +150,15 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       staleTexts.add(hash)
       for (const unit of users.get(hash)) stale.add(unit)
     },
-    /** Applies a `text-MACHINE` key. It counts as a use of its text, and does not change the unit. */
-    takeMachineText(unit: string, key: Key, hash: string | undefined): void {
-      const before = hashOfMachineText.get(key)
-      setOrDelete(hashOfMachineText, key, hash)
-      if (before !== undefined) machineTextUsers.delete(before, key)
-      if (hash === undefined) machineTextKeys.delete(unit, key)
+    /** Applies a `text-MACHINE` key, or a request for an update. It counts as a use of its text, and does not change the unit. */
+    takeTextReference(unit: string, key: Key, hash: string | undefined): void {
+      const before = hashOfReference.get(key)
+      setOrDelete(hashOfReference, key, hash)
+      if (before !== undefined) referencesToText.delete(before, key)
+      if (hash === undefined) referencesOfUnit.delete(unit, key)
       else {
-        machineTextKeys.add(unit, key)
-        machineTextUsers.add(hash, key)
+        referencesOfUnit.add(unit, key)
+        referencesToText.add(hash, key)
       }
       for (const changed of [before, hash]) if (changed !== undefined) staleTexts.add(changed)
       if (jobs.get(unit)?.has('job-object') !== true) stale.add(unit)
@@ -185,7 +185,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
         touched.add(name)
       }
       for (const hash of staleTexts) {
-        if (texts.has(hash) && users.get(hash).size + machineTextUsers.get(hash).size === 0) unusedTexts.add(hash)
+        if (texts.has(hash) && users.get(hash).size + referencesToText.get(hash).size === 0) unusedTexts.add(hash)
         else unusedTexts.delete(hash)
       }
       staleTexts = new Set()
@@ -202,7 +202,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
         Array.from(leftoverUnits, (unit) => {
           const job = jobs.get(unit)
           const own = leftoverKinds.flatMap((kind) => job?.get(kind)?.key ?? [])
-          const keys = [...own, ...[...machineTextKeys.get(unit)].sort()].map(at)
+          const keys = [...own, ...[...referencesOfUnit.get(unit)].sort()].map(at)
           return [unit, { machine: job?.get('target')?.value, keys }]
         }),
       ),

@@ -30,14 +30,16 @@ export function describeRevisionCause(cause: RevisionCause): string {
 
 export const stepCauseSchema = factUnion(
   fact(['update', 'rollback', 'drift'], { revision: v.number() }),
-  fact(['drain', 'reboot'], { machine: v.string() }),
+  fact(['drain', 'reboot', 'label'], { machine: v.string() }),
+  fact(['displaced'], { by: v.string() }),
   fact(['recovery'], { mode: v.string(), failure: instanceFailureSchema }),
-  fact(['move', 'restart', 'rebalance', 'spare', 'scale-up'], {}),
+  fact(['move', 'restart', 'replace', 'rebalance', 'spare', 'scale-up'], {}),
 )
 
 /**
- * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `move` and
- * `restart` are an operator's requests. `spare` and `scale-up` explain a first start, which needs no step.
+ * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `label`: its machine
+ * has lost one. `displaced`: the `Replaces=` of another unit names it. `move`, `restart` and `replace` are an operator's
+ * requests. `spare` and `scale-up` explain a first start, which needs no step.
  */
 export type StepCause = v.InferOutput<typeof stepCauseSchema>
 
@@ -53,6 +55,10 @@ export function describeStepCause(cause: StepCause, nameOf: MachineNamer = Strin
     case 'drain':
     case 'reboot':
       return `${cause.kind} of ${nameOf(cause.machine)}`
+    case 'label':
+      return `changed label of ${nameOf(cause.machine)}`
+    case 'displaced':
+      return `Replaces= of ${cause.by}`
     case 'recovery':
       return `Recover=${cause.mode}: ${describeInstanceFailure(cause.failure)}`
     case 'spare':

@@ -8,7 +8,8 @@ export const instanceFailureSchema = factUnion(
   fact(['failed', 'not-prepared'], { detail }),
   fact(['ready-timeout', 'unplaced'], { timeoutMs: v.number(), detail }),
   fact(['exits'], { count: v.number(), detail }),
-  fact(['fetch-timeout', 'quit'], {}),
+  fact(['unstable'], { minReadyMs: v.number(), detail }),
+  fact(['fetch-timeout', 'quit', 'no-machine'], {}),
   fact(['foreign-unit'], { application: v.string() }),
 )
 
@@ -31,6 +32,10 @@ export function describeInstanceFailure(failure: InstanceFailure): string {
       return `not ready after ${failure.timeoutMs / 1000} s: no machine can run it`
     case 'exits':
       return `ended ${failure.count} times${suffix}`
+    case 'unstable':
+      return `it did not stay ready for ${failure.minReadyMs / 1000} s${suffix}`
+    case 'no-machine':
+      return 'no machine can run it'
     case 'fetch-timeout':
       return 'its files or image were not fetched within an hour'
     case 'quit':

@@ -85,7 +85,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     return undefined
   }
 
-  for (const candidate of candidates.toSorted((one, other) => rank(one.member) - rank(other.member))) {
+  for (const candidate of candidates.toSorted((one, other) => compareByTurn(one.member, other.member))) {
     const refusal = tryToAdmit(candidate)
     waitsFor ??= refusal
   }
@@ -99,6 +99,9 @@ export function blockerIn(round: Round, { members, inStep }: Ledger, key: string
   const blocker = asBlocker(round, member)
   return inStep.has(key) && !member.isRebooting ? { ...blocker, state: 'in-step' } : blocker
 }
+
+/** The order in which instances take their steps. */
+export const compareByTurn = (one: Member, other: Member): number => rank(one) - rank(other)
 
 /** Broken members first. Members without data last, because their step cannot end until they report again. */
 function rank(member: Member): number {

@@ -149,7 +149,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
 }
 
 /** Whether the new text of a global unit does not run on this machine. The member goes when the unit's object changes. */
-function isLeaving({ cluster }: Round, { unit, machine, hash }: Member, text: UnitText): boolean {
+export function isLeaving({ cluster }: Round, { unit, machine, hash }: Member, text: UnitText): boolean {
   if (!unit.requirements.global || machine === undefined || hash === text.hash) return false
   const { status, metadata, apiMetadata } = cluster.machine(machine)
   // The cached settings have no instance for `%i`.

@@ -207,7 +207,8 @@ function failingOf(
 
 const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.POSITIVE_INFINITY) + ms
 
-const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
+/** A failure with what the agent has reported about it. */
+export const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
   reason: { ...reason, ...(problem && { detail: problem.text }) },
   log: problem?.log,
 })

@@ -2,6 +2,7 @@
 import type { Unit } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import type { Application } from '../application.ts'
+import type { StepCause } from '../facts/cause.ts'
 import type { GroupSteps, StepRequest } from '../steps.ts'
 
 /** A unit file in its stored form. */
@@ -63,6 +64,8 @@ export type Observation = {
   readonly application: (name: string) => Application | undefined
   /** The stored unit of this name; `undefined` if there is none. */
   readonly unit: (name: string) => StoredUnit | undefined
+  /** The stored unit file with this hash. */
+  readonly text: (hash: string) => UnitText | undefined
   /** The application that has claimed a unit's name. The unit need not exist. */
   readonly owner: (unit: string) => string | undefined
   /** The names in a group that have a unit, an owner or a request, the template included. */
@@ -96,6 +99,8 @@ export type Observation = {
   readonly machinesOf: (unit: StoredUnit) => readonly string[]
   /** The home of a sticky unit. */
   readonly home: (unit: string) => string | undefined
+  /** Why a unit or a companion should leave its machine, which is up: a lost label, or `Replaces=`. */
+  readonly reasonToLeave: (unit: string, machine: string) => StepCause | undefined
   /** Whether the scheduler finds another machine for a unit and its companions. */
   readonly canMove: (
     unit: string,

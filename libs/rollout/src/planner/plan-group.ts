@@ -10,7 +10,8 @@ import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
 import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
-import { cannotMove, drainCandidates, planRequests } from './requested-steps.ts'
+import { cannotMove, leaveCandidates, planMoveRequests } from './requested-steps.ts'
+import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import type { SpareNeed, SparesPlan } from './spares.ts'
 
@@ -43,14 +44,17 @@ export function planGroup(round: Round, group: string): Decision {
     isJudged: () => false,
     planSpares: () => ({ spares: [], writes: [] }),
   })
-  const needsTimers = members.some(({ step, settings }) => step !== undefined || settings.recover !== 'no')
+  const needsTimers = members.some(
+    ({ unit, step, settings }) => (step ?? round.cluster.request(unit.name)) !== undefined || settings.recover !== 'no',
+  )
   keepTimers(round, group, needsTimers ? members : [])
   return { writes, wakeAtMs: needsTimers ? wakeAtMs : Number.POSITIVE_INFINITY }
 }
 
 /** Plans the steps of a group. */
 export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
-  const { members, surplus, goalOf } = demands
+  const { members, surplus } = demands
+  const goalOf = (member: Member) => demands.goalOf(member) ?? requestedText(round, member.unit.name)
   const all = [...members, ...surplus]
   const before = round.cluster.steps(group)
   const going = new Map<Member, Step>()
@@ -58,9 +62,15 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     if (member.step !== undefined && !isOver(round, member, member.step, goalOf(member))) going.set(member, member.step)
   }
 
-  const requests = planRequests(round, group, all, [...going.values()])
+  const rolling = planRollingRequests(round, group, demands, going)
+  const requests = planMoveRequests(round, group, all, [...going.values()])
   const asked = onePerMember(
-    [...demands.candidates, ...requests.candidates, ...drainCandidates(round, [...members, ...demands.retained])],
+    [
+      ...demands.candidates,
+      ...requests.candidates,
+      ...rolling.candidates,
+      ...leaveCandidates(round, [...members, ...demands.retained]),
+    ],
     going,
   )
   const {
@@ -108,12 +118,13 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   )
   const after = storedSteps({
     steps,
-    waitsFor: isProgressing ? undefined : (waitsFor ?? demands.waitsFor ?? removalWait),
+    waitsFor: isProgressing ? undefined : (waitsFor ?? rolling.waitsFor ?? demands.waitsFor ?? removalWait),
     spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
     spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,
     recoveries: [...records.values()],
   })
   const writes: readonly Write[] = [
+    ...rolling.writes,
     ...(isSame(before, after) ? [] : [{ kind: 'steps', group, before, after } as const]),
     ...[...going].flatMap(([member, step]) => actionOf(round, member, step, goalOf(member))),
     ...requests.writes,
@@ -129,6 +140,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
 /** A step ends when its member has passed or is failing, and when its action is no longer wanted or possible. */
 function isOver(round: Round, member: Member, step: Step, goal: UnitText | undefined): boolean {
   const { unit, machine, hash, availability, isCurrent } = member
+  if (isStepHalted(round, member)) return true
   if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
   if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
   if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true

@@ -1,5 +1,3 @@
-/** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
-import { groupBy } from '@cluster/prelude/internal'
 import { isUpdating } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
@@ -25,52 +23,37 @@ export const restartStep = (
 export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
   !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
 
-/** A move for each member with a budget that is on a draining machine and fits elsewhere. Others do not wait for a step. */
-export function drainCandidates({ cluster }: Round, members: readonly Member[]): readonly Candidate[] {
+/** A move for each member with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
+export function leaveCandidates({ cluster }: Round, members: readonly Member[]): readonly Candidate[] {
   return members.flatMap((member) => {
     const { unit, machine, settings, step } = member
     if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
     const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
-    if (status !== 'draining' || step?.kind === 'move' || !cluster.canMove(unit.name, {})) return []
-    return [
-      {
-        member,
-        step: { kind: 'move', unit: unit.name, machine, cause: { kind: drainCause, machine } },
-        isForced: isDrainForced,
-      },
-    ]
+    if (status === 'lost' || status === 'missing' || step?.kind === 'move') return []
+    const cause = status === 'draining' ? { kind: drainCause, machine } : cluster.reasonToLeave(unit.name, machine)
+    if (cause === undefined || !cluster.canMove(unit.name, {})) return []
+    return [{ member, step: { kind: 'move', unit: unit.name, machine, cause }, isForced: isDrainForced }]
   })
 }
 
 /**
- * The steps that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
+ * The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
  * @param going the group's steps that go on
  */
-export function planRequests(round: Round, group: string, members: readonly Member[], going: readonly Step[]) {
+export function planMoveRequests(round: Round, group: string, members: readonly Member[], going: readonly Step[]) {
   const candidates: Candidate[] = []
   const writes: Write[] = []
-  let byUnit: ReadonlyMap<string, readonly Member[]> | undefined
   for (const unit of round.cluster.unitsOf(group)) {
     const before = round.cluster.request(unit)
-    if (before === undefined) continue
-    byUnit ??= groupBy(members, (member) => member.unit.name)
+    if (before?.kind !== 'move') continue
+    const { kind, to, isForced, cause = kind } = before
+    const member = members.find((each) => each.unit.name === unit)
     // Whether a move fits is known only when the moves before it have made room.
-    if (byUnit.has(unit) && isQueued(round, before, group, going)) continue
-    const open = (byUnit.get(unit) ?? []).filter((member) => isOpen(round, before, member))
-    if (open.length === 0) writes.push({ kind: 'request', unit, before, after: undefined })
-    else if (before.kind === 'restart' && before.order === undefined) {
-      // The ID of the order tells every leader which members have been restarted for this request.
-      writes.push({ kind: 'request', unit, before, after: { ...before, order: round.cluster.nextOrder(unit) } })
-    } else {
-      for (const member of open) {
-        const { kind, to, order, isForced, cause = 'move' } = before
-        const step: Step =
-          kind === 'move'
-            ? { kind, unit, machine: member.machine, to, cause: { kind: cause } }
-            : restartStep(round, member, { kind }, order)
-        if (kind === 'restart' || round.cluster.canMove(unit, { to })) candidates.push({ member, step, isForced })
-      }
-    }
+    if (member !== undefined && isQueued(round, before, group, going)) continue
+    if (member === undefined || !isOpen(round, before, member))
+      writes.push({ kind: 'request', unit, before, after: undefined })
+    else if (round.cluster.canMove(unit, { to }))
+      candidates.push({ member, step: { kind, unit, machine: member.machine, to, cause: { kind: cause } }, isForced })
   }
   return { candidates, writes }
 }
@@ -93,15 +76,10 @@ const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
     return isUpdating(state) || cluster.run(name, machine)?.isActivating === true
   })
 
-function isOpen(round: Round, request: StepRequest, { unit, machine, step, run }: Member): boolean {
+function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Member): boolean {
   if (machine === undefined) return false
-  if (request.kind === 'move') {
-    if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
-    if (request.cause === rebalanceCause && isBusy(round, unit.name, machine)) return false
-    const isWritten = step?.kind === 'move' && (request.machine === undefined || step.machine === machine)
-    return !isWritten && !cannotMove(round, { unit: unit.name, to: request.to })
-  }
-  if (unit.targetState !== 'launched' || (unit.requirements.global && machine !== (request.machine ?? machine)))
-    return false
-  return request.order === undefined || [step?.order, run?.order].every((order = '') => order < (request.order ?? ''))
+  if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
+  if (request.cause === rebalanceCause && isBusy(round, unit.name, machine)) return false
+  const isWritten = step?.kind === 'move' && (request.machine === undefined || step.machine === machine)
+  return !isWritten && !cannotMove(round, { unit: unit.name, to: request.to })
 }

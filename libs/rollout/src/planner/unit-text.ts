@@ -39,10 +39,17 @@ export function needsStep(before: UnitText | undefined, after: UnitText): boolea
 }
 
 /** Whether the unit is a job such as a migration. A oneshot with `ExecStop=` is not: it keeps something running. */
-export function isJob({ options }: UnitText): boolean {
-  const last = (key: string) => options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
-  return last('Type') === 'oneshot' && !last('ExecStop')
-}
+export const isJob = (text: UnitText): boolean =>
+  serviceValue(text, 'Type') === 'oneshot' && !serviceValue(text, 'ExecStop')
+
+/** Whether the unit is a service whose process is meant to keep running. */
+export const isServer = (text: UnitText): boolean =>
+  Boolean(serviceValue(text, 'ExecStart')) &&
+  serviceValue(text, 'Type') !== 'oneshot' &&
+  !serviceValue(text, 'RemainAfterExit')
+
+const serviceValue = ({ options }: UnitText, key: string): string | undefined =>
+  options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
 
 /** The placement requirements of a unit with this text. */
 export function requirementsOf(name: string, { options }: UnitText): FleetRequirements {

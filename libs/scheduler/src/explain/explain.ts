@@ -181,6 +181,9 @@ function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: 
       return { kind: 'placed', machine, isConfirmed: true, isDrained: true, isHeld: unit.constraints?.isHeld }
     }
     const isConfirmed = planner.loadOf(machine) !== undefined
+    const objection = verdicts.find((each) => each.machine === machine)?.verdict.kind
+    if (objection === 'metadata' || objection === 'label')
+      return { kind: 'placed', machine, isConfirmed, lacksLabel: true }
     if (isConfirmed || !planner.isUnplaced(unit.name)) return { kind: 'placed', machine, isConfirmed }
     return { kind: 'waiting', lost: machine }
   }

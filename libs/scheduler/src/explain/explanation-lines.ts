@@ -124,9 +124,10 @@ function headLine({ unit, situation, targetState, machines, home }: Facts, reboo
         const next = situation.isHeld && home === undefined ? leaves : 'it starts again when that is back'
         return `${unit}: on ${situation.machine}, which is rebooting; ${next}`
       }
-      if (situation.isDrained === true) {
+      if (situation.isDrained === true || situation.lacksLabel) {
+        const problem = situation.lacksLabel ? 'lacks a label that it requires' : 'is drained'
         const until = situation.isHeld ? 'another machine fits and its budget allows a step' : 'another machine fits'
-        return `${unit}: on ${situation.machine}, which is drained; it stays ${home ? 'with its data' : `until ${until}`}`
+        return `${unit}: on ${situation.machine}, which ${problem}; it stays ${home ? 'with its data' : `until ${until}`}`
       }
       return situation.isConfirmed
         ? `${unit}: on ${situation.machine}, ${targetState ?? 'scheduled'}`

@@ -20,6 +20,8 @@ export type PlacementStatus =
       readonly isConfirmed: boolean
       readonly isDrained?: boolean | undefined
       readonly isHeld?: true | undefined
+      /** The machine has lost a label that the unit requires, and no other machine fits. */
+      readonly lacksLabel?: true | undefined
     }
   /** The next plan schedules the unit on `machine`. `from` is its current machine, and `reason` the task's reason. */
   | {

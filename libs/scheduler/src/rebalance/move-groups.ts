@@ -2,8 +2,8 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { Unit } from '../model.ts'
+import { withCompanions } from '../rules/companions.ts'
 import { isAnchored } from '../rules/constraints.ts'
-import { withCompanions } from '../rules/move.ts'
 import { amountOf, freeAmount } from '../rules/resources.ts'
 
 /** Units that move as a whole. Machines are named by their index in `model.machines.inOrder`. */

@@ -29,3 +29,9 @@ export const matchesMetadata = (
   { requirements, settings }: Pick<Unit, 'requirements' | 'settings'>,
   machine: Pick<Machine, 'metadata' | 'apiMetadata'>,
 ): boolean => hasMetadata(requirements.metadata, machine.metadata) && hasRequiredLabels(settings, machine)
+
+/** Whether two versions of a unit differ in `MachineMetadata=` or `MachineLabel=`. */
+export const differInLabels = (one: Unit, other: Unit): boolean => labelsKey(one) !== labelsKey(other)
+
+const labelsKey = ({ requirements, settings }: Unit): string =>
+  JSON.stringify([[...requirements.metadata], settings?.machineLabels])

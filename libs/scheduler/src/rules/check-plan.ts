@@ -10,6 +10,7 @@ import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
 import { isConflict, isReplacing } from './conflict.ts'
+import { indexCompanions, runsWithBudget } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
 import {
@@ -220,7 +221,12 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
     const here = scene.get(id)
     if (here !== undefined) {
       const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, broken) : []
-      return [...checkUnit(unit, here, broken), ...unadmitted, ...checkReplaced(unit, here, scene, policy, broken)]
+      const found = [
+        ...checkUnit(unit, here, broken),
+        ...unadmitted,
+        ...checkReplaced(unit, here, scene, policy, broken),
+      ]
+      return found.filter((violation) => !mayAwaitMove(unit, here, violation))
     }
     if (!isAllowedByHome(unit, id)) return broken('home', 'that is not its home')
     // This checker does not verify that no other machine would fit a unit that stays on a lost one.
@@ -229,6 +235,14 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
   })
   rules.throwIfRuleFailed()
   return [...ofOrphans, ...ofUnits].sort((one, other) => compareUtf8(one.unit, other.unit))
+}
+
+/** A unit with a budget, its own or a companion's, stays until it can move. This checker does not verify that it cannot. */
+function mayAwaitMove(unit: Unit, { scheduled }: Place, { rule }: PlanViolation): boolean {
+  const hasLostLabel = (rule === 'metadata' || rule === 'label') && !unit.constraints?.requiresNewLabels
+  if (!hasLostLabel && rule !== 'replaced') return false
+  const tied = indexCompanions(new Map(scheduled.map((each) => [each.name, each])))(unit.name)
+  return scheduled.some((each) => tied.includes(each.name) && runsWithBudget(each))
 }
 
 type Report = (rule: PlanViolation['rule'], message: string, other?: string) => readonly PlanViolation[]

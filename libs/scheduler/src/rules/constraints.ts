@@ -20,6 +20,8 @@ export type PlacementFacts = {
   /** IDs of the live machines that an operator drains. */
   readonly draining?: ReadonlySet<string> | undefined
   readonly spares?: readonly string[] | undefined
+  /** Whether the unit's text requires other labels than the text that its machine has loaded. */
+  readonly requiresNewLabels?: ((unit: Unit) => boolean) | undefined
 }
 
 /** What a home becomes when a new machine takes over its ID. No machine has this ID, so the unit waits. */
@@ -70,6 +72,7 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
   for (const unit of units.values()) {
     const home = ownHomeOf(unit, facts)
     if (home !== undefined) homes.set(unit.name, home)
+    if (facts.requiresNewLabels?.(unit)) add(unit.name, { requiresNewLabels: true })
     if (!draining?.has(unit.machine ?? '') || !(unit.settings?.hasBudget || leaving.has(unit.name))) continue
     for (const name of groupOf(unit.name)) {
       const companion = units.get(name)
@@ -119,6 +122,10 @@ export function withConstraints<Given extends Unit>(units: readonly Given[], fac
 /** Whether a unit's home forbids this machine. Only a move that names its destination leads to another home. */
 export const isAwayFromHome = ({ constraints }: Unit, machine: string): boolean =>
   constraints?.home !== undefined && machine !== constraints.home.machine && machine !== constraints.move?.to
+
+/** Whether a unit is launched and has `MaxUnavailable=`. */
+export const runsWithBudget = ({ settings, targetState }: Unit): boolean =>
+  settings?.hasBudget === true && targetState === 'launched'
 
 /** Whether a unit cannot run on any other machine, and so wins a conflict on its own. */
 export const isAnchored = ({ constraints, settings }: Unit): boolean =>

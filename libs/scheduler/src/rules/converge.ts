@@ -8,6 +8,7 @@ import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
 import { conflictVerdict, evictingConflict, findMissingMachineOfPeer, unmetRequirement } from './placement-rules.ts'
 import { displaceReplacedUnits, isPending, unscheduleReason } from './plan-round.ts'
+import { moveUnitsWithoutLabel } from './planned-moves.ts'
 import type { TaskReason } from './reason.ts'
 import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
@@ -23,11 +24,11 @@ export function* planUntilConverged(draft: DraftPlan): Generator<undefined, read
     displaceReplacedUnits(draft)
     evictUnable(draft)
     do yield* placeWaiting(draft)
-    while (moveRequestedUnits(draft))
+    while (moveRequestedUnits(draft) || moveUnitsWithoutLabel(draft))
     return netSteps(draft)
   }
   do yield* placeWaiting(draft)
-  while (moveReplacedUnits(draft) || moveRequestedUnits(draft))
+  while (moveReplacedUnits(draft) || moveRequestedUnits(draft) || moveUnitsWithoutLabel(draft))
   return netSteps(draft)
 }
 

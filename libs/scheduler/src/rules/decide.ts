@@ -7,7 +7,7 @@ import { runSync } from '../run-sync.ts'
 import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
-import { verdictOnCurrentMachine } from './placement-rules.ts'
+import { missingLabel, verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
@@ -48,6 +48,7 @@ const keepsLostMachine = (model: ClusterModel, { machine, storedMachine }: UnitE
 function canStay(model: ClusterModel, entry: UnitEntry): boolean {
   if (unscheduleReason(model, entry) !== undefined) return false
   if (entry.liveMachine === undefined) return true
+  if (missingLabel(model, entry, entry.liveMachine) !== undefined) return false
   const { kind } = verdictOnCurrentMachine(model, entry, entry.liveMachine)
   return kind === 'fits' || (kind === 'replace' && model.policy.replacement === 'replaced-unit-if-it-fits')
 }

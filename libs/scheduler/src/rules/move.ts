@@ -1,6 +1,7 @@
 /** Moves units that are tied by `MachineOf=` as a whole: to a machine that fits all of them, or not at all. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import { compareByName, type MachineEntry, machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
+import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
+import { withCompanions } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
 import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
 import { preferencesOf, selectRanked } from './ranking.ts'
@@ -23,18 +24,6 @@ export function moveRequestedUnits(draft: DraftPlan): boolean {
     if (moveGroup(draft, withCompanions(model, entry), from, () => requestedMoveReason(from))) moved = true
   }
   return moved
-}
-
-/** The unit, then its companions on the same machine. */
-export function withCompanions({ units }: ClusterModel, entry: UnitEntry): readonly UnitEntry[] {
-  const group = new Set([entry])
-  for (const member of group) {
-    const peers = member.shape.machineOf.flatMap((name) => units.byName(name) ?? [])
-    for (const other of [...peers, ...machineOfDependents(member)]) {
-      if (other.role === 'scheduled' && other.machine === entry.machine) group.add(other)
-    }
-  }
-  return [...group]
 }
 
 /** Moves all these units off the machine `from`, if another one fits them all. Returns whether it did. */

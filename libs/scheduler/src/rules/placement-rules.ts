@@ -14,7 +14,8 @@ import {
 } from '../indexes/entries.ts'
 import type { Machine, Unit } from '../model.ts'
 import { hasRequiredLabels, missingApiMetadata } from './api-metadata.ts'
-import { isAnchored, isAwayFromHome } from './constraints.ts'
+import { movesWithinBudget } from './companions.ts'
+import { isAnchored, isAwayFromHome, runsWithBudget } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
 import { amountOf, findShortages, freeAmount } from './resources.ts'
@@ -263,8 +264,22 @@ export const verdictOnCurrentMachine: Rule<PlacementVerdict> = (model, entry, ma
 /** The verdict of the first filter that evicts the unit from the machine; `undefined` if there is none. */
 export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entry, machine) => {
   const trial = trialOf(model, entry, machine)
-  for (const filter of filtersFor(trial)) if (filter.evicts && !filter.passes(trial)) return filter.explain(trial)[0]
+  for (const filter of filtersFor(trial)) {
+    if (!filter.evicts || filter.passes(trial)) continue
+    const verdict = filter.explain(trial).find((each) => !callsForPlannedMove(trial, each))
+    if (verdict !== undefined) return verdict
+  }
   return undefined
+}
+
+/** A machine's loss of a label evicts no unit with a budget: see planned-moves.ts. `SecretOnly=` does, to protect the secret. */
+const callsForPlannedMove = ({ model, entry, unit }: Trial, { kind }: PlacementVerdict): boolean =>
+  (kind === 'metadata' || kind === 'label') && !unit.constraints?.requiresNewLabels && movesWithinBudget(model, entry)
+
+/** The verdict on a machine that lacks the unit's metadata or labels; `undefined` if it has them. */
+export const missingLabel: Rule<PlacementVerdict | undefined> = (model, entry, machine) => {
+  const trial = trialOf(model, entry, machine)
+  return [metadataFilter, labelFilter].find(({ passes }) => !passes(trial))?.explain(trial)[0]
 }
 
 const fits: PlacementVerdict = { kind: 'fits' }
@@ -285,9 +300,16 @@ export function conflictVerdict(entry: UnitEntry, other: UnitEntry): PlacementVe
   return { kind: 'conflict', unit, declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit' }
 }
 
-/** Orders scheduled units by which of them stays in a conflict: one with a home, then the smaller name. */
+/** Orders scheduled units by which of them stays in a conflict: one with a home, one with a budget, then the smaller name. */
 export const compareByPrecedence = (one: UnitEntry, other: UnitEntry): number =>
-  Number(isAnchored(other.unit)) - Number(isAnchored(one.unit)) || compareByName(one, other)
+  precedenceOf(other.unit) - precedenceOf(one.unit) || compareByName(one, other)
+
+/** An instance that gets `Conflicts=` in its step must leave itself, and not evict those that have yet to take theirs. */
+function precedenceOf(unit: Unit): number {
+  if (isAnchored(unit)) return 3
+  if (!runsWithBudget(unit)) return 0
+  return unit.requirements.conflicts.length === 0 ? 2 : 1
+}
 
 /**
  * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` only a scheduled unit with

@@ -7,6 +7,7 @@ import type { DraftPlan, PlanStep } from './draft.ts'
 import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
 import { admitsDisplaced, homeVerdict, verdictOnCurrentMachine } from './placement-rules.ts'
+import { moveUnitsWithoutLabel } from './planned-moves.ts'
 import type { TaskReason } from './reason.ts'
 import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
@@ -19,6 +20,7 @@ export function planRound(draft: DraftPlan): readonly PlanStep[] {
   draft.endFirstPhase()
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplacedUnits(draft)
   moveRequestedUnits(draft)
+  moveUnitsWithoutLabel(draft)
   for (const entry of model.dirty.waiting.inOrder()) {
     if (!isPending(entry)) continue
     const machine = selectMachine(model, entry)

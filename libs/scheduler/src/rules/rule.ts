@@ -41,4 +41,9 @@ export type PlannerOptions<UnitData = unknown, MachineData = unknown> = {
   readonly filters?: readonly Filter<UnitData, MachineData>[] | undefined
   /** They count less than `Spread=`, and more than how full a machine is. */
   readonly scores?: readonly Score<UnitData, MachineData>[] | undefined
+  /**
+   * A unit with a budget leaves for a lost label or for `Replaces=` only by `UnitConstraints.move`, so that the caller can
+   * move one at a time. Default: the plan has all these moves.
+   */
+  readonly defersPlannedMoves?: boolean | undefined
 }

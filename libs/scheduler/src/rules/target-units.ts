@@ -67,7 +67,8 @@ export function computeTargetUnits(
   }
 }
 
-function belongsOn(unit: Unit, own: Machine): boolean {
+/** Whether a unit is scheduled on the machine, or is global and finds its metadata there. */
+export function belongsOn(unit: Unit, own: Machine): boolean {
   if (!unit.requirements.global) return unit.machine === own.id
   return matchesMetadata(unit, own)
 }

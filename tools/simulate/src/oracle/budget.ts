@@ -34,10 +34,7 @@ export async function checkBudget(observation: Observation, stopped: Process): P
     ? Math.max(1, Math.floor((wanted.length * Number.parseInt(budget, 10)) / 100))
     : Number(budget)
   if (!wanted.includes(unit) || serving.size >= wanted.length - allowed) return
-  const cause =
-    wanted.some((each) => isSkipped(observation, each)) && !isGlobal(text)
-      ? 'skipped-instance'
-      : causeOf(observation, stopMs)
+  const cause = wanted.some((each) => isSkipped(observation, each)) && !isGlobal(text) ? 'skipped-instance' : 'step'
   report(
     'budget',
     cause,
@@ -90,13 +87,4 @@ async function readWantedInstances(observation: Observation, { unit, text }: Pro
     return counted.map((each) => each.unit).filter((each) => launched.includes(each))
   }
   return launched
-}
-
-function causeOf(observation: Observation, stopMs: number): string {
-  const sinceMs = stopMs - observation.detectionMs
-  if (commandsSince(observation, sinceMs, 'machine label').length > 0) return 'label'
-  const isReplaced = commandsSince(observation, sinceMs, 'start', 'submit').some(({ argv }) =>
-    argv.includes('--replace'),
-  )
-  return isReplaced ? 'replace' : 'step'
 }

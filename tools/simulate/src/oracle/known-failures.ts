@@ -8,8 +8,6 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'data/two-units-one-directory': 'nothing compares the data of two units, so both run on one directory',
   'data/downgrade-by-remedy': 'the rollback that `status` advises also takes a database back',
   'data/downgrade-by-rollback': '`rollback` takes a database back without asking',
-  'budget/label': 'the scheduler moves units at once when a label changes, not in steps',
-  'budget/replace': '`--replace` writes the new text itself, and does not ask the leader for a step',
   'budget/skipped-instance': 'an instance that a condition has skipped does not count as unavailable',
   'work/job-moved': 'a drain, a reboot, a move or a label moves a running job like a server',
   'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',

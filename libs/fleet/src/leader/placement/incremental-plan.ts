@@ -45,6 +45,8 @@ export const schedulableClusterState = (view: ClusterView, mayBeAlive: Iterable<
 
 /** Creates the engine's incremental plan. The planner is built at the first `plan`. */
 export function createIncrementalPlan(policy: Policy) {
+  // The rollout controller turns planned moves into steps.
+  const options = { policy, defersPlannedMoves: true }
   let planner: Planner | undefined
   let view: ClusterView | undefined
   /** The machines as the planner knows them. `away`: not registered, but its loss is not confirmed. */
@@ -160,7 +162,7 @@ export function createIncrementalPlan(policy: Policy) {
       const now = lookedAt()
       const tasks =
         planner === undefined
-          ? planCluster(withoutOrphans(schedulableClusterState(now, mayBeAlive)), policy).tasks
+          ? planCluster(withoutOrphans(schedulableClusterState(now, mayBeAlive)), options).tasks
           : planner.attempt(changesFor(now, planner, mayBeAlive)).tasks
       return [...orphanTasks(now), ...tasks]
     },
@@ -175,7 +177,7 @@ export function createIncrementalPlan(policy: Policy) {
       if (planner === undefined) {
         const state = withoutOrphans(schedulableClusterState(now, mayBeAlive))
         if (state.units.length >= 1000) yield
-        planner = yield* createPlannerYielding(state, policy)
+        planner = yield* createPlannerYielding(state, options)
         tasks = planner.firstPlan.tasks
         told = new Map(state.machines.map((machine) => [machine.id, machine]))
         for (const id of mayBeAlive) if (!now.machines.has(id)) told.set(id, 'away')

@@ -81,6 +81,7 @@ export function createAgenda(first: ClusterView) {
       for (const path of changed.machineTexts) index.updateMachineText(view, path)
       yield* forEachYielding(changed.units, 1000, (unit) => {
         changed.topics.add(`group ${groupOf(unit)}`)
+        if (view.units.get(unit)?.requirements.replaces.length) changed.topics.add('replacers')
         for (const name of index.updateUnit(view, unit)) changed.topics.add(`application ${name}`)
       })
       if (changed.units.size > 0) changed.topics.add('placement')

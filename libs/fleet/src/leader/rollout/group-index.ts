@@ -1,6 +1,7 @@
 /** Indexes of the registry by group and by application. They are updated for changed units only. Pure. */
 import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
+import { isReplacing } from '@cluster/scheduler/internal'
 import { listedUnits } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
@@ -19,6 +20,7 @@ export function createGroupIndex() {
   const stepped = new SetMultimap<string, string>()
   const owned = new SetMultimap<string, string>()
   const dependents = new SetMultimap<string, string>()
+  const replacers = new Map<string, RegistryUnit>()
   const machineTexts = new Map<string, Map<string, string>>()
   const links = new Map<string, { readonly owner: string | undefined; readonly required: readonly string[] }>()
 
@@ -29,6 +31,7 @@ export function createGroupIndex() {
       const isRequested = records.stepRequest.has(name)
       units[unit !== undefined || owner !== undefined || isRequested ? 'add' : 'delete'](group, name)
       stepped[isRequested || (unit !== undefined && needsSteps(unit)) ? 'add' : 'delete'](group, name)
+      setOrDelete(replacers, name, unit?.requirements.replaces.length ? unit : undefined)
       const before = links.get(name)
       const required = unit === undefined ? [] : listedUnits(name, unit.options, 'Unit', restartKeys)
       for (const other of before?.required ?? []) dependents.delete(other, name)
@@ -49,6 +52,9 @@ export function createGroupIndex() {
     unitsOf: (group: string): ReadonlySet<string> => units.get(group),
     groupsOf: (application: string): ReadonlySet<string> => new Set(Array.from(owned.get(application), groupOf)),
     dependentsOf: (unit: string): ReadonlySet<string> => dependents.get(unit),
+    /** The names of the units whose `Replaces=` matches this one. */
+    replacersOf: (unit: RegistryUnit): readonly string[] =>
+      [...replacers.values()].flatMap((other) => (isReplacing(other, unit) ? other.name : [])),
     machineTextsOf: (unit: string): ReadonlyMap<string, string> => machineTexts.get(unit) ?? noTexts,
     /** Whether a unit of the group has a budget, `Recover=` or a request. Other groups are never planned. */
     mayNeedSteps: (group: string): boolean => stepped.get(group).size > 0,

@@ -21,13 +21,14 @@ import { canMove, canPlace, companionsOf } from '../placement/placement-queries.
 import type { GroupIndex } from './group-index.ts'
 import { runOf } from './runs.ts'
 
-/** `placement` is whatever the scheduler reads. */
+/** `placement` is whatever the scheduler reads. `replacers` are the units with `Replaces=`. */
 export type Topic =
   | `group ${string}`
   | `application ${string}`
   | `machine ${string}`
   | 'machines'
   | 'steps'
+  | 'replacers'
   | 'placement'
 
 /** The topics that a changed key belongs to. */
@@ -137,9 +138,26 @@ export function createObservation({
     return refused.some((each) => each.unit === unit.name)
   }
 
+  // The topic `placement` is not noted here, or each change of it would wake every group that has a budget.
+  const reasonToLeave: Observation['reasonToLeave'] = (name, machine) => {
+    const isHere = (unit: string): boolean => ofUnit(unit, view.units.get(unit)?.machine === machine)
+    const tied = [name, ...companionsOf(placementView, name)]
+      .filter(isHere)
+      .flatMap((unit) => view.units.get(unit) ?? [])
+    const labelled = of(`machine ${machine}`, machineOf(machine))
+    if (tied.some((unit) => !matchesMetadata(unit, labelled))) return { kind: 'label', machine }
+    const by = of('replacers', tied.flatMap(index.replacersOf)).find(isHere)
+    return by === undefined ? undefined : { kind: 'displaced', by }
+  }
+
   return {
+    reasonToLeave,
     application: (name) => of(`application ${name}`, records.application.get(name)),
     unit: (name) => ofUnit(name, view.units.get(name)),
+    text(hash) {
+      const stored = view.unitTexts.get(hash)
+      return stored && { ...stored, hash }
+    },
     owner: (unit) => ofUnit(unit, records.owner.get(unit)),
     unitsOf: (group) => of(`group ${group}`, index.unitsOf(group)),
     groupsOf: (application) => of(`application ${application}`, index.groupsOf(application)),

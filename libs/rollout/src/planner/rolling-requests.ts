@@ -1,0 +1,195 @@
+/**
+ * Requests to restart units, or to give them a new text. The instances of a group take their steps one at a time, and the
+ * first that fails halts the others. A request is stored until its instances have passed, so any leader can go on.
+ */
+import { groupBy } from '@cluster/prelude/internal'
+import type { UpdateFailure } from '../application.ts'
+import type { StepWait } from '../facts/wait.ts'
+import type { Step, StepRequest } from '../steps.ts'
+import { type Candidate, compareByTurn } from './admission.ts'
+import { isLeaving } from './group-progress.ts'
+import { isDown, type Member, waitForInstance, withProblem } from './members.ts'
+import type { UnitText } from './observation.ts'
+import { restartStep } from './requested-steps.ts'
+import type { Round, Write } from './round.ts'
+import { isServer } from './unit-text.ts'
+
+/** A unit's request, with the instances that it covers. */
+type Rolling = { readonly unit: string; readonly request: StepRequest; readonly instances: readonly Member[] }
+
+type RollingPlan = {
+  readonly candidates: readonly Candidate[]
+  /** They must be stored before the steps, or the next leader would not know how a step has ended. */
+  readonly writes: readonly Write[]
+  readonly waitsFor?: StepWait | undefined
+}
+
+/** The text that an operator has requested for a unit. An application that takes the unit over cancels the request. */
+export function requestedText({ cluster }: Round, unit: string): UnitText | undefined {
+  const { hash, failure } = cluster.request(unit) ?? {}
+  if (hash === undefined || failure !== undefined) return undefined
+  const owner = cluster.owner(unit)
+  return owner !== undefined && cluster.application(owner) !== undefined ? undefined : cluster.text(hash)
+}
+
+/** Whether the instance's step belongs to a request that has halted. */
+export function isStepHalted({ cluster }: Round, { unit, step }: Member): boolean {
+  const request = cluster.request(unit.name)
+  return request?.failure !== undefined && isStepOf(request, step)
+}
+
+/**
+ * The next step for a group's requests, and the writes that end or halt them.
+ * @param going the instances whose steps go on
+ */
+export function planRollingRequests(
+  round: Round,
+  group: string,
+  { members, surplus }: Readonly<Record<'members' | 'surplus', readonly Member[]>>,
+  going: ReadonlyMap<Member, Step>,
+): RollingPlan {
+  const all = [...members, ...surplus]
+  const requests = observeRequests(round, group, all)
+  if (requests.length === 0) return { candidates: [], writes: [] }
+  const active = requests.filter(({ request }) => request.failure === undefined)
+  const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active)
+  if (failure !== undefined) return { candidates: [], writes: halt(active, failure) }
+
+  const writes = requests.flatMap((each) => advanceRequest(round, each, all, going))
+  const covered = new Map(active.flatMap(({ request, instances }) => instances.map((each) => [each, request] as const)))
+  const busy = [...going.keys()].filter((each) => covered.has(each) && each.availability !== 'lost')
+  // An instance that is in a step may get a newer text at once.
+  const inTurn = busy.length > 0 ? busy : [...members.toSorted(compareByTurn), ...surplus]
+  // A forced request does not queue behind one that waits for the budget.
+  const forced = inTurn.filter((each) => covered.get(each)?.isForced)
+  for (const member of [...forced, ...inTurn]) {
+    const request = covered.get(member)
+    if (request === undefined || hasBegun(request, member)) continue
+    const { kind, hash, order, isForced } = request
+    if (kind === 'restart' && order === undefined) break
+    const suspect = isForced || isDown(member) ? undefined : all.find((each) => isSuspect(round, request, each))
+    if (suspect !== undefined) return { candidates: [], writes, waitsFor: waitForInstance(round, suspect) }
+    const step: Step =
+      kind === 'restart'
+        ? restartStep(round, member, { kind }, order)
+        : { kind, unit: member.unit.name, machine: member.machine, hash, cause: { kind: 'replace' } }
+    return { candidates: [{ member, step, isForced }], writes }
+  }
+  return { candidates: [], writes }
+}
+
+function observeRequests(round: Round, group: string, all: readonly Member[]): readonly Rolling[] {
+  const byUnit = groupBy(all, ({ unit }) => unit.name)
+  return [...round.cluster.unitsOf(group)].flatMap((unit) => {
+    const request = round.cluster.request(unit)
+    if (request === undefined || request.kind === 'move') return []
+    return { unit, request, instances: (byUnit.get(unit) ?? []).filter((each) => covers(round, request, each)) }
+  })
+}
+
+function covers(round: Round, request: StepRequest, member: Member): boolean {
+  const { unit, machine, availability } = member
+  if (unit.targetState !== 'launched') return false
+  if (request.kind === 'update') {
+    const text = requestedText(round, unit.name)
+    return text !== undefined && !isLeaving(round, member, text)
+  }
+  if (unit.requirements.global) return machine === (request.machine ?? machine)
+  return machine !== undefined && availability !== 'lost'
+}
+
+const isStepOf = ({ kind, hash, order }: StepRequest, step: Step | undefined): boolean =>
+  step?.kind === kind && step.hash === hash && step.order === order
+
+/** Whether the instance is in its step for this request, or has had it. */
+const hasBegun = (request: StepRequest, { step, hash, run }: Member): boolean =>
+  isStepOf(request, step) ||
+  hash === request.hash ||
+  (request.order !== undefined && (run?.order ?? '') >= request.order)
+
+/** Whether an instance must pass before the next goes down. Otherwise each retry of a bad version would cost one more. */
+function isSuspect({ cluster }: Round, request: StepRequest, member: Member): boolean {
+  if (member.hasPassed) return false
+  const own = cluster.request(member.unit.name)
+  if (own?.hash === request.hash && isAbout(own?.failure, member)) return true
+  return member.hash === request.hash && (member.availability === 'ready' || member.availability === 'unready')
+}
+
+const isAbout = (failure: UpdateFailure | undefined, { unit, machine }: Member): boolean =>
+  unit.name === failure?.unit && (!unit.requirements.global || machine === failure.machine)
+
+/** The failed unit comes last: until then, a new leader finds the failure again. */
+const halt = (active: readonly Rolling[], failure: UpdateFailure): readonly Write[] =>
+  active
+    .toSorted((one, other) => Number(one.unit === failure.unit) - Number(other.unit === failure.unit))
+    .map(({ unit, request }) => ({ kind: 'request', unit, before: request, after: { ...request, failure } }))
+
+/** A version may fail before all requests for it have arrived. Forced ones wait for no instance, so they halt as well. */
+function inheritedFailure(requests: readonly Rolling[], active: readonly Rolling[]): UpdateFailure | undefined {
+  const forcedTexts = new Set(active.flatMap(({ request }) => (request.isForced ? (request.hash ?? []) : [])))
+  return requests.find(({ unit, request }) => request.failure?.unit === unit && forcedTexts.has(request.hash ?? ''))
+    ?.request.failure
+}
+
+function findFailure(round: Round, active: readonly Rolling[], all: readonly Member[]): UpdateFailure | undefined {
+  const unforcedTexts = new Set(active.flatMap(({ request }) => (request.isForced ? [] : (request.hash ?? []))))
+  const inStep = active.flatMap(({ request, instances }) => instances.filter(({ step }) => isStepOf(request, step)))
+  // An instance that has got the text earlier counts if it crashes again, or if its global unit is still halfway.
+  const earlier = all.filter(
+    ({ hash, unit, timer }) => unforcedTexts.has(hash) && (timer?.restartedAtMs === round.nowMs || hash !== unit.hash),
+  )
+  for (const member of [...inStep, ...earlier]) {
+    const found = failureOf(round, member)
+    if (found !== undefined)
+      return { unit: member.unit.name, machine: member.machine, reason: found.reason, log: found.log }
+  }
+  return undefined
+}
+
+/** Stricter than in the update of an application, because nothing rolls a bad version back. */
+function failureOf({ cluster }: Round, member: Member): Member['failure'] {
+  const { unit, hash, step, run, timer, availability, isCurrent, settings, failure } = member
+  if (step?.kind === 'update' && hash !== step.hash) return undefined
+  if (failure !== undefined) return failure
+  const { now = 0, atPass = 0 } = timer?.restarts ?? {}
+  if (now > atPass) return withProblem({ kind: 'unstable', minReadyMs: settings.minReadyMs }, timer?.problem)
+  if (availability === 'unplaced' && !cluster.isAnyMachineMissing() && !cluster.canPlace(unit.name, unit))
+    return { reason: { kind: 'no-machine' } }
+  if (!isCurrent || step === undefined) return undefined
+  if (run?.status === 'skipped' && !unit.requirements.global) return withProblem({ kind: 'failed' }, run.problem)
+  const text = step.hash === undefined ? undefined : cluster.text(step.hash)
+  return run?.status === 'succeeded' && text !== undefined && isServer(text) ? { reason: { kind: 'quit' } } : undefined
+}
+
+/** The writes that give a new restart its order, or that end a request. */
+function advanceRequest(
+  round: Round,
+  { unit, request, instances }: Rolling,
+  all: readonly Member[],
+  going: ReadonlyMap<Member, Step>,
+): readonly Write[] {
+  const change = (after: StepRequest | undefined): Write => ({ kind: 'request', unit, before: request, after })
+  if (request.failure !== undefined) {
+    const failed = all.find((each) => isAbout(request.failure, each))
+    const isResolved = failed?.unit.targetState !== 'launched' || (failed.hasPassed && failed.run?.status === 'ready')
+    return isResolved ? [change(undefined)] : []
+  }
+  // The ID of the order tells every leader which instances have been restarted for this request.
+  if (request.kind === 'restart' && request.order === undefined && instances.length > 0)
+    return [change({ ...request, order: round.cluster.nextOrder(unit) })]
+  const isThrough = (each: Member): boolean =>
+    hasBegun(request, each) && (!isStepOf(request, going.get(each)) || each.availability === 'lost')
+  return instances.every(isThrough) ? [...finishUpdate(round, unit), change(undefined)] : []
+}
+
+/** Gives the requested text to a unit that was stopped meanwhile, or to a global unit whose machines all have it. */
+function finishUpdate(round: Round, unit: string): readonly Write[] {
+  const hash = round.cluster.unit(unit)?.hash
+  const after = requestedText(round, unit)
+  if (hash === undefined || after === undefined) return []
+  const removals = Array.from(
+    round.cluster.machineTexts(unit),
+    ([machine, before]): Write => ({ kind: 'machine-text', unit, machine, before, after: undefined }),
+  )
+  return hash === after.hash ? removals : [{ kind: 'text', unit, before: hash, after }, ...removals]
+}

@@ -1,0 +1,40 @@
+/**
+ * Moves the units with a budget that should leave a live machine, because it has lost a label or `Replaces=` names them.
+ * As in a drain, such a unit leaves with its companions, and only for a machine that fits them all.
+ */
+import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { withCompanions } from './companions.ts'
+import type { DraftPlan } from './draft.ts'
+import { moveGroup } from './move.ts'
+import { missingLabel } from './placement-rules.ts'
+import { followMachineOfReason, unableToRunReason } from './reason.ts'
+import type { PlacementVerdict } from './verdict.ts'
+
+/**
+ * Moves the units that are still on a machine without their labels. They stay in the review queue until they have left.
+ * @returns whether any unit moved
+ */
+export function moveUnitsWithoutLabel(draft: DraftPlan): boolean {
+  let moved = false
+  draft.forEachToReview((entry) => {
+    const machine = entry.liveMachine
+    const verdict = machine && missingLabel(draft.model, entry, machine)
+    if (machine && verdict && makePlannedMove(draft, entry, machine, verdict)) moved = true
+  })
+  return moved
+}
+
+/** Moves a unit and its companions, unless the caller requests such moves itself. Returns whether they moved. */
+export function makePlannedMove(
+  draft: DraftPlan,
+  entry: UnitEntry,
+  from: MachineEntry,
+  verdict: PlacementVerdict,
+): boolean {
+  const { model } = draft
+  if (model.options.given.defersPlannedMoves) return false
+  const { name } = entry.unit
+  return moveGroup(draft, withCompanions(model, entry), from.machine.id, (member) =>
+    member === entry ? unableToRunReason(name, from.machine.id, verdict) : followMachineOfReason(name),
+  )
+}
