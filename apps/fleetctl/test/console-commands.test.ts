@@ -104,8 +104,9 @@ it('prints for every stack of questions a command that predicts the same moves',
     const { stdout, stderr } = await fleetctlIn(world, [...argvOf(answer.command), '--output', 'json'])
     expect(stderr).toBe('')
     const moves = (list: readonly { unit: string; to: string }[]) => list.map(({ unit, to }) => `${unit} ${to}`).sort()
+    const { consequences } = JSON.parse(stdout)
     expect(answer.kind === 'answer' && moves(answer.moves.items), q).toEqual(
-      moves(JSON.parse(stdout).consequences.moves),
+      moves([...consequences.moves, ...consequences.held]),
     )
   }
 })

@@ -153,7 +153,7 @@ describe('machine label', () => {
     for (const unit of world.files.keys()) await run(world, `start ${unit}`)
     const running = (index: number) => world.cluster.machine(index).systemd.upNames().toSorted()
     const effects =
-      'stops.service stops, and no other machine can run it\nglobal.service stops on m1\nmoves.service moves from m1 to m2\n'
+      'stops.service stops, and no other machine can run it\nmoves.service moves from m1 to m2\nThe global unit global.service would stop on m1.\n'
     expect(await run(world, 'machine label --dry-run m1 disk-')).toMatchObject({ exit: 0, stdout: effects })
     expect((await run(world, 'machine label m1 disk-', { isTerminal: true, stdin: 'n\n' })).exit).toBe(1)
     await advance(world)

@@ -34,7 +34,16 @@ describe('what-if', () => {
   it('reads the cluster once and changes nothing', async () => {
     const world = await readOnlyRunningWorld()
     await fleetctlIn(world, ['what-if', 'lose', '--any', '2'])
-    expect(world.api.requests).toEqual(['LIST units', 'STATES all', 'LIST machines', 'listHomes'])
+    expect(world.api.requests).toEqual([
+      'scheduling',
+      'listApplications',
+      'store',
+      'listSteps',
+      'LIST units',
+      'STATES all',
+      'LIST machines',
+      'listHomes',
+    ])
   })
 
   it('fits eighty columns on a terminal', async () => {
@@ -67,15 +76,23 @@ describe('what-if', () => {
     expect(await json('lose', '1a', '2b')).toEqual({
       question: { kind: 'lose', text: 'What if m1, m2 are lost?' },
       consequences: {
-        moves: [
-          { unit: 'a.service', from: first, to: third },
-          { unit: 'b.service', from: second, to: third },
+        isSafe: false,
+        moves: [],
+        held: [
+          { unit: 'a.service', from: first, to: third, dependsOn: 'order-of-losses', by: { kind: 'brake' } },
+          { unit: 'b.service', from: second, to: third, dependsOn: 'order-of-losses', by: { kind: 'brake' } },
         ],
+        effects: [
+          { kind: 'brake', wouldMove: 2, allowed: 1, placedUnits: 4 },
+          { kind: 'leader-lost', machine: first },
+        ],
+        removed: [],
         leftBehind: [],
         ended: [],
         unplaced: [
           {
             unit: 'db.service',
+            stays: false,
             lines: [],
             reasons: [
               {
@@ -94,19 +111,18 @@ describe('what-if', () => {
         loads: [
           { machine: first, ip: '10.77.0.11', before: 2, after: null },
           { machine: second, ip: '10.77.0.12', before: 1, after: null },
-          { machine: third, ip: '10.77.0.13', before: 1, after: 3 },
         ],
         before: { machines: 3, units: 4, busiest: { machine: first, units: 2 } },
-        after: { machines: 1, units: 3, busiest: { machine: third, units: 3 } },
+        after: { machines: 1, units: 1, busiest: { machine: third, units: 1 } },
       },
     })
   })
 
   it('of sets as JSON counts them and names the worst, of named sets each', async () => {
     expect(await json('lose', '--any', '2')).toMatchObject({
-      sets: { total: 3, done: 3, failing: 1, isComplete: true },
+      sets: { total: 3, done: 3, failing: 3, isComplete: true },
       each: null,
-      worst: { machines: [first, second], moves: 2, unplaced: 1 },
+      worst: { machines: [first, second], isSafe: false, moves: 0, unplaced: 1, held: 2 },
     })
     expect(await json('lose', '--by', 'az=us-west-1b')).toMatchObject({
       sets: { total: 1 },
@@ -118,7 +134,7 @@ describe('what-if', () => {
     expect((await whatIf('lose', '1a', '--output', 'plain')).stdout.split('\n')).toContain(
       `move\ta.service\t${first}\t${second}`,
     )
-    expect((await whatIf('lose', '--any', '2', '--output', 'plain')).stdout).toBe(`set\t${first},${second}\t2\t1\n`)
+    expect((await whatIf('lose', '--any', '2', '--output', 'plain')).stdout).toBe(`set\t${first},${second}\t0\t1\t2\n`)
   })
 
   it.each([
@@ -208,7 +224,7 @@ describe('a long what-if', () => {
   it('shows its progress on a terminal', async () => {
     const argv = ['what-if', 'lose', '--any', '2']
     const { stderr } = await fleetctlIn(await readOnlyRunningWorld(), argv, { isTerminal: true, lookMs: 600 })
-    expect(stderr).toContain('1 of 3 sets, so far 1 leaves units without a machine, at worst 1')
+    expect(stderr).toContain('1 of 3 sets, so far 1 unsafe')
   })
 
   it('yields to the event loop after each slice, and stops on the signal', async () => {

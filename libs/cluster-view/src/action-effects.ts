@@ -1,16 +1,26 @@
-/** Finds the effects of actions in the replica. A state from before the request never counts. */
+/** The progress of actions, in words. `@cluster/fleet-ops` decides when each is done, as it does for fleetctl. */
 import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { ApplicationGoal, ClusterMirror, PredictedMove } from '@cluster/fleet-ops'
 import {
   checkStopOutcome,
   countReady,
+  createArrivalCheck,
+  createDrainCheck,
+  createMoveCheck,
+  createRolloutCheck,
   createStartOutcomeChecker,
   deriveUnitFailureReason,
+  findUnitsStillToMove,
   isActiveOrChanging,
   isGlobalUnit,
+  isMoveUnderWay,
   joinTruncated,
+  judgeRebalanceMove,
+  judgeReboot,
   openRebalanceMoves,
   renderUpdateFailure,
   shellQuoted,
+  stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
@@ -22,36 +32,53 @@ import type { Status } from './status.ts'
 import { countOf, shortUnitName } from './text.ts'
 
 /** How far an action has come. The tone `progress` means that it is only asked for. */
-export type Progress = Status & { readonly lines: readonly string[] }
+export type Progress = Status & {
+  readonly lines: readonly string[]
+  /** It tells how the action has ended, and no longer follows the cluster. */
+  readonly isFinal?: boolean
+}
 
-/** Looks for the effect of an action in the cluster. `elapsedMs` is the time since the request. */
-export type EffectCheck = (cluster: Cluster, elapsedMs: number) => Progress
+/** `elapsedMs` is the time since the request. `hasCaughtUp`: the data is certain to be newer than the request. */
+type Since = { readonly elapsedMs: number; readonly hasCaughtUp: boolean }
+
+/** Looks for the effect of an action in the cluster. It is called again until its result is final. */
+export type EffectCheck = (cluster: Cluster, since: Since) => Progress
 
 export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Asked', lines })
 export const failed = (...lines: readonly string[]): Progress => ({ tone: 'failed', word: 'Failed', lines })
 const waiting = (...lines: readonly string[]): Progress => ({ tone: 'waiting', word: 'Waiting', lines })
-export const done: Progress = { tone: 'ok', word: 'Done', lines: [] }
+export const done: Progress = { tone: 'ok', word: 'Done', lines: [], isFinal: true }
+const cancelled = (...lines: readonly string[]): Progress => ({ tone: 'idle', word: 'Cancelled', lines, isFinal: true })
+const superseded: Progress = { ...cancelled('A later change has undone or replaced this one'), word: 'Superseded' }
 
-/** The effect has come when a condition holds. */
-export const until =
-  (holds: (cluster: Cluster) => boolean): EffectCheck =>
-  (cluster) =>
-    holds(cluster) ? done : asked()
+type Condition = (cluster: Cluster) => boolean
+
+/** The stream lags behind fleetd's reply, and a state from before the request must not count. */
+function onceSeen(showsRequest: Condition, check: EffectCheck): EffectCheck {
+  let wasSeen = false
+  return (cluster, since) => {
+    wasSeen ||= since.hasCaughtUp || showsRequest(cluster)
+    return wasSeen ? check(cluster, since) : asked()
+  }
+}
+
+/** Follows an action while the cluster shows its request. Without `check`, the request is its whole effect. */
+export const whileInForce = (isInForce: Condition, check: EffectCheck = () => done): EffectCheck =>
+  onceSeen(isInForce, (cluster, since) => (isInForce(cluster) ? check(cluster, since) : superseded))
 
 const linesMax = 4
 
-/** Combines the checks of several units. Each result is kept, so that a later change does not undo it. */
+/** Combines the checks of several units. */
 export function allOf(checks: readonly EffectCheck[]): EffectCheck {
   const results = checks.map(() => asked())
-  return (cluster, elapsedMs) => {
-    for (const [at, check] of checks.entries())
-      if (results[at]?.tone === 'progress') results[at] = check(cluster, elapsedMs)
+  return (cluster, since) => {
+    for (const [at, check] of checks.entries()) if (!results[at]?.isFinal) results[at] = check(cluster, since)
     const open = results.filter(({ tone }) => tone === 'progress')
     if (open.length > 0)
       return results.length === 1
         ? (open[0] ?? asked())
         : asked(`${results.length - open.length} of ${results.length} done`)
-    const lines = results.flatMap((result) => result.lines)
+    const lines = [...new Set(results.flatMap((result) => result.lines))]
     const worst =
       ['failed', 'waiting', 'idle'].map((tone) => results.find((result) => result.tone === tone)).find(Boolean) ?? done
     return {
@@ -76,13 +103,12 @@ const originalTimeoutMs = 60_000
 /** A state counts only with the text's `hash`, and only after the agent has taken `order`. */
 export function started(name: string, { hash, order }: { hash: string; order?: string | undefined }): EffectCheck {
   const checkers = new Map<string, ReturnType<typeof createStartOutcomeChecker>>()
-  let wasSeen = false
-  return ({ units, states, planner, unitStatuses }, elapsedMs) => {
+  const isWanted: Condition = ({ units }) => {
     const unit = units.get(name)
-    if (unit?.targetState !== 'launched' || hashOptions(unit.options) !== hash)
-      return wasSeen ? failed(`Another client has stopped, replaced or destroyed ${name}`) : asked()
-    wasSeen = true
-    const { options, machineId } = unit
+    return unit?.targetState === 'launched' && hashOptions(unit.options) === hash
+  }
+  return whileInForce(isWanted, ({ units, states, planner, unitStatuses }, { elapsedMs }) => {
+    const { options = [], machineId } = units.get(name) ?? {}
     const isGlobal = isGlobalUnit(name, options)
     const own = (states.get(name) ?? []).filter((state) => isGlobal || state.machineId === machineId)
     if (own.length === 0) return planner().isUnplaced(name) ? noPlace(name) : asked()
@@ -96,95 +122,113 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
       isOpen ||= outcome === undefined
     }
     return isOpen ? asked() : done
-  }
+  })
 }
 
-export const stopped =
-  (before: Cluster, name: string, order: string | undefined): EffectCheck =>
-  ({ units, states, upMachines }, elapsedMs) => {
-    const unit = units.get(name)
-    if (unit?.targetState === 'launched') return asked()
-    const own = states.get(name) ?? []
-    if (unit?.machineId !== undefined && !upMachines().has(unit.machineId))
-      return waiting(`${unit.machineId}, which has ${name}, is down. The unit stops if the machine returns`)
-    const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
-    const request = { targetState: 'loaded', isGlobal, before: before.states.get(name) ?? [], order } as const
-    const outcome = checkStopOutcome(request, { unit, states: own }, elapsedMs)
-    if (outcome?.kind === 'failed' && outcome.states[0] !== undefined)
-      return failureOf('did not stop', outcome.states[0])
-    return outcome === undefined ? asked() : done
-  }
+export const stopped = (before: Cluster, name: string, order: string | undefined): EffectCheck =>
+  whileInForce(
+    ({ units }) => units.get(name)?.targetState !== 'launched',
+    ({ units, states, upMachines }, { elapsedMs }) => {
+      const unit = units.get(name)
+      const own = states.get(name) ?? []
+      if (unit?.machineId !== undefined && !upMachines().has(unit.machineId))
+        return waiting(`${unit.machineId}, which has ${name}, is down. The unit stops if the machine returns`)
+      const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
+      const request = { targetState: 'loaded', isGlobal, before: before.states.get(name) ?? [], order } as const
+      const outcome = checkStopOutcome(request, { unit, states: own }, elapsedMs)
+      if (outcome?.kind === 'failed' && outcome.states[0] !== undefined)
+        return failureOf('did not stop', outcome.states[0])
+      return outcome === undefined ? asked() : done
+    },
+  )
+
+const haveStopped = ({ states }: Cluster, units: readonly string[]): Progress =>
+  units.some((name) => states.get(name)?.some(isActiveOrChanging)) ? asked() : done
 
 export const destroyed = (name: string): EffectCheck =>
-  until(({ units, states }) => !units.has(name) && !states.get(name)?.some(isActiveOrChanging))
+  whileInForce(
+    ({ units }) => !units.has(name),
+    (cluster) => haveStopped(cluster, [name]),
+  )
 
-/** The unit is on another machine than `from`, has come to rest there, and has stopped on `from`. */
-export const moved =
-  (name: string, from: string | undefined): EffectCheck =>
-  ({ units, unitStatuses, details }) => {
-    const unit = units.get(name)
-    if (unit === undefined || unit.targetState === 'inactive') return done
-    const status = unitStatuses(name).find(({ state }) => state !== undefined && state.machineId === unit.machineId)
-    if (unit.machineId === from || status?.state === undefined) {
-      const group = details.steps?.groups.find(({ group }) => group === groupOf(name))
-      return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor.message}`)
-    }
-    if (status.tone === 'failed') return failureOf('has moved, but does not run', status.state)
-    if (unitStatuses(name).some(({ kind, machineId }) => kind === 'stray' && machineId === from))
-      return asked(`${name} has yet to stop on ${from}`)
-    return status.tone === 'ok' || status.tone === 'idle' ? done : asked()
-  }
+const namesOf = (units: readonly string[]): string => joinTruncated(units.map(shortUnitName), linesMax)
+const waitsFor = (reasons: readonly string[]): Progress =>
+  asked(...reasons.slice(0, 1).map((reason) => `Waiting for ${reason}`))
+const arrived = ([failure]: readonly FleetUnitState[]): Progress =>
+  failure === undefined ? done : failureOf('has moved, but does not run', failure)
 
-/** Units that a drain leaves where they are. */
-export const staying =
-  (units: readonly string[]): EffectCheck =>
-  () =>
-    waiting(
-      `Cannot leave: ${joinTruncated(units.map(shortUnitName), linesMax)}`,
-      `See: fleetctl why ${shellQuoted(units[0] ?? '')}`,
-    )
+export function moved(...[before, name, reply]: Parameters<typeof createMoveCheck>): EffectCheck {
+  const check = createMoveCheck(before, name, reply)
+  if (check(before, 0).kind !== 'timeout') return () => done
+  const hasBegun: Condition = ({ snapshot, units }) =>
+    isMoveUnderWay(snapshot(), name) || units.get(name)?.machineId !== reply.from
+  return onceSeen(hasBegun, ({ snapshot }, { elapsedMs }) => {
+    const result = check(snapshot(), elapsedMs)
+    if (result.kind === 'timeout') return waitsFor(result.waitsFor)
+    if (result.kind === 'moved') return arrived(result.failed)
+    return { ...failed(`${name} has not moved; see: fleetctl events ${shellQuoted(name)}`), isFinal: true }
+  })
+}
 
-/** The application's update has ended. Its state counts only once `hasBegun` holds. */
-export const updated =
-  (name: string, hasBegun: (status: ApplicationStatus) => boolean): EffectCheck =>
-  ({ details }) => {
-    const status = details.applications.find((each) => each.name === name)
-    if (status === undefined) return failed(`There is no application ${name} any more`)
-    if (!hasBegun(status)) return asked()
-    const { ready, size } = countReady(status)
-    if (status.state === 'halted' || status.state === 'rolled-back')
-      return failed(...renderUpdateFailure(status.newest.failure).slice(0, 1), `See: fleetctl status ${name}/`)
-    return status.state === 'done' || status.state === 'paused' ? done : asked(`${ready} of ${size} ready`)
-  }
-
-/** Ends a check when the machines no longer drain, because its units would then never leave. */
-export function whileDraining(machineIds: readonly string[], check: EffectCheck): EffectCheck {
-  let wasSeen = false
-  return (cluster, elapsedMs) => {
-    const [progress, isDraining] = [
-      check(cluster, elapsedMs),
-      machineIds.some((id) => cluster.machines.get(id)?.cordon === 'draining'),
-    ]
-    wasSeen ||= isDraining
-    return wasSeen && !isDraining && progress.tone === 'progress' ? failed('The drain was called off') : progress
+/** The units that a label, an uncordon or a released brake sets in motion have come to rest. */
+export function settled(before: ClusterMirror, moves: readonly PredictedMove[]): EffectCheck {
+  const checkArrivals = createArrivalCheck(before, new Set(moves.map(({ from = '' }) => from)))
+  const names = moves.map(({ unit }) => unit)
+  return ({ snapshot, units }, { elapsedMs }) => {
+    const leaving = findUnitsStillToMove(snapshot(), names)
+    if (leaving.length > 0) return waitsFor(stepWaitsOf(snapshot().steps, leaving))
+    const elsewhere = moves.flatMap(({ unit, from }) => ((units.get(unit)?.machineId ?? from) === from ? [] : unit))
+    const arrivals = checkArrivals(snapshot(), elsewhere, elapsedMs)
+    return arrivals.starting.length > 0 ? asked() : arrived(arrivals.failed)
   }
 }
 
-/** A request that the stream has not shown within this time has come and gone between two of its batches. */
-const unseenMsMax = 10_000
+export function drained(before: ClusterMirror, machineIds: readonly string[]): EffectCheck {
+  const check = createDrainCheck(before, machineIds)
+  const hasBegun: Condition = ({ machines }) => machineIds.every((id) => machines.get(id)?.cordon === 'draining')
+  return onceSeen(hasBegun, ({ snapshot }, { elapsedMs }) => {
+    const result = check(snapshot(), elapsedMs)
+    if (result.isDone) return done
+    if (result.isCalledOff) return cancelled('The drain was called off')
+    if (!result.isOver && !result.isBlocked) return waitsFor(result.waitsFor)
+    if (result.failed.length > 0) return arrived(result.failed)
+    return waiting(
+      `Cannot leave: ${namesOf(result.staying)}`,
+      `See: fleetctl why ${shellQuoted(result.staying[0] ?? '')}`,
+    )
+  })
+}
 
-/** The machine has left the reboot queue with another boot ID than it has in `before`. */
+/** The application's state counts only once `hasBegun` holds. */
+export function updated(name: string, goal: ApplicationGoal, hasBegun = (_: ApplicationStatus) => true): EffectCheck {
+  const rollout = createRolloutCheck(goal)
+  const statusesIn = ({ details }: Cluster) => details.applications.filter((each) => each.name === name)
+  return onceSeen(
+    (cluster) => statusesIn(cluster).some(hasBegun),
+    (cluster, { elapsedMs }) => {
+      const [status] = statusesIn(cluster)
+      const kind = rollout.check(status, elapsedMs).outcome?.kind
+      if (status === undefined || kind === 'superseded' || kind === 'destroyed') return superseded
+      if (kind === 'done' || kind === 'paused') return haveStopped(cluster, rollout.removed())
+      const { ready, size } = countReady(status)
+      if (kind === undefined) return asked(`${ready} of ${size} ready`)
+      const [reason = `${ready} of ${size} ready`] =
+        kind === 'not-ready' ? [] : renderUpdateFailure(status.newest.failure)
+      return failed(reason, `See: fleetctl status ${name}/`)
+    },
+  )
+}
+
 export function rebooted(before: Cluster, id: string): EffectCheck {
   const bootId = before.machines.get(id)?.bootId
-  let wasSeen = false
-  return (cluster, elapsedMs) => {
-    const machine = cluster.machines.get(id)
-    wasSeen ||= machine?.reboot !== undefined
-    if (machine?.reboot !== undefined) return asked(rebootText(cluster, machine.reboot))
-    if (machine?.bootId !== undefined && machine.bootId !== bootId) return done
-    const cancelled = { tone: 'idle', word: 'Cancelled', lines: [] } as const
-    return wasSeen || elapsedMs > unseenMsMax ? cancelled : asked()
-  }
+  return onceSeen(
+    ({ machines }) => machines.get(id)?.reboot !== undefined,
+    (cluster) => {
+      const machine = cluster.machines.get(id)
+      if (machine?.reboot === undefined) return judgeReboot(bootId, machine) === 'rebooted' ? done : cancelled()
+      return (machine.reboot.problem === undefined ? asked : failed)(rebootText(cluster, machine.reboot))
+    },
+  )
 }
 
 /** The moves of a rebalance that are under way or still to come. */
@@ -201,19 +245,22 @@ export function waitsOfMoves(cluster: Cluster): readonly string[] {
   )
 }
 
-/** No move of the rebalance is left, and each unit runs on its new machine. */
-export function rebalanced(moves: Extract<Action, { kind: 'rebalance' }>['moves']): EffectCheck {
-  const arrived = allOf(moves.map(({ unit, from }) => moved(unit, from)))
-  let wasSeen = false
-  return (cluster, elapsedMs) => {
-    const left = openMovesOf(cluster).length
-    wasSeen ||= left > 0
-    if (left > 0) return asked(`${countOf(left, 'move')} left`, ...waitsOfMoves(cluster).slice(0, 1))
-    const missed = moves.flatMap(({ unit, to }) =>
-      cluster.units.get(unit)?.machineId === to ? [] : shortUnitName(unit),
-    )
-    if (missed.length === 0) return arrived(cluster, elapsedMs)
-    if (!wasSeen && elapsedMs <= unseenMsMax) return asked()
-    return { ...waiting(`Not moved: ${joinTruncated(missed, linesMax)}`, 'See: fleetctl events'), word: 'Incomplete' }
-  }
-}
+export const rebalanced = (moves: Extract<Action, { kind: 'rebalance' }>['moves']): EffectCheck =>
+  onceSeen(
+    (cluster) => openMovesOf(cluster).length > 0,
+    (cluster) => {
+      const left = openMovesOf(cluster).length
+      if (left > 0) return asked(`${countOf(left, 'move')} left`, ...waitsOfMoves(cluster).slice(0, 1))
+      const missed = moves
+        .map((move) =>
+          judgeRebalanceMove(move, { unit: cluster.units.get(move.unit), states: cluster.states.get(move.unit) ?? [] }),
+        )
+        .flatMap(({ unit, outcome }) => (outcome === 'moved' ? [] : unit))
+      if (missed.length === 0) return done
+      return {
+        ...waiting(`Not moved, or not ready: ${namesOf(missed)}`, 'See: fleetctl events'),
+        word: 'Incomplete',
+        isFinal: true,
+      }
+    },
+  )

@@ -1,14 +1,13 @@
 /** Predicts what an action would do to the placement of units. */
-import { parseUnitArguments, planWhatIf, type Question } from '@cluster/fleet-ops'
+import { type Prediction, parseUnitArguments, planWhatIf, predict, type Question } from '@cluster/fleet-ops'
 import { isTemplate, planQuestions, type QuestionScenario, whatIfErrorLines } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { machineLossChanges } from '@cluster/scheduler'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
-import { plannerWithBrake } from './loss-effects.ts'
 import { machineName } from './machine-name.ts'
-import { type Prediction, predict, toPredictedMoves } from './prediction.ts'
+import { explainedMax } from './prediction.ts'
 
 /** The what-if questions that assume an action; none if the action cannot be put as questions. */
 export function questionsOfAction(cluster: Cluster, action: Action): readonly Question[] {
@@ -63,38 +62,32 @@ export function questionsOfAction(cluster: Cluster, action: Action): readonly Qu
 }
 
 /** `undefined` if the scheduler has nothing to say about the action. The error says why it does not apply. */
-export function predictAction(cluster: Cluster, action: Action): Result<Prediction, string> | undefined {
-  if (action.kind === 'rebalance') return predictRebalance(cluster, action)
-  const scenario = scenarioOf(cluster, action)
-  return scenario?.ok ? ok(predict(cluster, scenario.value)) : scenario
-}
-
-function predictRebalance(
+export function predictAction(
   cluster: Cluster,
-  { moves }: Extract<Action, { kind: 'rebalance' }>,
-): Result<Prediction, string> {
-  const gone = moves.find(({ unit, from }) => cluster.units.get(unit)?.machineId !== from)
-  if (gone !== undefined) return err(`${gone.unit} is no longer on ${cluster.label(gone.from)}; look at the new plan`)
-  const none = { count: 0, items: [] }
-  return ok({
-    verdict: moves.length === 1 ? '1 unit moves' : `${moves.length} units move, one after the other`,
-    tone: 'ok',
-    detail: 'The budgets of their groups hold, and a move that no longer fits is dropped.',
-    effects: [],
-    moves: toPredictedMoves(cluster, moves, Number.POSITIVE_INFINITY),
-    unplaced: none,
-    stillWaiting: none,
-    removed: none,
-  })
+  action: Action,
+): Result<Prediction & { readonly stopped: number }, string> | undefined {
+  const scenario = scenarioOf(cluster, action)
+  if (!scenario?.ok) return scenario
+  const { stopped = [] } = scenario.value
+  return ok({ ...predict(cluster.snapshot(), { ...scenario.value, explainedMax }), stopped: stopped.length })
 }
 
-function scenarioOf(cluster: Cluster, action: Action): Result<QuestionScenario, string> | undefined {
-  const rest = { lost: [], drained: [], machines: [], stopped: [] }
+function scenarioOf(cluster: Cluster, action: Action): Result<Partial<QuestionScenario>, string> | undefined {
   const { brake } = cluster.details
   if (action.kind === 'release-brake')
     return brake?.kind === 'held'
-      ? ok({ ...rest, changes: machineLossChanges(brake.lostMachines) })
+      ? ok({ changes: machineLossChanges(brake.lostMachines) })
       : err('the brake does not hold')
+  if (action.kind === 'rebalance') {
+    const gone = action.moves.find(({ unit, from }) => cluster.units.get(unit)?.machineId !== from)
+    if (gone !== undefined) return err(`${gone.unit} is no longer on ${cluster.label(gone.from)}; look at the new plan`)
+    // fleetd has found an order in which each move fits, so only the layout after the last one is tried.
+    const changes = action.moves.flatMap(({ unit, to }) => {
+      const found = cluster.planner().unitByName(unit)
+      return found === undefined ? [] : ({ kind: 'put-unit', unit: { ...found, machine: to } } as const)
+    })
+    return ok({ changes })
+  }
   if (action.kind === 'submit') {
     const { unit, text } = action
     if (isTemplate(unit)) return undefined
@@ -104,10 +97,10 @@ function scenarioOf(cluster: Cluster, action: Action): Result<QuestionScenario, 
       units: parseUnitArguments([unit]),
       files,
     } as const
-    const plan = planWhatIf(question, plannerWithBrake(cluster), cluster.snapshot())
+    const plan = planWhatIf(question, cluster.snapshot())
     if (!plan.ok) return err(whatIfErrorLines(plan.error, () => []).join(' '))
-    return plan.value.kind === 'changes' ? ok({ ...plan.value, ...rest }) : undefined
+    return plan.value.kind === 'changes' ? ok(plan.value) : undefined
   }
   const questions = questionsOfAction(cluster, action)
-  return questions.length === 0 ? undefined : planQuestions(questions, plannerWithBrake(cluster), cluster.snapshot())
+  return questions.length === 0 ? undefined : planQuestions(questions, cluster.snapshot())
 }

@@ -2,14 +2,14 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import {
   assessCluster,
+  type ClusterMirror,
   type ClusterStatus,
-  type FleetSnapshot,
   type MachinesById,
-  toClusterSnapshot,
+  toClusterMirror,
+  toFleetSnapshot,
 } from '@cluster/fleet-ops'
 import {
   type ClusterData,
-  type ClusterDetails,
   classifyUnits,
   compareNames,
   createSharedPlanner,
@@ -19,7 +19,6 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { Planner } from '@cluster/scheduler'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
 
 export type Cluster = ClusterData & {
@@ -40,12 +39,8 @@ export type Cluster = ClusterData & {
   /** The judgement of `fleetctl status`. */
   readonly status: () => ClusterStatus
   /** The input of the explanations and predictions of `@cluster/fleet-ops`. */
-  readonly snapshot: () => FleetSnapshot
-  /**
-   * For questions only: it takes its own plan as done, while the engine may wait. Show places from `units`. All read
-   * models share it, so never `apply` a change to it, and expect a newer state in it after a pause.
-   */
-  readonly planner: () => Planner
+  readonly snapshot: () => ClusterMirror
+  readonly planner: ClusterMirror['planner']
   /** Calls `compute` once for this data, and remembers its result. It must not depend on `nowMs`. */
   readonly memoize: <Value>(compute: (cluster: Cluster) => Value) => Value
   /** The name by which `fleetctl` shows a machine. */
@@ -88,15 +83,12 @@ function deriveCluster(
   const healthsByUnit = once(() => groupBy(healths(), ({ name }) => name))
   const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
   const unsortedUnitsOn = (machineId: string): readonly FleetUnit[] => placed().get(machineId) ?? []
-  const snapshot = once(
-    (): FleetSnapshot => ({
-      ...toClusterSnapshot(facts().units, [...upMachines().values()], facts().states, details.homes, sparesOf(details)),
-      states: facts().states,
-      machines: upMachines(),
-      knownMachines: machines,
-    }),
-  )
-  const engineState = once(() => ({ ...snapshot().state, unconfirmedMachines: details.unconfirmedMachines }))
+  const mirror = once(() => {
+    const { homes, steps = { groups: [], requests: [] }, unanswered } = details
+    const snapshot = toFleetSnapshot(facts().units, facts().knownMachines, facts().states, homes, steps)
+    const store = details.store ?? (unanswered.length > 0 ? 'unknown' : undefined)
+    return toClusterMirror({ ...snapshot, knownMachines: machines }, { ...details, steps, store, nowMs: 0 }, plannerFor)
+  })
   const memoized = new Map<unknown, unknown>()
   const at = (nowMs: number): Cluster => ({
     ...data,
@@ -110,9 +102,9 @@ function deriveCluster(
       return worst && toUnitStatus(worst)
     },
     unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toUnitStatus),
-    status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot })),
-    snapshot,
-    planner: () => plannerFor(engineState(), details.policy),
+    status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot: mirror })),
+    snapshot: once(() => ({ ...mirror(), nowMs })),
+    planner: () => mirror().planner(),
     // The value under a function is that function's result.
     memoize: (compute) => getOrCreate(memoized, compute, () => compute(at(nowMs))) as ReturnType<typeof compute>,
     label: (machineId) => machineLabel(machineId, machines),
@@ -120,12 +112,6 @@ function deriveCluster(
   })
   return at
 }
-
-/** The instances above the count of their group. */
-const sparesOf = ({ applications }: ClusterDetails): readonly string[] =>
-  applications
-    .flatMap(({ groups }) => groups)
-    .flatMap(({ members = [] }) => members.filter(({ role }) => role !== 'member').map(({ unit }) => unit))
 
 /** Machines change far less often than the rest of a cluster, and a collator is slow. */
 const ranksByMachines = new WeakMap<ClusterData['machines'], ReadonlyMap<string, number>>()

@@ -81,6 +81,7 @@ export function createFollower({ fleet, clock, onChange }: FollowOptions) {
     connection: (): Connection => connection,
     /** fleetd's time, in milliseconds since the Unix epoch. */
     serverNowMs: (): number => clock.nowMs() + serverOffsetMs,
+    lastLiveAtMs: (): number | undefined => lastLiveAtMs,
     isPaused: (): boolean => isPaused,
     setPaused(next: boolean): void {
       isPaused = next

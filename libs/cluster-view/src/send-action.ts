@@ -29,18 +29,18 @@ import {
   asked,
   destroyed,
   done,
+  drained,
   type EffectCheck,
   failed,
   moved,
   type Progress,
   rebalanced,
   rebooted,
+  settled,
   started,
-  staying,
   stopped,
-  until,
   updated,
-  whileDraining,
+  whileInForce,
 } from './action-effects.ts'
 import { predictAction } from './action-prediction.ts'
 import type { Action, ActionResult } from './actions.ts'
@@ -100,7 +100,7 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
         const metadata = new Map(Object.entries(machines.get(machine)?.metadata ?? {}))
         return set.every(([key, value]) => metadata.get(key) === value) && !remove.some((key) => metadata.has(key))
       }
-      return accepted(until(isLabelled), ...effects)
+      return accepted(whileInForce(isLabelled, effects))
     }
     case 'reboot':
       await requestReboots(context, action.machines)
@@ -109,23 +109,22 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
       // The end of the queue goes first. Otherwise a freed slot could go to a machine that is to be cancelled.
       return (
         (await inTurn(action.machines.toReversed(), (id) => fleet.cancelReboot(id, {}, signal))) ??
-        accepted(until(({ machines }) => action.machines.every((id) => machines.get(id)?.reboot === undefined)))
+        accepted(whileInForce(({ machines }) => action.machines.every((id) => machines.get(id)?.reboot === undefined)))
       )
     case 'rebalance':
       await fleet.startRebalance({ moves: action.moves }, signal)
       return accepted(rebalanced(action.moves))
     case 'cancel-rebalance': {
       const { withdrawn } = await fleet.cancelRebalance(signal)
-      return accepted(until(({ details }) => !details.steps?.requests.some(({ unit }) => withdrawn.includes(unit))))
+      return accepted(
+        whileInForce(({ details }) => !details.steps?.requests.some(({ unit }) => withdrawn.includes(unit))),
+      )
     }
     case 'release-brake': {
       const effects = predictedEffects(cluster, action)
       if ((await fleet.releaseBrake(signal)) !== 'done')
         return refused('The brake does not hold: there is nothing to release')
-      return accepted(
-        until(({ details }) => details.brake?.kind !== 'held'),
-        ...effects,
-      )
+      return accepted(whileInForce(({ details }) => details.brake?.kind !== 'held', effects))
     }
     case 'promote':
     case 'rollback':
@@ -141,7 +140,7 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
         action.baseHash === undefined
           ? !isTemplate(action.unit)
           : cluster.units.get(action.unit)?.targetState === 'launched'
-      return accepted(runs ? started(action.unit, { hash }) : until(isStored))
+      return accepted(runs ? started(action.unit, { hash }) : whileInForce(isStored))
     }
     default:
       return action satisfies never
@@ -261,7 +260,7 @@ function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
       .catch(errorLines)
       .then((problem) => {
         const left = remaining.length === 0 ? [] : [`Not restarted: ${joinTruncated(remaining, 5)}`]
-        progress = problem === undefined ? done : failed(...problem, ...left)
+        progress = problem === undefined ? done : { ...failed(...problem, ...left), isFinal: true }
         resolve(problem === undefined ? accepted() : refused(...progress.lines))
       })
   })
@@ -276,7 +275,7 @@ async function move(
   try {
     const reply = await fleet.requestStep(unit, { kind: 'move', to, leavesData }, signal)
     if (reply === 'no-such-unit') return refused(`Nothing done: the cluster has no unit ${unit}`)
-    return reply.to !== undefined && reply.to === reply.from ? accepted() : accepted(moved(unit, reply.from))
+    return accepted(moved(cluster.snapshot(), unit, reply))
   } catch (error) {
     const isRefused = isFleetApiError(error) && error.answer?.status === 409
     if (!isRefused || leavesData || findUnitsWithData(cluster.snapshot()).get(unit)?.kind !== 'sticky') throw error
@@ -293,32 +292,24 @@ async function setCordons(
   const { kind, machines } = action
   const down = kind === 'drain' ? machines.find((id) => !cluster.upMachines().has(id)) : undefined
   if (down !== undefined) return refused(`Nothing done: ${down} is down`)
-  const effects = predictedEffects(cluster, action)
+  const effects = kind === 'drain' ? drained(cluster.snapshot(), machines) : predictedEffects(cluster, action)
   const refusal = await inTurn(machines, (machineId) =>
     kind === 'uncordon'
       ? fleet.uncordon(machineId, signal)
       : fleet.cordon({ machineId, drain: kind === 'drain' }, signal),
   )
-  const cordon = ({ cordon: 'cordoned', uncordon: undefined, drain: 'draining' } as const)[kind]
+  const cordon = kind === 'cordon' ? 'cordoned' : undefined
   const isSet = (now: Cluster): boolean => machines.every((id) => now.machines.get(id)?.cordon === cordon)
-  const check = allOf([until(isSet), ...effects])
-  return refusal ?? accepted(kind === 'drain' ? whileDraining(machines, check) : check)
+  return refusal ?? accepted(kind === 'drain' ? effects : whileInForce(isSet, effects))
 }
 
-/** Checks for the moves that an action is predicted to cause. Call it before the request, which changes the planner. */
-function predictedEffects(cluster: Cluster, action: Action): readonly EffectCheck[] {
+/** The check for the moves that an action is predicted to cause. Call it before the request, which changes the planner. */
+function predictedEffects(cluster: Cluster, action: Action): EffectCheck {
   const prediction = predictAction(cluster, action)
-  if (!prediction?.ok) return []
-  const { moves, unplaced } = prediction.value
-  const stay = unplaced.items.flatMap(({ unit, stays }) => (stays ? unit : []))
-  // A step of another machine's drain is not a part of this action.
-  const own = moves.items.filter(({ from, step }) =>
-    action.kind === 'drain' ? action.machines.includes(from ?? '') : step === undefined,
-  )
-  return [
-    ...(action.kind === 'cordon' ? [] : own).map(({ unit, from }) => moved(unit, from)),
-    ...(stay.length > 0 ? [staying(stay)] : []),
-  ]
+  const moves = prediction?.ok ? [...prediction.value.moves, ...prediction.value.held] : []
+  // The drain of another machine is not a part of this action.
+  const own = moves.filter(({ from = '' }) => cluster.machines.get(from)?.state !== 'draining')
+  return settled(cluster.snapshot(), own)
 }
 
 async function changeApplication(
@@ -332,18 +323,16 @@ async function changeApplication(
       ? fleet.rollBackApplication(name, { to: action.to }, signal)
       : fleet.scaleApplication(name, { group: action.group, count: action.count }, signal))
   if (reply === 'no-such-application') return refused(`There is no application ${name}`)
-  if (action.kind === 'scale') {
-    const isScaled = ({ details }: Cluster): boolean =>
-      details.applications.some(({ groups }) =>
-        groups.some(({ name, size, ready }) => name === action.group && size === action.count && ready >= size),
-      )
-    return accepted(until(isScaled))
-  }
-  const revision = typeof reply === 'number' ? reply : reply.revision
-  return accepted(
-    updated(
-      name,
-      ({ newest, state }) => newest.number >= revision && (action.kind !== 'promote' || state !== 'paused'),
-    ),
-  )
+  if (typeof reply === 'number')
+    return accepted(updated(name, { kind: 'revision', revision: reply }, ({ state }) => state !== 'paused'))
+  const { revision } = reply
+  if (action.kind !== 'scale')
+    return accepted(
+      updated(name, { kind: 'revision', revision, plan: reply }, ({ newest }) => newest.number >= revision),
+    )
+  const isScaled = ({ details }: Cluster): boolean =>
+    details.applications.some(({ groups }) =>
+      groups.some(({ name, size }) => name === action.group && size === action.count),
+    )
+  return accepted(whileInForce(isScaled, updated(name, { kind: 'scale', plan: reply })))
 }

@@ -49,8 +49,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
   const notify = (): void => {
     for (const trigger of triggers) trigger.notify()
   }
-  const activity = createActivity({ fleet, clock, signal: closing.signal }, notify)
   const follower = createFollower({ fleet, clock, onChange: notify })
+  const activity = createActivity({ fleet, clock, signal: closing.signal }, notify, follower.lastLiveAtMs)
   const cluster = (): Cluster | undefined => {
     const data = follower.data()
     return data && readCluster(data, follower.serverNowMs())

@@ -105,9 +105,36 @@ it('previews what moves or stops, notices a new answer, and reports what a drain
   })
   const [move] = second.prediction?.moves.items ?? []
   expect(await test.cluster.client.getUnit(move?.unit ?? '')).toMatchObject({ machineId: move?.to })
+
+  await test.cluster.client.uncordon(test.idOf(home))
+  expect(await test.latest()).toMatchObject({ word: 'Cancelled' })
+  expect(await test.read('activity', undefined, 60_000)).toEqual([])
 })
 
-it('reports a drain as done only when its units have stopped on the machine, and as failed if it is called off', async () => {
+it('follows a waiting or failed action until it succeeds, or another client supersedes it', async () => {
+  await using test = await openActing()
+  const { client } = test.cluster
+  const submit = (unit: string, rule: string) =>
+    test.act({ kind: 'submit', unit, text: service('[X-Fleet]', rule), baseHash: undefined })
+  await submit('a.service', 'MachineMetadata=disk=ssd')
+  expect(await test.latest()).toMatchObject({ word: 'Waiting' })
+  await client.changeMetadata([{ kind: 'set', machineId: test.idOf(0), key: 'disk', value: 'ssd' }])
+  expect(await test.latest()).toMatchObject({ word: 'Done' })
+
+  test.cluster.machine(0).systemd.failNextStart('b.service')
+  await submit('b.service', 'MachineMetadata=disk=ssd')
+  expect(await test.latest()).toMatchObject({ word: 'Failed' })
+  await client.deleteUnit('b.service')
+  expect(await test.latest()).toMatchObject({ word: 'Superseded' })
+
+  // No view sees this cordon.
+  await test.act({ kind: 'cordon', machines: [test.idOf(1)] })
+  await client.uncordon(test.idOf(1))
+  await test.cluster.clock.advance(16_000)
+  expect(await test.latest()).toMatchObject({ title: 'Cordon m1', word: 'Superseded' })
+})
+
+it('reports a drain as done only when its units have stopped on the machine, and as cancelled if it is called off', async () => {
   await using test = await openActing()
   await test.start('web.service')
   await test.cluster.settle(2000)
@@ -122,7 +149,7 @@ it('reports a drain as done only when its units have stopped on the machine, and
   expect(await test.latest()).toMatchObject({ word: 'Done' })
 
   await test.cluster.client.uncordon(test.idOf(await drain()))
-  expect(await test.latest()).toMatchObject({ word: 'Failed', lines: ['The drain was called off'] })
+  expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was called off'] })
 })
 
 it('reports a new global unit as started only when every machine has it', async () => {

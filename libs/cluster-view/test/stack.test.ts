@@ -65,7 +65,7 @@ it('shows what the units of a machine reserve, and how much each machine is shor
 it('lists names with their members, puts one without a ready member first, and says when it cannot read them', async () => {
   const { playground, control, follow, read } = await open()
   const names = follow('names', {})
-  expect(await names(1000)).toMatchObject({ headline: 'All 3 names resolve' })
+  expect(await names(1000)).toMatchObject({ headline: 'All 3 names have ready instances' })
   const [api] = (await read('names', { q: 'app:shop -web' })).names
   expect(api).toMatchObject({
     name: 'api.cluster.internal',
@@ -103,8 +103,8 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
   const { actions, units } = await machine('fra-b1')
   const preview = await read('actionPreview', actions.reboot ?? expect.unreachable())
   expect(preview).toMatchObject({ command: 'fleetctl reboot fra-b1', needsConfirmation: true })
-  const down = units.filter(({ name }) => /^(pgbouncer|postgres)@/.test(name)).map(({ text }) => text)
-  expect(preview.effects.map(({ text }) => text)).toContain(`Down while it reboots: ${down.join(', ')}.`)
+  const down = units.filter(({ name }) => /^(pgbouncer|postgres)@/.test(name)).map(({ name }) => name)
+  expect(preview.effects.map(({ text }) => text)).toContain(`Down while their machine reboots: ${down.join(', ')}.`)
 
   // All views are followed from the start, so that their values are of one moment. The machine is back within seconds.
   const name = units.find((each) => each.name.startsWith('postgres@'))?.name ?? ''

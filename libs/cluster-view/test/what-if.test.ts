@@ -1,8 +1,5 @@
-import type { FleetStoreMembership } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
 import { expect, it } from 'vitest'
-import type { Cluster } from '../src/cluster.ts'
-import { storeEffect, versionEffect } from '../src/loss-effects.ts'
 import { openTestSession } from './support.ts'
 
 const unit = (...rules: string[]): string => `[Service]\nExecStart=/bin/true\n[X-Fleet]\n${rules.join('\n')}\n`
@@ -82,33 +79,4 @@ it('says that the brake would hold, and while it holds takes places from the str
   expect(await test.cluster.wait(test.session.act({ kind: 'release-brake' }))).toEqual({ kind: 'accepted' })
   await test.cluster.settle(5000)
   for (const { unit, to } of prediction?.moves.items ?? []) expect(await test.placeOf(unit)).toBe(to)
-})
-
-/** A read model with only the fields that the effects of a loss read. */
-const clusterWith = (details: object): Cluster =>
-  ({ details, machines: new Map(['a', 'b', 'c', 'd'].map((id) => [id, { id, primaryIp: '' }])) }) as unknown as Cluster
-
-const store: FleetStoreMembership = {
-  mayFail: 1,
-  members: ['a', 'b', 'c'].map((name) => ({
-    id: `1${name}`,
-    name,
-    behind: 0,
-    leads: false,
-    votes: true,
-    peerUrls: [],
-  })),
-}
-
-it.each([
-  [['d'], undefined],
-  [['a', 'd'], 'The store goes on with 2 of 3 members, and may lose no more.'],
-  [['a', 'b'], expect.stringContaining('1 of 3 members, and no quorum')],
-])('says what the loss of %j does to the store', (lost, text) =>
-  expect(storeEffect(clusterWith({ store }), lost)?.text).toEqual(text),
-)
-
-it('warns that a leader of another version may decide differently', () => {
-  expect(versionEffect(clusterWith({ version: '0.2.0', leaderVersion: '0.1.0' }))?.text).toContain('runs 0.1.0')
-  expect(versionEffect(clusterWith({ version: '0.2.0', leaderVersion: '0.2.0' }))).toBeUndefined()
 })

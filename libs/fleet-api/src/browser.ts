@@ -58,8 +58,6 @@ export type {
   RescheduleBrakeStatus,
   UnitFailureReason,
   UnitStartResult,
-  WhatIfQuestion,
-  WhatIfResult,
 } from './schema.ts'
 
 import { errorCodeHeader } from './warning.ts'
@@ -133,3 +131,4 @@ export function createFetchFleetClient({
   )
 }
 export type { FleetRebalancePlan } from './rebalance-routes.ts'
+export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'

@@ -151,6 +151,8 @@ const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
   rollBackApplication: true,
   promoteApplication: true,
   scaleApplication: true,
+  whatIf: true,
+  scheduling: true,
   planRebalance: true,
   startRebalance: true,
   cancelRebalance: true,

@@ -60,8 +60,6 @@ export type {
   RescheduleBrakeStatus,
   UnitFailureReason,
   UnitStartResult,
-  WhatIfQuestion,
-  WhatIfResult,
 } from './schema.ts'
 export type { FleetSecrets } from './secret-routes.ts'
 export {
@@ -77,3 +75,4 @@ export {
   unitStatusOf,
 } from './unit-status.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
+export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'

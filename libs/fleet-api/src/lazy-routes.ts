@@ -12,6 +12,7 @@ import { limitedArray, limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { secretRoutes } from './secret-routes.ts'
+import { whatIfRoutes } from './what-if-routes.ts'
 import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
@@ -153,6 +154,7 @@ export const lazyRoutes = {
   ...nameRoutes,
   ...secretRoutes,
   ...rebootRoutes,
+  ...whatIfRoutes,
   /** The event log. With `after`, the reply may take five seconds. */
   listEvents: route('GET', '/fleet/v1/events', 'read', {
     summary: 'What happened to units, applications and machines, and why',

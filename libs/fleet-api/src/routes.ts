@@ -205,14 +205,6 @@ export const eagerRoutes = {
     }),
     reply: 'text/event-stream',
   }),
-  whatIf: route('POST', '/fleet/v1/what-if', 'read', {
-    summary: 'What the engine would do after a change; changes nothing',
-    isIdempotent: true,
-    body: schema.whatIfQuestion,
-    bodyBytesMax: 1024 * 1024,
-    timeoutMs: 60_000,
-    reply: schema.whatIfResult,
-  }),
   /** The machines by ID, also those that are lost or shut down. */
   listKnownMachines: route('GET', '/fleet/v1/inventory', 'read', {
     summary: 'List all machines, also those that are down',

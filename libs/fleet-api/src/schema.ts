@@ -3,12 +3,13 @@
  * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
+
 import { instanceFailureSchema, stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import { unitFailureKinds } from '@cluster/unit-file'
 import * as v from 'valibot'
-import { limitedArray, limitedString, unitText } from './request-limits.ts'
+import { limitedString, unitText } from './request-limits.ts'
 import {
   type DecodedValue,
   isDryRun,
@@ -316,6 +317,7 @@ export const knownMachine = wireObject({
     v.optional(v.number()),
   ),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
+  isEngineDisabled: withWireName('engineDisabled', v.optional(v.boolean()), 'A member with disable_engine'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   reportedIp: withWireName(
     'reportedIP',
@@ -424,6 +426,7 @@ export const steps = wireObject({
     wireObject({
       group: withOpenApiDescription('A template, or a single unit', v.string()),
       steps: v.array(wireObject({ ...stepFields, cause })),
+      spares: withOpenApiDescription('The instances above its count', v.optional(stringArray)),
       waitsFor: withOpenApiDescription("Why the group's next step waits", v.optional(withMessage(stepWaitSchema))),
     }),
   ),
@@ -744,44 +747,3 @@ export function toApiUnitExplanation({ unit, situation, summary, lines, machines
     })),
   }
 }
-
-const whatIfNames = limitedArray(limitedString(), 10_000)
-
-export const whatIfQuestion = v.union(
-  [
-    v.strictObject({ drain: withOpenApiDescription('IDs of machines', whatIfNames) }),
-    v.strictObject({ lose: withOpenApiDescription('IDs of machines', whatIfNames) }),
-    v.strictObject({ remove: withOpenApiDescription('Names of units', whatIfNames) }),
-    v.strictObject({
-      add: withOpenApiDescription(
-        'New machines',
-        limitedArray(
-          v.strictObject({
-            id: machineIdSchema(),
-            metadata: v.optional(v.pipe(stringRecordOf(limitedString()), v.maxEntries(256))),
-            capacity: v.optional(
-              v.pipe(v.record(limitedString(), v.pipe(v.number(), v.safeInteger(), v.minValue(0))), v.maxEntries(256)),
-            ),
-          }),
-          1000,
-        ),
-      ),
-    }),
-  ],
-  'expect an object with a list under one of "drain", "lose", "remove" and "add": at most 10000 names, or 1000 new machines with 256 labels and resources',
-)
-
-/** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), remove units (by name), or add machines. */
-export type WhatIfQuestion = DecodedValue<typeof whatIfQuestion>
-
-export const whatIfResult = wireObject({
-  moves: v.array(wireObject({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
-  placed: withOpenApiDescription('Units that wait now and would be placed', stringArray),
-  unplaced: withOpenApiDescription(
-    'Units that would fit nowhere; the first 200 have the reason',
-    v.array(wireObject({ summary: stringArray, unit: v.string() })),
-  ),
-})
-
-/** Extension: the units that the engine would move, place or leave unplaced after a change. */
-export type WhatIfResult = DecodedValue<typeof whatIfResult>

@@ -1,8 +1,7 @@
-/** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
-import { defaultPolicy, type Policy } from '@cluster/scheduler'
 import * as v from 'valibot'
 import { member, status } from './application-schema.ts'
 import * as schema from './schema.ts'
+import { schedulingEntries } from './what-if-routes.ts'
 import { type DecodedValue, type Schema, wireObject, withWireConversion, withWireName } from './wire.ts'
 
 const wrapped = <const Key extends string, Value>(key: Key, inner: Schema<Value>) =>
@@ -12,27 +11,11 @@ const wrapped = <const Key extends string, Value>(key: Key, inner: Schema<Value>
     (event) => event[key],
   )
 
-const policy = withWireConversion(
-  v.record(v.string(), v.string()),
-  (wire): Policy => ({ ...defaultPolicy, ...wire }),
-  (value) => value,
-)
-
 const clusterSummary = wireObject({
   name: v.string(),
-  /** The ID of the machine whose fleetd answers. `version`, `policy` and `brakePolicy` are those of that fleetd. */
+  /** The ID of the machine whose fleetd answers. */
   servedBy: v.string(),
-  version: v.string(),
-  engine: schema.engineLeader,
-  leaderVersion: schema.optionalString,
-  policy,
-  brakePolicy: v.union([
-    v.literal('off'),
-    v.object({ movedShareMax: v.number(), windowMs: v.number(), freeLosses: v.number() }),
-  ]),
-  brake: schema.rescheduleBrakeSchema,
-  /** Machines that are missing and have units, until their loss is confirmed. */
-  unconfirmedMachines: schema.stringArray,
+  ...schedulingEntries,
   anomalies: schema.anomalies,
   /** What fleetd has failed to read; the last value that it sent of it may be old. */
   unanswered: v.array(v.object({ subject: v.string(), error: v.string() })),

@@ -1,12 +1,12 @@
 /** Callers can rely on the kinds and data of results, without parsing any message. */
 import type { PlacementExplanation } from '@cluster/fleet-api/browser'
-import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
+import { mirrorOf } from '../test/mirror-of.ts'
 import { toClusterSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './effects/drain.ts'
 import { explainStoredUnit, predictUnitPlacement } from './explain/why.ts'
 import type { FileReadResult } from './files/unit-argument.ts'
-import { predictPlacementImpact } from './predict/predict.ts'
+import { predict } from './predict/predict.ts'
 import { planWhatIf, type WhatIfQuestion } from './predict/what-if.ts'
 import { planSubmission, type SubmissionInput } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
@@ -87,9 +87,18 @@ describe('results do not depend on the wording of messages', () => {
 
 describe('drain and what-if', () => {
   it('a drain does not wait for units that have moved or fit nowhere else', () => {
-    const states = [{ name: 'web.service', machineId: 'm1' }]
+    const states = [
+      {
+        name: 'web.service',
+        machineId: 'm1',
+        hash: '',
+        loadState: 'loaded',
+        activeState: 'active',
+        subState: 'running',
+      },
+    ]
     const progress = (units: Parameters<typeof toClusterSnapshot>[0]) =>
-      drainProgress(toClusterSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
+      drainProgress(mirrorOf(units, machines, {}, states), new Set(['m1']), ['web.service', 'db.service'])
     expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], sticky: [], stopping: [] })
     expect(progress([db, { ...web, machineId: undefined }])).toMatchObject({ leaving: ['web.service'] })
     expect(progress([db, { ...web, machineId: 'm2' }])).toEqual({
@@ -102,7 +111,7 @@ describe('drain and what-if', () => {
 
   it('units are not moved to a machine that is drained already', () => {
     const drained = machines.map((machine) => ({ ...machine, cordon: 'draining' as const }))
-    const { staying } = drainProgress(toClusterSnapshot([db, web], drained), new Set(['m1']), [])
+    const { staying } = drainProgress(mirrorOf([db, web], drained), new Set(['m1']), [])
     expect(staying).toEqual(['db.service', 'web.service'])
   })
 
@@ -110,13 +119,10 @@ describe('drain and what-if', () => {
     const withDrain = machines.map((machine) =>
       machine.id === 'm1' ? { ...machine, cordon: 'draining' as const } : machine,
     )
-    const snapshot = toClusterSnapshot([db, web], withDrain)
-    const planner = createPlanner(snapshot.state)
+    const snapshot = mirrorOf([db, web], withDrain)
     const answerTo = (question: WhatIfQuestion) => {
-      const plan = planWhatIf(question, planner, snapshot)
-      return plan.ok && plan.value.kind === 'changes'
-        ? predictPlacementImpact(planner, plan.value, snapshot)
-        : undefined
+      const plan = planWhatIf(question, snapshot)
+      return plan.ok && plan.value.kind === 'changes' ? predict(snapshot, plan.value) : undefined
     }
     expect(answerTo({ kind: 'add-machine', count: 1, metadata: { disk: 'ssd' } })).toMatchObject({
       moves: [
@@ -140,16 +146,15 @@ describe('drain and what-if', () => {
       ['m2', false, 'peer-missing'],
     ])
     const movesFor = (units: Parameters<typeof toClusterSnapshot>[0], kind: 'add' | 'remove') => {
-      const snapshot = toClusterSnapshot(units, machines)
-      const planner = createPlanner(snapshot.state)
+      const snapshot = mirrorOf(units, machines)
       const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=disk=hdd\n'
       const files = { files: new Map([['db.service', { kind: 'text', text } as const]]), dropIns: new Map() }
       const argument = { path: 'db.service', name: 'db.service', typed: 'db.service', otherPaths: [] }
       const question: WhatIfQuestion =
         kind === 'add' ? { kind, units: [argument], files } : { kind, units: ['db.service'] }
-      const plan = planWhatIf(question, planner, snapshot)
+      const plan = planWhatIf(question, snapshot)
       if (!plan.ok || plan.value.kind !== 'changes') throw new Error('no answer')
-      const { moves, unplaced } = predictPlacementImpact(planner, plan.value, snapshot)
+      const { moves, unplaced } = predict(snapshot, plan.value)
       return [moves.map(({ unit, to }) => `${unit} ${to}`).sort(), unplaced.map(({ unit }) => unit)]
     }
     expect(movesFor([socket], 'add')).toEqual([['db.service m2', 'db.socket m2'], []])
@@ -170,7 +175,7 @@ describe('drain and what-if', () => {
       { kind: 'no-such-metadata', wanted: 'zone', known: ['disk'] },
     ],
   ])('%j fails with a reason', (question, error) => {
-    const snapshot = toClusterSnapshot([db, web], machines)
-    expect(planWhatIf(question, createPlanner(snapshot.state), snapshot)).toMatchObject({ ok: false, error })
+    const snapshot = mirrorOf([db, web], machines)
+    expect(planWhatIf(question, snapshot)).toMatchObject({ ok: false, error })
   })
 })

@@ -9,16 +9,15 @@ import {
 } from '@cluster/fleet-api/browser'
 import type { Clock } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
-import { createPlanner } from '@cluster/scheduler'
 import { hashOptions } from '@cluster/unit-file'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ApplicationFiles } from './applications/apply.ts'
 import type { CommitOptions } from './applications/commit-revision.ts'
 import type { ApplicationEvent } from './applications/watch-application.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
-import { type DrainEvent, type DrainResult, drain } from './cluster/drain.ts'
-import { readSnapshot } from './cluster/read-snapshot.ts'
+import { type DrainEvent, drain } from './cluster/drain.ts'
 import type { OpsContext } from './context.ts'
+import type { DrainResult } from './effects/drain.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import { explainUnit } from './explain/explain-unit.ts'
@@ -28,7 +27,9 @@ import { isGlobPattern } from './files/unit-argument.ts'
 import { storedUnitSource } from './files/unit-source.ts'
 import type { ClusterStatus } from './health/assess.ts'
 import { readClusterStatus } from './health/status.ts'
-import { type PlacementImpact, predictPlacementImpact } from './predict/predict.ts'
+import { readMirror } from './mirror/cluster-mirror.ts'
+import { predict } from './predict/predict.ts'
+import type { Prediction } from './predict/prediction.ts'
 import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 import { selectUnitsToRun } from './units/load-only.ts'
 import { findUnitStates } from './units/lookup.ts'
@@ -93,11 +94,11 @@ export type FleetOps = {
   readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
   /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
   readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<PlacementDiagnosis>
-  /** Predicts the moves that a change would cause, without making it. */
+  /** Predicts what a change would cause, without making it. Check `isSafe`. */
   readonly whatIf: (
     question: Exclude<WhatIfQuestion, { kind: 'lose-sets' }>,
     options?: Pick<CallOptions, 'signal'>,
-  ) => Promise<PlacementImpact>
+  ) => Promise<Prediction>
 }
 
 const defaultTimeoutMs = 300_000
@@ -142,13 +143,14 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       return await awaitUpdate(context, await commitFiles(context, name, files, options), timeoutMs, onEvent)
     },
     async drain(machineIds, { signal, timeoutMs = defaultTimeoutMs, onEvent } = {}) {
-      const snapshot = await readSnapshot(fleet, signal)
+      const snapshot = await readMirror({ fleet, signal })
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
       if (unknown !== undefined)
         throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
       if ((await catchUnsupportedRoute(fleet.listCordons(signal))) === 'unsupported')
         throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
+      if (result.isCalledOff) throw new FleetOpsError('fleet-ops/refused', 'another client has called the drain off')
       if (result.isOver || result.isBlocked) return result
       const units = [...result.leaving, ...result.stopping].join(', ')
       throw new FleetOpsError('fleet-ops/timeout', `${units} did not leave in time`, { hint: 'the drain continues' })
@@ -166,12 +168,11 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       return found.value.answer
     },
     async whatIf(question, { signal } = {}) {
-      const snapshot = await readSnapshot(fleet, signal)
-      const planner = createPlanner(snapshot.state)
-      const plan = planWhatIf(question, planner, snapshot)
+      const snapshot = await readMirror({ fleet, signal })
+      const plan = planWhatIf(question, snapshot)
       if (!plan.ok) throw new FleetOpsError('fleet-ops/refused', whatIfErrorLines(plan.error, () => []).join(' '))
       assert(plan.value.kind === 'changes', 'only lose-sets plans sets of machines')
-      return predictPlacementImpact(planner, plan.value, snapshot)
+      return predict(snapshot, plan.value)
     },
   }
 }

@@ -20,12 +20,13 @@ export {
   type ListedUnitState,
   toClusterSnapshot,
 } from './cluster/cluster-snapshot.ts'
-export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
+export { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
 export { followEvents } from './cluster/follow-events.ts'
 export type { MachineDetails, MachinesById } from './cluster/machine-label.ts'
-export { type FleetSnapshot, readSnapshot } from './cluster/read-snapshot.ts'
+export { type FleetSnapshot, readSnapshot, toFleetSnapshot } from './cluster/read-snapshot.ts'
 export type { OpsContext } from './context.ts'
-export type { DrainProgress } from './effects/drain.ts'
+export type { DrainProgress, DrainResult } from './effects/drain.ts'
+export type { MoveResult } from './effects/move.ts'
 export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
 export type {
   MachineStartResult,
@@ -66,17 +67,21 @@ export { readUnitStatuses } from './health/read-unit-statuses.ts'
 export type { Remedy } from './health/remedy.ts'
 export { readClusterStatus } from './health/status.ts'
 export type { UnitHealth } from './health/unit-health.ts'
-export {
-  type ClusterLoadSummary,
-  type PlacementImpact,
-  predictPlacementImpact,
-  type UnplacedUnit,
-  type WhatIfScenario,
-} from './predict/predict.ts'
+export { type ClusterMirror, readMirror, type SchedulingFacts, toClusterMirror } from './mirror/cluster-mirror.ts'
+export { predict } from './predict/predict.ts'
+export type {
+  ClusterLoadSummary,
+  HeldMove,
+  PredictedEffect,
+  PredictedMove,
+  Prediction,
+  UnplacedUnit,
+  WhatIfScenario,
+} from './predict/prediction.ts'
 export type { Question } from './predict/questions.ts'
 export { planWhatIf, type WhatIfError, type WhatIfPlan, type WhatIfQuestion } from './predict/what-if.ts'
 export { selectUnitsToRun } from './units/load-only.ts'
-export { type MoveEvent, type MoveOptions, type MoveResult, moveUnit } from './units/move.ts'
+export { type MoveEvent, type MoveOptions, moveUnit } from './units/move.ts'
 export {
   type NameContext,
   type ParsedName,

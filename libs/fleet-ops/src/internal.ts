@@ -6,7 +6,7 @@
 export { countReady, haltedRemedy, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
 export { readSourceChange, type SourceChangeContent } from './applications/source-change.ts'
-export { membersOf } from './applications/watch-application.ts'
+export { createRolloutCheck, membersOf } from './applications/watch-application.ts'
 export {
   type AuthorityOutcome,
   type CertifiedMachines,
@@ -27,7 +27,7 @@ export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine, type UnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
-export { type LabelImpact, parseLabelChanges, previewLabelChanges } from './cluster/label-changes.ts'
+export { labelScenario, parseLabelChanges } from './cluster/label-changes.ts'
 export {
   isMachineUp,
   machineArgument,
@@ -39,13 +39,8 @@ export {
 } from './cluster/machine-label.ts'
 export { resolveSshTarget, type SshTarget, type SshTargetError } from './cluster/machine-target.ts'
 export { readKnownMachines, readKnownMachinesOrNone, readMachines, statesForUnit } from './cluster/read-snapshot.ts'
-export {
-  defaultRebalanceMoves,
-  followRebalance,
-  openRebalanceMoves,
-  type RebalanceEvent,
-  type RebalanceMoveOutcome,
-} from './cluster/rebalance.ts'
+export { defaultRebalanceMoves, followRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
+export { stepWaitsOf } from './cluster/step-progress.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
@@ -63,7 +58,11 @@ export {
   isNameServerEnabled,
 } from './doctor/check-name-server.ts'
 export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
-export { drainProgress } from './effects/drain.ts'
+export { createArrivalCheck } from './effects/arrivals.ts'
+export { createDrainCheck, drainProgress } from './effects/drain.ts'
+export { createMoveCheck, isMoveUnderWay } from './effects/move.ts'
+export { judgeRebalanceMove, openRebalanceMoves, type RebalanceMoveOutcome } from './effects/rebalance.ts'
+export { judgeReboot } from './effects/reboot.ts'
 export { failureEventToError } from './errors.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export { expandPlacementReasons, groupBy, groupPlacementReasons } from './explain/machine-reasons.ts'
@@ -91,9 +90,14 @@ export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } fro
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
 export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
 export { createSharedPlanner } from './mirror/shared-planner.ts'
+export { compareLosses, type LossSearch, type PredictedLoss, searchLosses } from './predict/loss-sets.ts'
+export { isQuorumLost } from './predict/losses.ts'
 export { planQuestions, type QuestionScenario } from './predict/plan-questions.ts'
-export { predictMachineLossImpact } from './predict/predict.ts'
+export { findDataLeftBehind, isDisruptive } from './predict/predict.ts'
+export { findUnitsStillToMove, predictMoves } from './predict/predict-moves.ts'
+export { describeEffect, describePrediction, describeReboots, type Remark } from './predict/prediction-text.ts'
 export { parseQuestions, renderQuestions } from './predict/questions.ts'
+export { predictReboots } from './predict/reboots.ts'
 export { runCooperatively } from './predict/run-cooperatively.ts'
 export { renderWhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 export { compareNames, joinTruncated, pluralize, shellQuoted } from './text.ts'

@@ -26,6 +26,7 @@ import type { ApiContext } from './api/context.ts'
 import { createUsageRecorder } from './api/credentials.ts'
 import { createDetailFeed } from './api/detail-feed.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
+import { missingMachines } from './api/scheduling.ts'
 import { createWorkerPool, type WorkerPool } from './api/worker-pool.ts'
 import type { ApiWorker } from './api/worker-port.ts'
 import {
@@ -312,6 +313,11 @@ function createApis(
   const role = { agent: config.isAgent ? here.machine : undefined, isServing: registration.isCurrent }
   const clusterName = (): string =>
     options.config?.clusterName || /\.(.+)$/.exec(context.machine().hostName ?? '')?.[1] || 'fleet'
+  const isLost = (id: string): boolean => observed.lossConfirmedAtMs(id) <= clock.monotonicMs()
+  const scheduling = {
+    brakePolicy: config.brake,
+    unconfirmedMachines: (view = observed.view()) => missingMachines(view).filter((id) => !isLost(id)),
+  }
   const createDetails = () =>
     createDetailFeed({
       ...options,
@@ -319,12 +325,12 @@ function createApis(
       ...role,
       machine: here.machine,
       clusterName,
-      brakePolicy: config.brake,
-      isLost: (id) => observed.lossConfirmedAtMs(id) <= clock.monotonicMs(),
+      ...scheduling,
     })
   const apiOptions: ApiContext = {
     ...options,
     ...context,
+    ...scheduling,
     readView,
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,

@@ -143,6 +143,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/brake'],
   ['DELETE', '/fleet/v1/brake'],
   ['GET', '/fleet/v1/engine'],
+  ['GET', '/fleet/v1/scheduling'],
   ['GET', '/fleet/v1/anomalies'],
   ['GET', '/fleet/v1/certificates'],
   ['DELETE', '/fleet/v1/certificates/{name}', machineIdAt(7)],

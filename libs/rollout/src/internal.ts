@@ -18,7 +18,13 @@ export {
 } from './commit.ts'
 export { factKey } from './facts/fact.ts'
 export { declaredPorts, findNameConflict, hasName, hostLabel, joinName, nameOfUnit, splitName } from './names.ts'
-export { changedSources, foreignUnitRefusals, isMemberAffected, sharedResourceRefusals } from './plan.ts'
+export {
+  changedSources,
+  foreignUnitRefusals,
+  isMemberAffected,
+  sharedResourceRefusals,
+  unitsThatRestart,
+} from './plan.ts'
 export { activeRecords } from './planner/plan-application.ts'
 export { isSlotOf, rebootQueue, rebootSlotStates, rebootSources } from './reboot/reboot.ts'
 export { currentOrNextWindow } from './reboot/window.ts'

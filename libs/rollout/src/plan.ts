@@ -1,8 +1,14 @@
 /** The plan of a proposal: what it does to each unit that the cluster has now. */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
 import { findResourceUsers } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, type UnitOption, type UnitTextChange } from '@cluster/unit-file'
-import { classifyUnitChange, findLocalData, parseFleetName, readRequirements } from '@cluster/unit-file/internal'
+import {
+  classifyUnitChange,
+  findLocalData,
+  listedUnits,
+  parseFleetName,
+  readRequirements,
+} from '@cluster/unit-file/internal'
 import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
@@ -38,6 +44,8 @@ export type MemberPlan = {
   readonly change: PlannedChange
   /** The machine that has its data: its home, or the machine that becomes its home. Only for a sticky unit. */
   readonly home?: string | undefined
+  /** Its own text needs no restart, but systemd restarts it with this unit. */
+  readonly restartsWith?: string | undefined
   /** It was started by hand, and becomes a member. */
   readonly isTakenOver?: true | undefined
   /** It was stopped by hand, and is started again. */
@@ -68,6 +76,8 @@ export type GroupPlan = {
   readonly canary?: number | undefined
   /** The secrets that get another version. `before` is absent for one that the group did not name. */
   readonly secrets?: readonly SecretChange[] | undefined
+  /** Units outside the application that systemd restarts with this group's. */
+  readonly interrupts?: readonly string[] | undefined
   /** Instances of this template that were started by hand, and that stay as they are. */
   readonly others?: readonly string[] | undefined
 }
@@ -128,7 +138,10 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
     .filter((name) => !groupsAfter.has(name))
     .map((name): GroupPlan => ({ name, members: removedOf(name) }))
     .filter(({ members }) => members.length > 0)
-  const groups = [...kept, ...removed.sort((one, other) => (one.name < other.name ? -1 : 1))]
+  const groups = [
+    ...withDependentRestarts(kept, cluster),
+    ...removed.sort((one, other) => (one.name < other.name ? -1 : 1)),
+  ]
   const leaving = groups.flatMap(({ members }) => members).filter(({ change }) => change === 'remove')
   return {
     groups,
@@ -145,6 +158,40 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
     ],
   }
 }
+
+/** Adds the restarts that systemd propagates, on one machine, to the units that require a restarted one. */
+function withDependentRestarts(groups: readonly GroupPlan[], { units }: PlanCluster): readonly GroupPlan[] {
+  const changes = new Map(groups.flatMap(({ members }) => members).map(({ unit, change }) => [unit, change]))
+  /** For each unit that restarts, the changed one that causes it. */
+  const causes = new Map([...changes].flatMap(([unit, change]) => (change === 'restart' ? [[unit, unit]] : [])))
+  if (causes.size === 0) return groups
+  const dependents = new SetMultimap<string, string>()
+  for (const [name, { options, targetState, machine }] of units) {
+    if (targetState !== 'launched' || (machine === undefined && !readRequirements(name, options).global)) continue
+    for (const other of unitsThatRestart(name, options))
+      if (machine === undefined || machine === (units.get(other)?.machine ?? machine)) dependents.add(other, name)
+  }
+  for (const [unit, cause] of causes)
+    for (const dependent of dependents.get(unit)) if (!causes.has(dependent)) causes.set(dependent, cause)
+  const foreign = groupBy(
+    [...causes].filter(([unit]) => !changes.has(unit)),
+    ([, cause]) => groupOf(cause),
+  )
+  return groups.map((group) => ({
+    ...group,
+    interrupts: foreign.get(group.name)?.map(([unit]) => unit),
+    members: group.members.map((member) => {
+      const restartsWith = causes.get(member.unit) ?? member.unit
+      return restartsWith === member.unit || member.change === 'remove'
+        ? member
+        : { ...member, change: 'restart', restartsWith }
+    }),
+  }))
+}
+
+/** The units whose restart makes systemd restart this one too. */
+export const unitsThatRestart = (unit: string, options: readonly UnitOption[]): readonly string[] =>
+  listedUnits(unit, options, 'Unit', ['Requires', 'Requisite', 'BindsTo', 'PartOf'])
 
 function changedSecrets(group: string, from: Revision | undefined, to: Revision): GroupPlan['secrets'] {
   const of = (revision: Revision | undefined) => revisionSecrets(revision).filter((each) => each.group.name === group)

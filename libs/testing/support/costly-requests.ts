@@ -67,6 +67,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   destroyApplication: fixed(),
   discovery: fixed(),
   engine: fixed(),
+  scheduling: fixed(),
   forgetMachine: fixed(),
   getApplication: fixed(),
   getState: fixed(),
@@ -114,6 +115,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   whatIf: () => [
     { body: { add: machines(26_500) } },
     { body: { add: machines(1000) } },
+    { body: { all: 'add;'.repeat(1024) } },
     { body: { remove: times(10_000, () => costlyNames.unit) } },
   ],
   planApplication: revisions,

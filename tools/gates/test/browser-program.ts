@@ -2,11 +2,11 @@
 
 import { decideAccess, etcdV2Rules, userToPrincipal } from '@cluster/auth'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
-import { predictPlacementImpact, toClusterSnapshot } from '@cluster/fleet-ops'
+import { predict, toClusterMirror, toFleetSnapshot } from '@cluster/fleet-ops'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
-import { createPlanner, explain, machineLossChanges, planCluster, unitFromText } from '@cluster/scheduler'
+import { explain, planCluster, unitFromText } from '@cluster/scheduler'
 import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing'
 import { hashOptions, parseUnitFile, renderUnitFile } from '@cluster/unit-file'
 import { decodeBytes, readOptions } from '@cluster/unit-file/internal'
@@ -18,11 +18,11 @@ export async function program() {
   const options = readOptions(web)
   const units = ['web@1.service', 'web@2.service', 'web@3.service'].map((name) => unitFromText(name, web))
   const state = { machines: ['m1', 'm2'].map((id) => ({ id, metadata: {} })), units }
-  const picture = toClusterSnapshot(
+  const picture = toFleetSnapshot(
     [{ name: 'a.service', options: [], targetState: 'launched', machineId: 'm1' }],
-    state.machines,
+    state.machines.map((machine) => ({ ...machine, primaryIp: '' })),
   )
-  const loss = predictPlacementImpact(createPlanner(picture.state), { changes: machineLossChanges(['m1']) }, picture)
+  const loss = predict(toClusterMirror(picture), { lost: ['m1'] })
   const fleet = createFetchFleetClient({ fetch: async () => new Response('{"machines":[{"id":"m1"}]}') })
   const kv = createModelKv({ clock: createManualClock() })
   const put = await kv.put('/greeting', 'hello', {})

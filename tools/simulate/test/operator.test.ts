@@ -1,4 +1,5 @@
 /** The simulated operator: its first seeds, the scripts of known failures, and scripts that must keep every promise. */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
@@ -35,7 +36,7 @@ it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (
 })
 
 it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(19)
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(15)
   expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
 })
 
@@ -85,6 +86,41 @@ it('a replacement waits while a lost instance uses up the budget', () =>
     sleep 20
     edit units/api@.service version=2
     fleetctl start --replace units/api@1.service units/api@2.service
+  `))
+
+it('what-if moves nothing without a quorum', () =>
+  expectNoFailure(`
+    cluster members=1
+    write shop/web@.service Replicas=1
+    fleetctl apply --yes shop/
+    verify fleetctl what-if lose @web
+  `))
+
+it('what-if knows that the brake holds', () =>
+  expectNoFailure(`
+    cluster members=0
+    write shop/web@.service Replicas=6
+    fleetctl apply --yes shop/
+    verify fleetctl what-if lose m2 m3
+  `))
+
+it('what-if says that the destination of a step depends on timing', () =>
+  expectNoFailure(`
+    cluster machines=4
+    write shop/web@.service Port=auto Replicas=3
+    write shop/db.service StateDirectory=shop
+    write shop/side@.service BindsTo=web@%i.service After=web@%i.service MachineOf=web@%i.service
+    fleetctl apply --yes shop/
+    verify fleetctl what-if drain m4
+  `))
+
+it('the plan of an update has the units that restart with a changed one', () =>
+  expectNoFailure(`
+    write shop/web.service
+    write shop/side.service BindsTo=web.service After=web.service MachineOf=web.service
+    fleetctl apply --yes shop/
+    edit shop/web.service version=2
+    verify fleetctl diff shop/
   `))
 
 it('a unit that moves while its machine loads it starts only at its new place', () =>

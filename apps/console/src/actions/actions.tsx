@@ -36,7 +36,7 @@ export function ActionsProvider({ children }: { readonly children: ReactNode }) 
   const { value: activity } = useView('activity', undefined)
   const [request, setRequest] = useState<Request>()
   const [dismissed, setDismissed] = useState<readonly number[]>([])
-  const [denial, setDenial] = useState<string>()
+  const [denied, setDenied] = useState<Action>()
   // A failure shows again, also if its entry was dismissed while it was only asked for.
   const keyOf = ({ id, tone }: ActionStatus): number => (tone === 'failed' ? -id : id)
   const shown = activity?.filter((status) => !dismissed.includes(keyOf(status))) ?? []
@@ -53,11 +53,15 @@ export function ActionsProvider({ children }: { readonly children: ReactNode }) 
       denialOf,
       isAsked: (action) => asked.length > 0 && asked.includes(JSON.stringify(action)),
       start(action, onResult) {
-        setDenial(denialOf(action))
+        setDenied(denialOf(action) === undefined ? undefined : action)
         if (denialOf(action) === undefined) setRequest((before) => ({ id: (before?.id ?? 0) + 1, action, onResult }))
       },
     }
   }, [isLive, identity, askedKey])
+
+  // The notice ends with its reason, as when the data is live again.
+  const denial = denied && actions.denialOf(denied)
+  if (denied !== undefined && denial === undefined) setDenied(undefined)
 
   const needsTab = activity?.some(({ needsSession }) => needsSession) === true
   useEffect(() => {
@@ -95,7 +99,7 @@ export function ActionsProvider({ children }: { readonly children: ReactNode }) 
               word="Not allowed"
               title="Nothing was changed"
               lines={[denial]}
-              onDismiss={() => setDenial(undefined)}
+              onDismiss={() => setDenied(undefined)}
             />
           )}
         </section>

@@ -1,13 +1,13 @@
 /** The parts of a prediction, which the What if screen and the confirmation of an action share. */
 import './prediction.css'
-import { formatCount, type Prediction, shortUnitName } from '@cluster/cluster-view'
+import { formatCount, type PredictionView, shortUnitName } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import type { ReactNode } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { SectionHead } from '../ui/page.tsx'
 import { ToneIcon } from '../ui/status.tsx'
 
-export const Effects = ({ effects }: Pick<Prediction, 'effects'>) =>
+export const Effects = ({ effects }: Pick<PredictionView, 'effects'>) =>
   effects.length > 0 && (
     <ul className="effects">
       {effects.map(({ tone, text }) => (
@@ -35,7 +35,7 @@ const UnitName = ({ name, hasLinks }: Linking & { readonly name: string }) =>
 export const More = ({ of: { count, items } }: { readonly of: { count: number; items: readonly unknown[] } }) =>
   count > items.length && <p className="note">and {formatCount(count - items.length)} more</p>
 
-type UnplacedProps = Pick<Prediction, 'unplaced'> & Linking & { readonly remediesOf?: (unit: string) => ReactNode }
+type UnplacedProps = Pick<PredictionView, 'unplaced'> & Linking & { readonly remediesOf?: (unit: string) => ReactNode }
 
 export const Unplaced = ({ unplaced, hasLinks, remediesOf }: UnplacedProps) =>
   unplaced.count > 0 && (
@@ -65,7 +65,7 @@ export const Unplaced = ({ unplaced, hasLinks, remediesOf }: UnplacedProps) =>
     </>
   )
 
-export const Moves = ({ moves, hasLinks }: Pick<Prediction, 'moves'> & Linking) =>
+export const Moves = ({ moves, hasLinks }: Pick<PredictionView, 'moves'> & Linking) =>
   moves.count > 0 && (
     <>
       <SectionHead

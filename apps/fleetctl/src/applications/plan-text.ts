@@ -3,7 +3,7 @@ import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { isMemberAffected } from '@cluster/rollout/internal'
+import { groupOf, isMemberAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
@@ -48,6 +48,7 @@ function markOf({ members, source }: Group): '+' | '-' | '~' | '=' {
 
 function actionsOf(group: Group): readonly string[] {
   const { name, members, isGlobal } = group
+  const causes = [...new Set(members.flatMap(({ restartsWith }) => restartsWith ?? []).map(groupOf))]
   const line = (action: string, has: (member: Member) => boolean | undefined): readonly string[] => {
     const units = members.filter(has).map(({ unit }) => unit)
     if (units.length === 0) return []
@@ -60,7 +61,8 @@ function actionsOf(group: Group): readonly string[] {
     ...line('take over (it was started by hand)', ({ isTakenOver }) => isTakenOver),
     ...line('changed by hand', ({ isEdited }) => isEdited),
     ...line('stopped by hand: start again', ({ isStopped }) => isStopped),
-    ...line(`restart${paceOf(group)}`, ({ change }) => change === 'restart'),
+    ...line(`restart${paceOf(group)}`, ({ change, restartsWith }) => change === 'restart' && !restartsWith),
+    ...line(`restart with ${joinTruncated(causes, 3)}`, ({ restartsWith }) => restartsWith !== undefined),
     ...line(`reload${paceOf(group)}`, ({ change }) => change === 'reload'),
     ...line('new settings, no restart', ({ change }) => change === 'settings'),
     ...line('start', ({ targetState }) => targetState === 'launched'),
@@ -85,7 +87,7 @@ function paceOf({ members, isGlobal, maxUnavailable, spare, canary }: Group): st
 }
 
 function notesOf(
-  { members, data, secrets = [], scaled, replicas, others, source }: Group,
+  { members, data, secrets = [], scaled, replicas, interrupts, others, source }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Member[]) =>
@@ -106,6 +108,7 @@ function notesOf(
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,
+    interrupts && `also restarts, outside the application: ${joinTruncated(interrupts, 4)}`,
     others && `left alone (started by hand): ${joinTruncated(others, 4)}`,
   ].filter((note) => typeof note === 'string')
 }

@@ -12,12 +12,12 @@ import {
   startProgress,
 } from '@cluster/cli'
 import {
+  type ClusterMirror,
   type DrainResult,
   drain as drainAndWait,
-  type FleetSnapshot,
-  type PlacementImpact,
-  previewDrain,
-  readSnapshot,
+  type Prediction,
+  predict,
+  readMirror,
   runOperation,
 } from '@cluster/fleet-ops'
 import {
@@ -35,7 +35,14 @@ import {
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import {
+  printErrorLines,
+  printFailure,
+  printStderr,
+  printUsage,
+  requireSupportedRoute,
+  unwrapOrThrow,
+} from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
 import { detectTextStyle } from '../print/text-style.ts'
@@ -44,12 +51,12 @@ import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../prin
 type Drain = {
   readonly context: FleetContext
   readonly flags: FlagValues<typeof drainFlags>
-  readonly snapshot: FleetSnapshot
+  readonly snapshot: ClusterMirror
   /** Full machine IDs, in argument order. */
   readonly ids: readonly string[]
   /** The labels of the machines, joined for messages. */
   readonly named: string
-  readonly expected: PlacementImpact
+  readonly expected: Prediction
 }
 
 const drainFlags = {
@@ -79,21 +86,28 @@ export const command = defineFleetCommand({
     const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
     const [snapshot] = await Promise.all([
-      readSnapshot(fleet, signal),
+      readMirror(context),
       requireSupportedRoute('drain', fleet.listCordons(signal)),
     ])
     const ids = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine)).map(
       ({ id }) => id,
     )
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
-    const drain = { context, flags, snapshot, ids, named, expected: previewDrain(snapshot, ids) }
+    const drain = {
+      context,
+      flags,
+      snapshot,
+      ids,
+      named,
+      expected: predict(snapshot, { drained: ids, isForced: flags.force }),
+    }
     return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
 
 function previewOf({ context, flags, snapshot, ids, named, expected }: Drain): Preview {
-  const style = { ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags), isDrain: true }
-  const stays = expected.unplaced.length
+  const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
+  const stays = expected.unplaced.length + expected.held.length
   const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
   const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
   return {
@@ -146,11 +160,13 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
       reason: report?.reason ?? null,
     }))
     const units = { moved, leaving, stopping, staying, sticky, starting, failed: failures, waitsFor }
-    printJson(io, { machines: ids, isOver, isEmpty, ...units, expected: predicted })
-  } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, unplaced: [] }))
+    printJson(io, { machines: ids, isDone: result.isDone, isOver, isEmpty, ...units, expected: predicted })
+  } else if (flags.output === 'plain')
+    io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, held: [], unplaced: [] }))
   else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
   const leftData = moved.map(({ unit }) => withData.get(unit)).filter((data) => data?.kind === 'unprotected')
   printStderr(context, ...renderLeftData(leftData, snapshot.knownMachines))
+  if (result.isCalledOff) return printErrorLines(context, `Another client has called off the drain of ${named}`)
   if (isBlocked) printStderr(context, `Still on ${named}, until the units that have moved are ready: ${list(leaving)}`)
   else if (!isOver) {
     const left = [...leaving, ...stopping]
@@ -194,12 +210,12 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
     const restart = `fleetctl start ${failed.map(({ name }) => shellQuoted(name)).join(' ')}`
     printStderr(context, `Repair the cause, then run "${restart}" and this drain again`)
   }
-  return isOver && isEmpty && failed.length === 0 ? exitCodes.done : exitCodes.failed
+  return result.isDone ? exitCodes.done : exitCodes.failed
 }
 
-const argumentsOf = (ids: readonly string[], { knownMachines }: FleetSnapshot): string =>
+const argumentsOf = (ids: readonly string[], { knownMachines }: ClusterMirror): string =>
   ids.map((id) => machineArgument(id, knownMachines)).join(' ')
 
 /** The command that ends the drain. */
-const uncordonOf = (ids: readonly string[], snapshot: FleetSnapshot): string =>
+const uncordonOf = (ids: readonly string[], snapshot: ClusterMirror): string =>
   `fleetctl uncordon ${argumentsOf(ids, snapshot)}`

@@ -1,17 +1,12 @@
 /** `fleetctl machine label`: changes a machine's labels, after it has shown what that does to units. Not in the original. */
 
 import { confirm, confirmationFlags, exitCodes, renderLines } from '@cluster/cli'
-import { type MachinesById, readSnapshot } from '@cluster/fleet-ops'
-import {
-  findMachine,
-  type LabelImpact,
-  machineLabel,
-  parseLabelChanges,
-  previewLabelChanges,
-} from '@cluster/fleet-ops/internal'
+import { predict, readMirror } from '@cluster/fleet-ops'
+import { findMachine, labelScenario, machineLabel, parseLabelChanges } from '@cluster/fleet-ops/internal'
 import { machineCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { predictionLines } from '../print/what-if-report.ts'
 
 export const label = {
   name: 'label',
@@ -32,15 +27,15 @@ export const label = {
       const { io, fleet, signal } = context
       if (wanted === undefined || labels.length === 0)
         return printUsage(context, 'Name a machine, and KEY=VALUE or KEY-', 'machine label m2 disk=ssd')
-      const snapshot = await readSnapshot(fleet, signal)
+      const snapshot = await readMirror(context)
       const { id, metadata } = unwrapOrThrow('Nothing done: ', findMachine(wanted, snapshot.knownMachines))
       const name = machineLabel(id, snapshot.knownMachines)
       const changes = parseLabelChanges(id, labels)
       if (!changes.ok) return printUsage(context, changes.error, 'machine label m2 disk=ssd rack-')
       for (const { kind, key } of changes.value)
         if (kind === 'remove' && !Object.hasOwn(metadata, key)) io.stderr.write(`${name} has no label ${key}\n`)
-      const impact = previewLabelChanges(snapshot, id, changes.value)
-      const effects = effectLines(impact, name, snapshot.knownMachines)
+      const prediction = predict(snapshot, labelScenario(snapshot, id, changes.value))
+      const effects = predictionLines(prediction, snapshot.knownMachines)
       const ended = await confirm(context, flags, {
         plan: renderLines(effects.length === 0 ? ['No unit starts, moves or stops.'] : effects),
         question: `Change the labels of ${name}?`,
@@ -53,14 +48,3 @@ export const label = {
     },
   }),
 }
-
-const effectLines = (impact: LabelImpact, name: string, machines: MachinesById): readonly string[] => [
-  ...impact.unplaced.map(({ unit }) => `${unit} stops, and no other machine can run it`),
-  ...impact.globalsStopped.map((unit) => `${unit} stops on ${name}`),
-  ...impact.moves.map(({ unit, from, to }) =>
-    from === undefined
-      ? `${unit} starts on ${machineLabel(to, machines)}`
-      : `${unit} moves from ${machineLabel(from, machines)} to ${machineLabel(to, machines)}`,
-  ),
-  ...impact.globalsStarted.map((unit) => `${unit} starts on ${name}`),
-]

@@ -12,13 +12,15 @@ import {
   startProgress,
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
-import { type FleetSnapshot, type MoveResult, moveUnit, readSnapshot, runOperation } from '@cluster/fleet-ops'
+import { type ClusterMirror, type MoveResult, moveUnit, predict, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
+  describePrediction,
   findUnitsWithData,
   findUpMachine,
   leaveDataCommand,
   machineArgument,
   machineLabel,
+  planQuestions,
   renderFailureReasons,
   requireOneUnit,
   shellQuoted,
@@ -52,7 +54,7 @@ const moveFlags = {
 type Move = {
   readonly context: FleetContext
   readonly flags: FlagValues<typeof moveFlags>
-  readonly snapshot: FleetSnapshot
+  readonly snapshot: ClusterMirror
   readonly name: string
 }
 
@@ -74,10 +76,7 @@ export const command = defineFleetCommand({
   run: async (context, { args: [typed, machine], flags }) => {
     if (typed === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
     const { fleet, signal } = context
-    const [snapshot] = await Promise.all([
-      readSnapshot(fleet, signal),
-      requireSupportedRoute('move', fleet.listSteps(signal)),
-    ])
+    const [snapshot] = await Promise.all([readMirror(context), requireSupportedRoute('move', fleet.listSteps(signal))])
     const to =
       machine === undefined
         ? undefined
@@ -101,8 +100,11 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
   const effect = stays
     ? `stays on ${label(plan.to)}`
     : `moves from ${label(plan.from)} to ${label(plan.to)}${flags.leaveData ? ', without its data' : ''}`
+  const scenario = planQuestions([{ kind: 'move', args: to === undefined ? [name] : [name, to] }], snapshot)
+  const remarks =
+    scenario.ok && !stays ? describePrediction(predict(snapshot, { ...scenario.value, isForced: flags.force })) : []
   return {
-    effects: [name, ...plan.companions].map((unit) => `${unit} ${effect}`),
+    effects: [...[name, ...plan.companions].map((unit) => `${unit} ${effect}`), ...remarks.map(({ text }) => text)],
     question: `Move ${name}?`,
     isHarmless: stays,
     json: { unit: name, machine: plan.to ?? null },

@@ -1,4 +1,5 @@
 /** `fleetctl reboot`: shows the reboot queue, adds machines to it, or takes them out. Not in the original. */
+
 import {
   booleanFlag,
   confirm,
@@ -6,12 +7,14 @@ import {
   exitCodes,
   type FlagValues,
   outputFlag,
+  type Preview,
   printJson,
   printTable,
 } from '@cluster/cli'
 import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
-import { type MachineDetails, type MachinesById, runOperation } from '@cluster/fleet-ops'
+import { type MachineDetails, type MachinesById, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
+  describeReboots,
   describeRemedy,
   findMachines,
   findUpMachine,
@@ -20,6 +23,7 @@ import {
   joinTruncated,
   machineArgument,
   machineLabel,
+  predictReboots,
   type RebootEvent,
   readKnownMachines,
   waitForReboots,
@@ -185,11 +189,7 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
   try {
     const { warnings } = await request({ isForced: flags.force, isDryRun: true })
     printStderr(context, ...warnings.map((warning) => `Warning: ${warning}`))
-    const ended = await confirm(context, flags, {
-      effects: ids.map((id) => `${labelOf(call, id)} is drained, and reboots`),
-      question: `Reboot ${labelsOf(call, ids)}${second === undefined ? '' : ', in turn'}?`,
-      json: { machines: ids, warnings },
-    })
+    const ended = await confirm(context, flags, () => previewReboots(call, ids, warnings))
     if (ended !== undefined) return ended
     await request({ isForced: flags.force })
   } catch (error) {
@@ -200,6 +200,19 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
   if (flags.output === 'json') printJson(io, { rebooted: [], cancelled: [], pending: ids })
   else io.stdout.write(`Queued: ${labelsOf(call, ids)}; "fleetctl reboot" shows the progress\n`)
   return exitCodes.done
+}
+
+async function previewReboots(call: Call, ids: readonly string[], warnings: readonly string[]): Promise<Preview> {
+  const expected = predictReboots(await readMirror(call.context), ids, { isForced: call.flags.force })
+  return {
+    effects: [
+      ...ids.map((id) => `${labelOf(call, id)} is drained, and reboots`),
+      ...expected.moves.map(({ unit, from = '' }) => `${unit} moves off ${labelOf(call, from)}`),
+      ...describeReboots(expected).map(({ text }) => text),
+    ],
+    question: `Reboot ${labelsOf(call, ids)}${ids.length === 1 ? '' : ', in turn'}?`,
+    json: { machines: ids, warnings, expected },
+  }
 }
 
 async function watch(call: Call, targets: readonly MachineDetails[], own: string | undefined): Promise<number> {

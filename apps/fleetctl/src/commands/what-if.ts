@@ -10,36 +10,37 @@ import {
   startProgress,
 } from '@cluster/cli'
 import {
+  type ClusterMirror,
   type FileReadResult,
-  type FleetSnapshot,
-  type PlacementImpact,
+  type Prediction,
   parseUnitArguments,
   planWhatIf,
-  predictPlacementImpact,
-  readSnapshot,
+  predict,
+  readMirror,
   readUnitFiles,
   type WhatIfPlan,
   type WhatIfQuestion,
 } from '@cluster/fleet-ops'
 import {
+  compareLosses,
   expandFileGlobs,
+  findDataLeftBehind,
   findMachines,
-  findUnitsWithData,
   findUpMachine,
+  type LossSearch,
   machineLabel,
+  type PredictedLoss,
   parseName,
   pluralize,
-  predictMachineLossImpact,
   renderWhatIfQuestion,
   requireNames,
   runCooperatively,
+  searchLosses,
   submissionNoticeText,
   whatIfErrorLines,
 } from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
 import { revisionMembers } from '@cluster/rollout/internal'
-import { createPlanner, type LossSimulationProgress, type MachineLossOutcome, type Planner } from '@cluster/scheduler'
-import { simulateMachineLosses } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { fleetSettingKeys } from '@cluster/unit-file/internal'
 import { readDirectory } from '../applications/plan-directory.ts'
@@ -56,29 +57,22 @@ import {
   unwrapOrThrow,
 } from '../print/messages.ts'
 import { detectTextStyle, renderTruncatedTable, type TextStyle } from '../print/text-style.ts'
-import {
-  renderLeftBehind,
-  renderWhatIfReport,
-  renderWhatIfTsv,
-  type WhatIfReportStyle,
-  whatIfReportToJson,
-} from '../print/what-if-report.ts'
+import { renderLeftBehind, renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
 type WhatIfRun = {
   readonly context: FleetContext
-  readonly planner: Planner
-  readonly snapshot: FleetSnapshot
+  readonly snapshot: ClusterMirror
   readonly question: WhatIfQuestion
   /** The report's heading: `What if 1a000000... is lost?` */
   readonly title: string
   readonly flags: FlagValues<typeof whatIfFlags>
-  readonly style: WhatIfReportStyle
+  readonly style: TextStyle
 }
 
 const whatIfFlags = {
   all: showAllFlag,
   ...whatIfScenarioFlags,
-  failOnUnplaced: booleanFlag({ help: 'Exit with 1 if a unit would find no machine' }),
+  failOnUnplaced: booleanFlag({ help: 'Exit with 1 if a unit would stay down, or the store would lose its quorum' }),
   full: fullIdsFlag,
   output: outputFlag,
 }
@@ -92,7 +86,8 @@ export const command = defineFleetCommand({
     '"all" takes several changes at once, separated by ";": lose, drain, cordon, uncordon, add, recover, relabel,\n' +
     'start, stop, remove, edit, move. KEY=VALUE stands for all machines with that metadata;\n' +
     'in add, recover and relabel, +NAME=AMOUNT sets a capacity, such as +memory=4G.\n' +
-    'With --fail-on-unplaced, exits with 1 if a unit would find no machine.',
+    'With --fail-on-unplaced, exits with 1 if a unit would find no machine, if the brake or a budget would hold\n' +
+    'its move, or if the store would lose its quorum.',
   examples: [
     { line: 'fleetctl what-if drain m1', about: 'Before you switch the machine off' },
     { line: 'fleetctl what-if lose --any 2 --fail-on-unplaced', about: 'In CI: may any two machines fail?' },
@@ -109,13 +104,9 @@ export const command = defineFleetCommand({
     const { flags } = invocation
     const asked = parseWhatIfArgs(invocation)
     if (!asked.ok) return printUsage(context, asked.error.message, `what-if ${asked.error.example}`)
-    const [snapshot, found] = await Promise.all([
-      readSnapshot(context.fleet, context.signal),
-      withUnits(context, asked.value),
-    ])
+    const [snapshot, found] = await Promise.all([readMirror(context), withUnits(context, asked.value)])
     const question = withMachineIds(found, snapshot)
-    const planner = createPlanner(snapshot.state)
-    const plan = planWhatIf(question, planner, snapshot)
+    const plan = planWhatIf(question, snapshot)
     if (!plan.ok)
       return printErrorLines(
         context,
@@ -124,13 +115,10 @@ export const command = defineFleetCommand({
     const title = renderWhatIfQuestion(
       question,
       (id) => machineLabel(id, snapshot.knownMachines),
-      planner.machines().length,
+      snapshot.machines.size,
     )
-    const style = {
-      ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags),
-      isDrain: question.kind === 'drain',
-    }
-    const asking = { context, planner, snapshot, question, title, flags, style }
+    const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
+    const asking = { context, snapshot, question, title, flags, style }
     return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
   },
 })
@@ -167,7 +155,7 @@ async function readUnitTexts(context: FleetContext, directories: readonly string
   return texts
 }
 
-function withMachineIds(question: WhatIfQuestion, { knownMachines }: FleetSnapshot): WhatIfQuestion {
+function withMachineIds(question: WhatIfQuestion, { knownMachines }: ClusterMirror): WhatIfQuestion {
   if (!('machines' in question)) return question
   const found = unwrapOrThrow('No answer: ', findMachines(question.machines, knownMachines, findUpMachine))
   return { ...question, machines: found.map(({ id }) => id) }
@@ -181,41 +169,41 @@ function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly strin
 }
 
 function answerChanges(asking: WhatIfRun, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
-  const { context, planner, snapshot, question, title, flags, style } = asking
+  const { context, snapshot, question, title, flags, style } = asking
   const { io } = context
   for (const notice of plan.notices) printLogLine(context, 'WARN', submissionNoticeText(notice))
-  const consequences = predictPlacementImpact(planner, plan, snapshot)
+  const consequences = predict(snapshot, plan)
   if (flags.output === 'json') {
     const facts = whatIfReportToJson(consequences, snapshot.machines)
     printJson(io, { question: { kind: question.kind, text: title }, consequences: facts })
   } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv(consequences))
   else io.stdout.write(`${title}\n\n${renderWhatIfReport(consequences, style)}`)
-  return flags.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
+  return flags.failOnUnplaced && !consequences.isSafe ? exitCodes.failed : exitCodes.done
 }
 
 async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kind: 'sets' }>): Promise<number> {
-  const { context, planner, snapshot, flags } = asking
+  const { context, snapshot, flags } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
   // Keep the result for every group of lost machines only with `--by`, which yields few groups.
   const keepsOutcomes = setNames(asking) !== undefined
-  const each: MachineLossOutcome[] = []
-  const unprotected = [...findUnitsWithData(snapshot).values()].filter((data) => data.kind === 'unprotected')
-  const moved = new Set<string>()
-  function* steps(): Generator<LossSimulationProgress> {
-    for (const step of simulateMachineLosses(planner, sets)) {
-      if (unprotected.length > 0) for (const { unit } of step.latest?.outcome.moves ?? []) moved.add(unit)
-      if (keepsOutcomes && step.latest !== undefined) each.push(step.latest)
-      yield step
+  const each: PredictedLoss[] = []
+  const leftBehind = new Map<string, Prediction['leftBehind'][number]>()
+  function* steps(): Generator<SearchProgress> {
+    for (const step of searchLosses(snapshot, sets.sets)) {
+      for (const data of findDataLeftBehind(snapshot, step.latest.moves)) leftBehind.set(data.unit, data)
+      if (keepsOutcomes) each.push(step.latest)
+      yield { ...step, total: sets.total }
     }
   }
-  const onSlice = (step: LossSimulationProgress): void => progress.show(progressText(step))
+  const onSlice = ({ done, total, failing }: SearchProgress): void =>
+    progress.show(`${done} of ${total} sets, so far ${failing} unsafe`)
   const { last, isComplete } = await runCooperatively(steps(), { clock, signal, onSlice })
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
-  const consequences = worst && predictMachineLossImpact(planner, worst, snapshot)
-  const answer = { last, isComplete, each, consequences, leftBehind: unprotected.filter(({ unit }) => moved.has(unit)) }
+  const consequences = predict(snapshot, { lost: worst.machines })
+  const answer = { last, isComplete, each, consequences, leftBehind: [...leftBehind.values()] }
   if (flags.output === 'json') printJson(io, setsJson(asking, answer))
   else io.stdout.write(flags.output === 'plain' ? plainSets(each, worst) : setsText(asking, answer))
   if (!isComplete) {
@@ -223,26 +211,19 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
     return exitCodes.interrupted
   }
   if (!flags.failOnUnplaced || last.failing === 0) return exitCodes.done
-  printHint(context, '--fail-on-unplaced: some set leaves a unit without a machine')
+  printHint(context, '--fail-on-unplaced: some set is not safe')
   return exitCodes.failed
 }
 
-const progressText = ({ done, total, failing, worst }: LossSimulationProgress): string => {
-  const unplaced = worst?.outcome.newlyUnplaced.length ?? 0
-  const so =
-    failing === 0
-      ? 'all units keep a machine'
-      : `${failing} ${failing === 1 ? 'leaves' : 'leave'} units without a machine, at worst ${unplaced}`
-  return `${done} of ${total} sets, so far ${so}`
-}
+type SearchProgress = LossSearch & { readonly total: number }
 
 type SetsAnswer = {
-  readonly last: LossSimulationProgress
+  readonly last: SearchProgress
   readonly isComplete: boolean
-  readonly each: readonly MachineLossOutcome[]
-  readonly consequences: PlacementImpact | undefined
+  readonly each: readonly PredictedLoss[]
+  readonly consequences: Prediction
   /** The units that leave their data behind in any of the sets, not only in the worst. */
-  readonly leftBehind: PlacementImpact['leftBehind']
+  readonly leftBehind: Prediction['leftBehind']
 }
 
 function setsText(asking: WhatIfRun, { last, isComplete, each, consequences, leftBehind }: SetsAnswer): string {
@@ -252,11 +233,10 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences, lef
   const verdict =
     failing === 0
       ? 'every unit keeps a machine in each'
-      : `${failing} of them ${failing === 1 ? 'leaves' : 'leave'} units without a machine`
+      : `${failing} of them ${failing === 1 ? 'leaves' : 'leave'} units down, or the cluster unable to act`
   const nameOf = setNames(asking)
   const table = nameOf === undefined || each.length < 2 ? '' : `\n${setsTable(each, nameOf, style)}`
   const head = `${asking.title}\n${total === 1 ? '' : `\n${count}: ${verdict}.\n${table}`}`
-  if (worst === undefined || consequences === undefined) return head
   const cells = worst.machines.map((id) => machineLabel(id, style.machines, style))
   const name =
     nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${pluralize(cells.length, 'machine')})`
@@ -265,26 +245,30 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences, lef
   return `${head}${data}${title}\n${renderWhatIfReport({ ...consequences, leftBehind: [] }, style)}`
 }
 
-const countsOf = ({ outcome }: MachineLossOutcome) => ({
-  moves: outcome.moves.length,
-  unplaced: outcome.newlyUnplaced.length,
+const countsOf = ({ moves, unplaced, held }: PredictedLoss) => ({
+  moves: moves.length,
+  unplaced: unplaced.length,
+  held: held.length,
 })
 
 /** The table with one row for each simulated group of lost machines, the worst outcome first. */
 function setsTable(
-  each: readonly MachineLossOutcome[],
+  each: readonly PredictedLoss[],
   nameOf: (ids: readonly string[]) => string,
   style: TextStyle,
 ): string {
   const rows = each
-    .map((set) => ({ ...set, ...countsOf(set) }))
-    .sort((one, other) => other.unplaced - one.unplaced || other.moves - one.moves)
-    .map(({ machines, moves, unplaced }) => [nameOf(machines), machines.length, moves, unplaced].map(String))
-  return renderTruncatedTable(['SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE'], rows, style)
+    .toSorted(compareLosses)
+    .map((set) =>
+      [nameOf(set.machines), set.machines.length, ...Object.values(countsOf(set)), set.isSafe ? 'yes' : 'no'].map(
+        String,
+      ),
+    )
+  return renderTruncatedTable(['SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE', 'HELD', 'SAFE'], rows, style)
 }
 
-function plainSets(each: readonly MachineLossOutcome[], worst: MachineLossOutcome | undefined): string {
-  const sets = each.length > 0 || worst === undefined ? each : [worst]
+function plainSets(each: readonly PredictedLoss[], worst: PredictedLoss): string {
+  const sets = each.length > 0 ? each : [worst]
   return renderLines(sets.map((set) => ['set', set.machines.join(','), ...Object.values(countsOf(set))].join('\t')))
 }
 
@@ -292,9 +276,10 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences, lef
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
-  const setJson = (set: MachineLossOutcome) => ({
+  const setJson = (set: PredictedLoss) => ({
     name: nameOf?.(set.machines) ?? null,
     machines: set.machines,
+    isSafe: set.isSafe,
     ...countsOf(set),
   })
   return {
@@ -302,7 +287,7 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences, lef
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
     leftBehind: leftBehind.map(({ unit, machine, data }) => ({ unit, machine, data })),
-    worst: worst === undefined ? null : setJson(worst),
-    consequences: consequences === undefined ? null : whatIfReportToJson(consequences, snapshot.machines),
+    worst: setJson(worst),
+    consequences: whatIfReportToJson(consequences, snapshot.machines),
   }
 }

@@ -1,39 +1,43 @@
 /** Formats the predictions of `what-if` and `drain` as text, tab-separated lines and JSON. */
 
 import { wrapText } from '@cluster/cli'
-import type { ClusterLoadSummary, MachinesById, PlacementImpact, UnplacedUnit } from '@cluster/fleet-ops'
+import type { ClusterLoadSummary, MachinesById, Prediction, UnplacedUnit } from '@cluster/fleet-ops'
 import {
+  describePrediction,
   formatFileLine,
   groupBy,
   joinTruncated,
   machineLabel,
   pluralize,
   stickyRemedy,
+  unprotectedText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import { renderTruncatedTable, type TextStyle } from './text-style.ts'
-
-/** Report layout. `isDrain` changes the wording: in a drain, a unit that fits nowhere else keeps running in place. */
-export type WhatIfReportStyle = TextStyle & { readonly isDrain: boolean }
 
 /** Show reasons for at most this many groups of unschedulable units. */
 const reasonedMax = 5
 const namedMax = 5
 
 /** Formats all predicted changes, unschedulable units first. */
-export function renderWhatIfReport(consequences: PlacementImpact, style: WhatIfReportStyle): string {
+export function renderWhatIfReport(consequences: Prediction, style: TextStyle): string {
   const { moves, leftBehind, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
-  const sticky = style.isDrain ? unplaced.filter(({ home }) => home !== undefined) : []
-  const unfit = unplaced.filter((unit) => !sticky.includes(unit))
+  const sticky = unplaced.filter(({ stays, home }) => stays && home !== undefined)
+  const staying = unplaced.filter(({ stays, home }) => stays && home === undefined)
+  const down = unplaced.filter(({ stays }) => !stays)
   const hasEnded = ended.length === 1 ? 'has ended, and does not run again' : 'have ended, and do not run again'
   const parts = [
+    consequences.isSafe ? `${style.paint.good('Every unit that has a machine would still have one.')}\n` : '',
+    renderRemarks(consequences, style),
+    renderHeld(consequences.held, style),
     namesOf(
       sticky.length === 1 ? 'is sticky, and stays with its data' : 'are sticky, and stay with their data',
       sticky.map(({ unit }) => unit),
       style,
     ),
-    sticky.length > 0 && unfit.length === 0 ? '' : renderUnplaced(unfit, style),
+    renderUnplaced(down, style),
+    renderUnplaced(staying, style),
     renderLeftBehind(leftBehind, style),
     renderMoves(moves, style),
     namesOf(hasEnded, ended, style),
@@ -48,11 +52,41 @@ export function renderWhatIfReport(consequences: PlacementImpact, style: WhatIfR
   return parts.filter((part) => part !== '').join('\n')
 }
 
-function renderUnplaced(unplaced: readonly UnplacedUnit[], style: WhatIfReportStyle): string {
-  const { paint, all, width, isDrain } = style
-  if (unplaced.length === 0) return `${paint.good('Every unit that has a machine would still have one.')}\n`
+const renderRemarks = (prediction: Prediction, { machines, paint, full, width }: TextStyle): string =>
+  describePrediction(prediction)
+    .map(({ level, text }) => {
+      const lines = wrapText(withMachineLabels(text, machines, { full }), { width, hanging: '  ' })
+      return level === 'info' ? lines : `${paint.bad(lines.trimEnd())}\n`
+    })
+    .join('')
+
+function renderHeld(held: Prediction['held'], style: TextStyle): string {
+  if (held.length === 0) return ''
+  const rows = held.map(({ unit, from = '-', by }) => [cellOf(style)(from), by.kind, unit])
+  const head = style.paint.bad(`${pluralize(held.length, 'unit')} would not move:`)
+  return `${head}\n${renderTruncatedTable(['ON', 'HELD BY', 'UNIT'], rows, style)}`
+}
+
+/** The short form, for the preview of a command: a line for each unit and each remark. */
+export function predictionLines(prediction: Prediction, machines: MachinesById): readonly string[] {
+  const lines = [
+    ...prediction.unplaced.map(({ unit, stays }) =>
+      stays ? `${unit} stays until another machine can run it` : `${unit} stops, and no other machine can run it`,
+    ),
+    ...prediction.moves.map(({ unit, from, to }) =>
+      from === undefined ? `${unit} starts on ${to}` : `${unit} moves from ${from} to ${to}`,
+    ),
+    ...prediction.leftBehind.map(unprotectedText),
+    ...describePrediction(prediction).map(({ text }) => text),
+  ]
+  return lines.map((line) => withMachineLabels(line, machines))
+}
+
+function renderUnplaced(unplaced: readonly UnplacedUnit[], style: TextStyle): string {
+  const { paint, all, width } = style
+  if (unplaced.length === 0) return ''
   const isOne = unplaced.length === 1
-  const fate = isDrain
+  const fate = unplaced[0]?.stays
     ? `${isOne ? 'fits' : 'fit'} nowhere else and ${isOne ? 'stays' : 'stay'} until another machine fits`
     : 'would have no machine'
   const groups = groupUnplaced(unplaced)
@@ -66,7 +100,7 @@ function renderUnplaced(unplaced: readonly UnplacedUnit[], style: WhatIfReportSt
 }
 
 /** Formats the warning about units that would start without their data. */
-export function renderLeftBehind(units: PlacementImpact['leftBehind'], style: WhatIfReportStyle): string {
+export function renderLeftBehind(units: Prediction['leftBehind'], style: TextStyle): string {
   const { paint, all, width } = style
   if (units.length === 0) return ''
   const shown = all ? units : units.slice(0, namedMax)
@@ -88,7 +122,7 @@ const groupUnplaced = (unplaced: readonly UnplacedUnit[]) =>
     return JSON.stringify([lines, said])
   })
 
-function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: WhatIfReportStyle): readonly string[] {
+function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: TextStyle): readonly string[] {
   const { machines, paint, full, all, width } = style
   const [first] = group
   const names = joinTruncated(
@@ -111,11 +145,11 @@ function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: W
 }
 
 const cellOf =
-  ({ machines, full }: WhatIfReportStyle) =>
+  ({ machines, full }: TextStyle) =>
   (id: string): string =>
     machines.has(id) ? machineLabel(id, machines, { full }) : id
 
-function renderMoves(moves: PlacementImpact['moves'], style: WhatIfReportStyle): string {
+function renderMoves(moves: Prediction['moves'], style: TextStyle): string {
   if (moves.length === 0) return 'No unit moves.\n'
   const cell = cellOf(style)
   const rows = moves.map(({ unit, from, to }) => [from === undefined ? '-' : cell(from), cell(to), unit])
@@ -129,10 +163,9 @@ function renderMoves(moves: PlacementImpact['moves'], style: WhatIfReportStyle):
 }
 
 /** The table of units per machine, before and after: lost and new machines first, then the busiest. */
-function renderLoads(loads: PlacementImpact['loads'], style: WhatIfReportStyle): string {
+function renderLoads(loads: Prediction['loads'], style: TextStyle): string {
   if (loads.length === 0) return ''
-  const isThroughout = ({ before, after }: PlacementImpact['loads'][number]): boolean =>
-    before !== null && after !== null
+  const isThroughout = ({ before, after }: Prediction['loads'][number]): boolean => before !== null && after !== null
   const sorted = [...loads].sort(
     (one, other) => Number(isThroughout(one)) - Number(isThroughout(other)) || (other.after ?? 0) - (one.after ?? 0),
   )
@@ -141,7 +174,7 @@ function renderLoads(loads: PlacementImpact['loads'], style: WhatIfReportStyle):
   return renderTruncatedTable(['MACHINE', 'UNITS BEFORE', 'AFTER'], rows, style)
 }
 
-function renderSummary(before: ClusterLoadSummary, after: ClusterLoadSummary, style: WhatIfReportStyle): string {
+function renderSummary(before: ClusterLoadSummary, after: ClusterLoadSummary, style: TextStyle): string {
   const cell = cellOf(style)
   const words = ({ machines, units, busiest }: ClusterLoadSummary): string =>
     `${pluralize(units, 'unit')} on ${pluralize(machines, 'machine')}` +
@@ -149,16 +182,17 @@ function renderSummary(before: ClusterLoadSummary, after: ClusterLoadSummary, st
   return `Before: ${words(before)}\nAfter:  ${words(after)}\n`
 }
 
-function namesOf(what: string, units: readonly string[], { all, width }: WhatIfReportStyle): string {
+function namesOf(what: string, units: readonly string[], { all, width }: TextStyle): string {
   if (units.length === 0) return ''
   const text = `${pluralize(units.length, 'unit')} ${what}: ${joinTruncated(units, all ? Infinity : namedMax)}`
   return wrapText(text, { width, hanging: '  ' })
 }
 
-/** One tab-separated line for each moved unit, each that leaves data, each unschedulable one, and each machine whose unit count changes. */
-export function renderWhatIfTsv({ moves, leftBehind, unplaced, loads }: PlacementImpact): string {
+/** One tab-separated line for each moved or held unit, each that leaves data, each unschedulable one, and each machine whose unit count changes. */
+export function renderWhatIfTsv({ moves, held, leftBehind, unplaced, loads }: Prediction): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),
+    ...held.map(({ unit, from, by }) => ['held', unit, from ?? '-', by.kind]),
     ...leftBehind.map(({ unit, machine }) => ['data', unit, machine]),
     ...unplaced.map(({ unit }) => ['unplaced', unit]),
     ...loads.map(({ machine, before, after }) => ['load', machine, String(before ?? '-'), String(after ?? '-')]),
@@ -168,16 +202,13 @@ export function renderWhatIfTsv({ moves, leftBehind, unplaced, loads }: Placemen
 
 /** The predicted placement changes for `--output json`. Scripts rely on these keys. */
 export const whatIfReportToJson = (
-  { moves, leftBehind, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: PlacementImpact,
+  { moves, unplaced, loads, before, after, ...rest }: Prediction,
   machines: MachinesById,
 ): unknown => ({
-  moves: moves.map(({ unit, from, to }) => ({ unit, from: from ?? null, to })),
-  leftBehind: leftBehind.map(({ unit, machine, data }) => ({ unit, machine, data })),
-  ended,
-  unplaced: unplaced.map(({ unit, home, lines, reasons }) => ({
-    unit,
-    home,
-    lines,
+  ...rest,
+  moves: moves.map((move) => ({ ...move, from: move.from ?? null })),
+  unplaced: unplaced.map(({ reasons, ...unit }) => ({
+    ...unit,
     reasons: reasons.map(({ fits, rule, reasons: all }) => ({
       fits,
       rule,
@@ -186,9 +217,6 @@ export const whatIfReportToJson = (
       machines: all.map(({ machineId }) => machineId),
     })),
   })),
-  placed,
-  stillUnplaced,
-  globals,
   loads: loads.map(({ machine, ...load }) => ({ machine, ip: machines.get(machine)?.primaryIp || null, ...load })),
   before: { ...before, busiest: before.busiest ?? null },
   after: { ...after, busiest: after.busiest ?? null },

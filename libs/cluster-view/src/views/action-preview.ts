@@ -2,6 +2,7 @@
 import {
   findTriggeringUnits,
   findUnitsWithData,
+  isDisruptive,
   isGlobalUnit,
   joinTruncated,
   renderQuestions,
@@ -10,8 +11,7 @@ import { predictAction, questionsOfAction } from '../action-prediction.ts'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
-import type { Effect } from '../loss-effects.ts'
-import { limitPrediction, type Prediction } from '../prediction.ts'
+import { type Effect, note, type PredictionView, viewPrediction } from '../prediction.ts'
 import { findRebootRefusal, remarksOnReboot, remarksOnRebootCancellation } from '../reboot-preview.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import { computedView, type View } from '../view.ts'
@@ -24,7 +24,7 @@ type ActionPreview = {
   readonly headline: string
   /** Why the action does not apply to the cluster as it is now. */
   readonly problem: string | undefined
-  readonly prediction: Prediction | undefined
+  readonly prediction: PredictionView | undefined
   readonly effects: readonly Effect[]
   /** False if the action moves and stops nothing, so that it can be sent at once. */
   readonly needsConfirmation: boolean
@@ -47,15 +47,12 @@ export const actionPreviewView: View<Action, ActionPreview> = async function* (c
 
 function previewAction(cluster: Cluster, action: Action, refusal: string | undefined): ActionPreview {
   const predicted = predictAction(cluster, action)
-  const prediction = predicted?.ok ? predicted.value : undefined
+  const facts = predicted?.ok ? predicted.value : undefined
+  const prediction = facts && viewPrediction(cluster, facts, { limit: listedMax, stopped: facts.stopped })
   const problem = refusal ?? (predicted?.ok === false ? predicted.error : undefined)
   const { headline = prediction && capitalize(prediction.verdict), notes } = remarksOn(cluster, action)
-  const effects = [...notes, ...(prediction?.effects ?? [])]
-  const [moves, unplaced] = [prediction?.moves.items ?? [], prediction?.unplaced.items ?? []]
-  const isDisruptive =
-    moves.some(({ from }) => from !== undefined) ||
-    unplaced.length > 0 ||
-    effects.some(({ kind, tone }) => tone === 'waiting' && kind !== 'leader')
+  const effects = [...new Map([...notes, ...(prediction?.effects ?? [])].map((each) => [each.text, each])).values()]
+  const { moves = [], held = [], unplaced = [] } = facts ?? {}
   const isExact = cluster.machines.size <= exactUpToMachines
   const q = renderQuestions(questionsOfAction(cluster, action))
   const [only, ...others] = action.kind === 'destroy' ? action.units : []
@@ -64,16 +61,17 @@ function previewAction(cluster: Cluster, action: Action, refusal: string | undef
     cluster: cluster.details.name,
     headline: headline ?? 'No unit moves',
     problem,
-    prediction: prediction && limitPrediction(prediction, listedMax),
+    prediction,
     effects,
-    needsConfirmation: problem !== undefined || isDisruptive || !isHarmlessByItself(action),
+    needsConfirmation:
+      problem !== undefined || (facts !== undefined && isDisruptive(facts)) || !isHarmlessByItself(action),
     nameToType: only && (others.length === 0 ? shortUnitName(only) : cluster.details.name),
     q: q === '' || q.length > 2000 ? undefined : q,
     fingerprint: JSON.stringify([
       headline,
       problem,
       effects,
-      moves.map(({ unit, from, to }) => [unit, from, isExact && to]),
+      [...moves, ...held].map(({ unit, from, to }) => [unit, from, isExact && to]),
       unplaced.map(({ unit }) => unit),
     ]),
   }
@@ -82,8 +80,6 @@ function previewAction(cluster: Cluster, action: Action, refusal: string | undef
 const isHarmlessByItself = (action: Action): boolean =>
   ['start', 'cordon', 'uncordon', 'label'].includes(action.kind) ||
   (action.kind === 'submit' && action.baseHash === undefined)
-
-const note = (text: string, tone: Effect['tone'] = 'idle'): Effect => ({ kind: 'units', tone, text })
 
 /** What the scheduler does not know about an action. `headline` replaces its verdict. */
 function remarksOn(
@@ -143,6 +139,8 @@ function remarksOn(
       return remarksOnReboot(cluster, action.machines)
     case 'cancel-reboot':
       return remarksOnRebootCancellation(cluster, action.machines)
+    case 'rebalance':
+      return { notes: [note('Units move one at a time, within their budgets. A move that no longer fits is dropped.')] }
     case 'cancel-rebalance':
       return {
         headline: 'The moves that have not begun are withdrawn',

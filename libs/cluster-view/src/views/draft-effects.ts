@@ -1,6 +1,13 @@
 /** What saving a draft would do: where its unit would run, and what would restart or move. */
-import { type PlacementImpact, parseUnitArguments, planWhatIf, predictPlacementImpact } from '@cluster/fleet-ops'
-import { joinTruncated, pluralize, quadletSuffix, unprotectedText } from '@cluster/fleet-ops/internal'
+
+import { type Prediction, parseUnitArguments, planWhatIf, predict } from '@cluster/fleet-ops'
+import {
+  describePrediction,
+  joinTruncated,
+  pluralize,
+  quadletSuffix,
+  unprotectedText,
+} from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import {
@@ -10,7 +17,7 @@ import {
   withDefaultServiceSuffix,
 } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
-import { plannerWithBrake } from '../loss-effects.ts'
+import { toEffect } from '../prediction.ts'
 import type { Tone } from '../status.ts'
 import { computedView } from '../view.ts'
 import { findOwner } from './editor.ts'
@@ -49,19 +56,16 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   if (stored?.targetState === 'inactive')
     return [{ tone: 'idle', text: 'It is inactive, and stays so until it is started' }]
 
-  const [planner, snapshot] = [plannerWithBrake(cluster), cluster.snapshot()]
+  const snapshot = cluster.snapshot()
   const files = { files: new Map([[unit, { kind: 'text', text } as const]]), dropIns: new Map() }
-  const plan = planWhatIf(
-    { kind: stored ? 'edit' : 'add', units: parseUnitArguments([unit]), files },
-    planner,
-    snapshot,
-  )
+  const plan = planWhatIf({ kind: stored ? 'edit' : 'add', units: parseUnitArguments([unit]), files }, snapshot)
   if (!plan.ok || plan.value.kind !== 'changes') return []
-  const impact = predictPlacementImpact(planner, plan.value, snapshot)
+  const impact = predict(snapshot, plan.value)
   const others = effectsOnOthers(cluster, unit, impact)
   return [
     ownEffect(cluster, unit, checked.value.options, impact),
     ...impact.leftBehind.map((each): Effect => ({ tone: 'failed', text: cluster.withLabels(unprotectedText(each)) })),
+    ...describePrediction(impact).map((remark) => toEffect(cluster, remark)),
     ...others.slice(0, listedMax),
     ...(others.length > listedMax
       ? [{ tone: 'idle', text: `And ${others.length - listedMax} more units` } as const]
@@ -70,7 +74,7 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   ]
 })
 
-function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[], impact: PlacementImpact): Effect {
+function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[], impact: Prediction): Effect {
   const stored = cluster.units.get(unit)
   const restarts = stored?.targetState === 'launched' && classifyUnitChange(stored.options, options) === 'restart'
   const machines = impact.globals.find((each) => each.unit === unit)?.machines
@@ -91,7 +95,7 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
     const text = `It would ${stored?.machineId ? 'stop and ' : stored ? 'still ' : ''}wait: no machine can run it`
     return { tone: 'waiting', text, details: [...(unplaced?.lines ?? []), ...reasons].map(cluster.withLabels) }
   }
-  const [from, to] = [stored?.machineId, impact.moves.find((move) => move.unit === unit)?.to]
+  const [from, to] = [stored?.machineId, [...impact.moves, ...impact.held].find((move) => move.unit === unit)?.to]
   if (to !== undefined && to !== from) {
     return from === undefined
       ? { tone: 'ok', text: `It would start on ${cluster.label(to)}` }
@@ -103,7 +107,7 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
     : { tone: 'ok', text: `It stays ${where}, without a restart` }
 }
 
-const effectsOnOthers = ({ label }: Cluster, own: string, { unplaced, moves }: PlacementImpact): readonly Effect[] => [
+const effectsOnOthers = ({ label }: Cluster, own: string, { unplaced, moves }: Prediction): readonly Effect[] => [
   ...unplaced
     .filter(({ unit }) => unit !== own)
     .map(({ unit }): Effect => ({ tone: 'failed', text: `${unit} would have no machine` })),

@@ -1,8 +1,12 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
-import { compareNames, renderQuestions } from '@cluster/fleet-ops/internal'
-import { type DryRun, machineLossChanges } from '@cluster/scheduler'
+import {
+  compareNames,
+  isQuorumLost,
+  type PredictedLoss,
+  renderQuestions,
+  searchLosses,
+} from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
-import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'
 import { countOf, formatCount } from '../text.ts'
@@ -11,6 +15,7 @@ import { slicedView } from '../view.ts'
 export type MachineLoss = Status & {
   readonly id: string
   readonly label: string
+  readonly harm: keyof typeof harms | undefined
   /** The number of units that would have no place. */
   readonly unplaced: number
   /** The machine and the harm in a few words: `m1: 2 units wait`. */
@@ -37,35 +42,47 @@ export const lossesView = slicedView(function* (cluster, query: { readonly limit
   const ids = [...cluster.upMachines().keys()]
   const results: MachineLoss[] = []
   const summarize = () => summaryOf(results, ids.length, query?.limit ?? 60)
-  // Asked once: a call with an older read model would take the shared planner back to that state.
-  const planner = plannerWithBrake(cluster)
-  for (const id of ids) {
-    results.push(lossOf(cluster, id, planner.attempt(machineLossChanges([id]))))
+  const sets = ids.map((id) => [id])
+  for (const { latest } of searchLosses(cluster.snapshot(), sets)) {
+    results.push(lossOf(cluster, latest))
     yield results.length % 50 === 0 ? summarize() : undefined
   }
   yield summarize()
 })
 
-function lossOf(cluster: Cluster, id: string, { newlyUnplaced, tasks }: DryRun): MachineLoss {
-  const unplaced = newlyUnplaced.length
-  const status: Status =
-    storeEffect(cluster, [id])?.tone === 'failed'
-      ? { tone: 'failed', word: 'no quorum' }
-      : unplaced > 0
-        ? { tone: 'waiting', word: `${unplaced} ${unplaced === 1 ? 'waits' : 'wait'}` }
-        : brakeEffect(cluster, [id], tasks) === undefined
-          ? { tone: 'ok', word: 'safe' }
-          : { tone: 'waiting', word: 'brake' }
-  const q = renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }])
+/** What can make a loss unsafe, as a status and as a clause. */
+const harms = {
+  unplaced: { tone: 'waiting', word: 'wait', clause: 'some unit would have no place' },
+  brake: { tone: 'waiting', word: 'brake', clause: 'the brake would hold' },
+  'no-quorum': { tone: 'failed', word: 'no quorum', clause: 'the store would have no quorum' },
+  'no-engine': { tone: 'failed', word: 'no engine', clause: 'no engine would be left' },
+  unknown: { tone: 'waiting', word: 'unknown', clause: 'the effect on the store is unknown' },
+} as const
+
+function harmOf({ effects, unplaced, held }: PredictedLoss): keyof typeof harms {
+  if (effects.some(isQuorumLost)) return 'no-quorum'
+  if (unplaced.length > 0) return 'unplaced'
+  if (effects.some(({ kind }) => kind === 'no-engine')) return 'no-engine'
+  return held.length > 0 ? 'brake' : 'unknown'
+}
+
+function lossOf(cluster: Cluster, loss: PredictedLoss): MachineLoss {
+  const [id = ''] = loss.machines
   const label = cluster.label(id)
-  return {
-    ...status,
+  const unplaced = loss.unplaced.length
+  const harm = loss.isSafe ? undefined : harmOf(loss)
+  const { tone, word }: Status = harm === undefined ? { tone: 'ok', word: 'safe' } : harms[harm]
+  const row = {
     id,
     label,
+    harm,
+    tone,
     unplaced,
-    q,
-    brief: `${label}: ${status.word.replace(/^\d+/, countOf(unplaced, 'unit'))}`,
+    q: renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }]),
   }
+  if (harm !== 'unplaced') return { ...row, word, brief: `${label}: ${word}` }
+  const verb = unplaced === 1 ? 'waits' : word
+  return { ...row, word: `${unplaced} ${verb}`, brief: `${label}: ${countOf(unplaced, 'unit')} ${verb}` }
 }
 
 function summaryOf(results: readonly MachineLoss[], total: number, limit: number): Losses {
@@ -77,15 +94,13 @@ function summaryOf(results: readonly MachineLoss[], total: number, limit: number
       : failing
           .toSorted((one, other) => harm(other) - harm(one) || compareNames(one.label, other.label))
           .slice(0, limit)
-  const harms = [
-    ...(failing.some(({ unplaced }) => unplaced > 0) ? ['some unit would have no place'] : []),
-    ...(failing.some(({ word }) => word === 'brake') ? ['the brake would hold'] : []),
-    ...(failing.some(({ tone }) => tone === 'failed') ? ['the store would have no quorum'] : []),
-  ]
+  const clauses = Object.entries(harms).flatMap(([kind, { clause }]) =>
+    failing.some((loss) => loss.harm === kind) ? clause : [],
+  )
   const share = `${formatCount(failing.length)} of ${formatCount(total)}`
   const verdict =
     failing.length > 0
-      ? `${total === 1 ? 'Without it' : `For ${share}`}, ${harms.join(' or ')}`
+      ? `${total === 1 ? 'Without it' : `For ${share}`}, ${clauses.join(' or ')}`
       : total === 0
         ? 'No machine is up'
         : 'Any one machine may be lost'

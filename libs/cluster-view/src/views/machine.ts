@@ -1,13 +1,15 @@
 /** One machine: what runs on it, and how far its drain has come. */
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import type { DrainProgress, FleetSnapshot } from '@cluster/fleet-ops'
+import type { DrainResult } from '@cluster/fleet-ops'
 import {
   compareNames,
+  createDrainCheck,
   deriveUnitFailureReason,
-  drainProgress,
+  describeEffect,
   findMachine,
   isMachineUp,
   machineArgument,
+  predictMoves,
   renderQuestions,
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
@@ -15,7 +17,6 @@ import { readFleetSettings } from '@cluster/unit-file'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { amountText, type Gauge, toGauges } from '../gauge.ts'
-import { storeEffect } from '../loss-effects.ts'
 import { rebootText } from '../reboot-text.ts'
 import { showRemedy } from '../remedy.ts'
 import { holdsRebootSlot, machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
@@ -69,8 +70,8 @@ const unitsMax = 150
 
 /** `machine` is anything that `fleetctl` takes as a machine: an ID, a host name or an address. */
 export const machineView: View<{ readonly machine: string }, MachineValue> = async function* ({ clusters }, query) {
-  let before = new Set<string>()
-  let known: { readonly snapshot: FleetSnapshot; readonly progress: DrainProgress } | undefined
+  let before: Cluster | undefined
+  let checkDrain: ReturnType<typeof createDrainCheck> | undefined
   for await (const cluster of clusters()) {
     const found = findMachine(query.machine, cluster.machines)
     const machine = found.ok ? cluster.machines.get(found.value.id) : undefined
@@ -79,21 +80,13 @@ export const machineView: View<{ readonly machine: string }, MachineValue> = asy
       continue
     }
     const isDraining = machine.cordon === 'draining' && isMachineUp(machine)
-    const present = cluster.unitsOn(machine.id).map(({ name }) => name)
-    before = new Set(isDraining ? [...before, ...present] : present)
-    if (!isDraining) known = undefined
-    // This plans the whole cluster, so it is not repeated when only time has passed.
-    else if (known?.snapshot !== cluster.snapshot()) {
-      const snapshot = cluster.snapshot()
-      known = { snapshot, progress: drainProgress(snapshot, new Set([machine.id]), before) }
-    }
-    yield describeMachine(cluster, machine, known && { ...known.progress, before })
+    checkDrain = isDraining ? (checkDrain ?? createDrainCheck((before ?? cluster).snapshot(), [machine.id])) : undefined
+    before = cluster
+    yield describeMachine(cluster, machine, checkDrain?.(cluster.snapshot(), cluster.nowMs))
   }
 }
 
-type Drain = DrainProgress & { readonly before: ReadonlySet<string> }
-
-function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Drain | undefined): MachineValue {
+function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: DrainResult | undefined): MachineValue {
   const { id } = machine
   const [label, argument] = [cluster.label(id), machineArgument(id, cluster.machines)]
   const placed = cluster.unitsOn(id).flatMap(({ name }) => cluster.unitStatus(name) ?? [])
@@ -209,29 +202,31 @@ function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note:
   }
 }
 
-function drainNote({ leaving, staying, sticky, stopping }: Drain, unit: string): string | undefined {
+function drainNote({ leaving, staying, sticky, stopping }: DrainResult, unit: string): string | undefined {
   if (sticky.includes(unit)) return 'Stays with its data'
   if (staying.includes(unit)) return 'Stays, because no other machine can run it'
   if (stopping.includes(unit)) return 'Has a new machine, and is stopping here'
   return leaving.includes(unit) ? 'Is about to move' : undefined
 }
 
-function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, { before, leaving, staying, stopping }: Drain) {
-  const moved = [...before].slice(0, unitsMax).flatMap((name) => {
-    const [to, status] = [cluster.units.get(name)?.machineId, cluster.unitStatus(name)]
-    return !to || to === id || status === undefined ? [] : toUnit(cluster, status, `Now on ${cluster.label(to)}`)
+function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, drain: DrainResult) {
+  const { leaving, staying, stopping, starting, failed, isDone } = drain
+  const moved = drain.moved.slice(0, unitsMax).flatMap(({ unit, to }) => {
+    const status = cluster.unitStatus(unit)
+    return status === undefined ? [] : toUnit(cluster, status, `Now on ${cluster.label(to)}`)
   })
   const left = new Set([...leaving, ...stopping]).size
   const stay = `${countOf(staying.length, 'unit')} cannot move, and would stop with this machine.`
-  const unwell = moved.filter(({ tone }) => tone !== 'ok' && tone !== 'idle').length
+  const unwell = starting.length + failed.length
   const notice = (tone: Tone, ...lines: string[]) => ({ tone, lines, moved })
   if (left > 0)
     return notice('progress', `${countOf(left, 'unit')} still to move`, ...(staying.length > 0 ? [stay] : []))
   if (staying.length > 0)
     return notice('waiting', 'The drain cannot finish', stay, 'Open a unit to see what would help.')
-  if (unwell > 0) return notice('progress', 'All scheduled units have left', `Not running yet: ${unwell} of them.`)
-  const store = storeEffect(cluster, [id])
-  if (store?.tone === 'failed') return notice('waiting', 'Its units have left, but the store needs it', store.text)
+  if (!isDone) return notice('progress', 'All scheduled units have left', `Not running yet: ${unwell} of them.`)
+  const { effects } = predictMoves(cluster.snapshot(), { lost: [id] })
+  const harm = effects.map(describeEffect).find(({ level }) => level === 'error')
+  if (harm !== undefined) return notice('waiting', 'Its units have left, but the cluster needs it', harm.text)
   return notice('ok', 'All scheduled units have left', 'It is safe to switch the machine off. Uncordon it afterwards.')
 }
 

@@ -33,7 +33,8 @@ export function describeNames(cluster: Cluster, all: readonly ClusterName[], { q
   const shown = matching.slice(0, namesMax)
   return {
     headline: headlineOf(all),
-    detail: 'A name resolves to the machines of its ready members, and its SRV records also give their ports.',
+    detail:
+      'After "fleetctl names setup", a name resolves to the machines of its ready instances, and its SRV records also give their ports.',
     total: all.length,
     names: shown.map((name) => describeName(cluster, name, Math.floor(membersMax / shown.length))),
     omitted: matching.length - shown.length,
@@ -47,8 +48,8 @@ function headlineOf(all: readonly ClusterName[]): string {
   const empty = all.filter((name) => !isServed(name))
   if (empty.length === 1) return `${empty[0]?.name} has no ready member`
   if (empty.length > 1) return `${countOf(empty.length, 'name')} have no ready member`
-  if (all.length < 2) return all[0] === undefined ? 'No unit has a name yet' : `${all[0].name} resolves`
-  return `All ${countOf(all.length, 'name')} resolve`
+  if (all.length < 2) return all[0] === undefined ? 'No unit has a name yet' : `${all[0].name} has a ready instance`
+  return `All ${countOf(all.length, 'name')} have ready instances`
 }
 
 function describeName(cluster: Cluster, entry: ClusterName, limit: number) {

@@ -5,7 +5,6 @@ import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { type Guide, guides } from '../guides.ts'
-import { plannerWithBrake } from '../loss-effects.ts'
 import { holdsRebootSlot, type Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
@@ -54,7 +53,7 @@ export function* computeOverview(cluster: Cluster, { limit, explains = true }: O
   if (!explains) return
   const isSmall = cluster.machines.size <= smallClusterMax
   const unplaced = rows.filter((row) => row.unplaced !== undefined).slice(0, isSmall ? 8 : 2)
-  const planner = unplaced.length > 0 ? plannerWithBrake(cluster) : undefined
+  const planner = unplaced.length > 0 ? cluster.planner() : undefined
   for (const row of unplaced) {
     const unit = row.unplaced?.unit ?? ''
     if (planner?.isUnplaced(unit) !== true) continue

@@ -6,7 +6,7 @@ import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { rebalanceCommand } from '../describe-action.ts'
 import { toGauges } from '../gauge.ts'
-import { toPredictedMoves } from '../prediction.ts'
+import { toMoveRows } from '../prediction.ts'
 import { countOf } from '../text.ts'
 import { joinedView } from '../view.ts'
 
@@ -57,7 +57,7 @@ function describeRebalance(
     /** The choices for `maxMoves`; none while a rebalance is under way. */
     limits: plan && [...new Set([...moveLimits, maxMoves])].sort((one, other) => one - other),
     waits: plan === undefined ? waitsOfMoves(cluster) : [],
-    moves: toPredictedMoves(cluster, moves, 2 * machinesMax),
+    moves: toMoveRows(cluster, moves, 2 * machinesMax),
     machines: listed
       .map(({ machineId: id, capacity, before, after }) => ({
         id,

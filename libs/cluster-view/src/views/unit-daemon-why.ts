@@ -1,7 +1,6 @@
 /** Compares this tab's explanation of a unit with fleetd's, which may have another version or know more. */
 import { explain } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
-import { plannerWithBrake } from '../loss-effects.ts'
 import type { View } from '../view.ts'
 
 /** fleetd plans the whole cluster for an answer, so it is asked rarely, and only when the tab's answer has settled. */
@@ -38,7 +37,7 @@ export const unitDaemonWhyView: View<{ readonly name: string }, DaemonWhy> = asy
 }
 
 function ownAnswer(cluster: Cluster, name: string) {
-  const { situation, machines } = explain(plannerWithBrake(cluster), name)
+  const { situation, machines } = explain(cluster.planner(), name)
   const fitting = machines.filter(({ verdict }) => verdict.kind === 'fits' || verdict.kind === 'replace')
   return {
     machineId: 'machine' in situation ? situation.machine : undefined,

@@ -1,19 +1,20 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
-import type { Question } from '@cluster/fleet-ops'
+import type { Question, WhatIfScenario } from '@cluster/fleet-ops'
 import {
   createSharedPlanner,
+  describeEffect,
   joinTruncated,
   leaveDataFix,
   machineArgument,
+  predictMoves,
   renderQuestions,
   waitForRebootText,
 } from '@cluster/fleet-ops/internal'
-import { type ClusterChange, findRemedies, machineLossChanges, type Planner, type Remedy } from '@cluster/scheduler'
+import { findRemedies, type Planner, type Remedy } from '@cluster/scheduler'
 import { amountTexts } from '@cluster/scheduler/internal'
 import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
-import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import { polledView, type View } from '../view.ts'
@@ -42,7 +43,7 @@ export const unitRemediesView: View<{ readonly name: string }, ReturnType<typeof
 
 function findTrials(cluster: Cluster, name: string, plannerWithout: ReturnType<typeof createPlannerWithout>) {
   const draining = blockedDrainOf(cluster, name)
-  const planner = draining === undefined ? plannerWithBrake(cluster) : plannerWithout(cluster, draining)
+  const planner = draining === undefined ? cluster.planner() : plannerWithout(cluster, draining)
   if (!planner.isUnplaced(name)) return { remedies: undefined, forecast: forecastOf(cluster, name) }
   const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind }).filter(
     (remedy) => draining === undefined || remedy.kind !== 'add-machine' || remedy.machine === undefined,
@@ -60,7 +61,7 @@ function findTrials(cluster: Cluster, name: string, plannerWithout: ReturnType<t
 function createPlannerWithout(): (cluster: Cluster, machine: string) => Planner {
   const plannerFor = createSharedPlanner()
   return (cluster, machine) => {
-    const { state, policy } = plannerWithBrake(cluster)
+    const { state, policy } = cluster.planner()
     const { machines, ...rest } = state()
     return plannerFor({ ...rest, machines: machines.filter(({ id }) => id !== machine) }, policy)
   }
@@ -157,27 +158,32 @@ function leaveDataTrial(planner: Planner, name: string): readonly Trial[] {
 
 /** Where a placed unit would go if its machine were lost, or an inactive one if it were started. */
 function forecastOf(cluster: Cluster, name: string): Trial | undefined {
-  const planner = plannerWithBrake(cluster)
+  const planner = cluster.planner()
   const [unit, from] = [planner.unitByName(name), cluster.units.get(name)?.machineId]
   if (unit === undefined || unit.requirements.global) return undefined
-  const trial = (title: string, question: Question, changes: readonly ClusterChange[], lost: string[] = []): Trial => {
-    const { moves, tasks } = planner.attempt(changes)
-    const store = storeEffect(cluster, lost)
-    const hold = store?.tone === 'failed' ? store : brakeEffect(cluster, lost, tasks)
-    const to = hold === undefined ? moves.find((move) => move.unit === name)?.to : undefined
+  const trial = (title: string, question: Question, scenario: WhatIfScenario): Trial => {
+    const { moves, held, effects } = predictMoves(cluster.snapshot(), scenario)
+    const hold = held.some((move) => move.unit === name)
+      ? effects.findLast(({ kind }) => kind !== 'leader-lost')
+      : undefined
+    const to = moves.find((move) => move.unit === name)?.to
     const why = unit.constraints?.home === undefined ? 'No machine would fit.' : 'It stays with its data.'
     return {
       title: `${title}, it ${to === undefined ? 'waits' : `goes to ${cluster.label(to)}`}`,
-      outcome: to === undefined ? (hold?.text ?? why) : 'Simulated on the cluster as it is now.',
+      outcome: to === undefined ? (hold ? describeEffect(hold).text : why) : 'Simulated on the cluster as it is now.',
       tone: to === undefined ? 'waiting' : 'ok',
       preview: renderQuestions([question]),
     }
   }
   if (unit.targetState === 'inactive') {
     const started = { ...unit, targetState: 'launched' } as const
-    return trial('If it is started', { kind: 'start', args: [name] }, [{ kind: 'put-unit', unit: started }])
+    return trial(
+      'If it is started',
+      { kind: 'start', args: [name] },
+      { changes: [{ kind: 'put-unit', unit: started }] },
+    )
   }
   if (from === undefined || from !== unit.machine || !cluster.upMachines().has(from)) return undefined
   const question = { kind: 'lose', args: [machineArgument(from, cluster.machines)] } as const
-  return trial(`If ${cluster.label(from)} is lost`, question, machineLossChanges([from]), [from])
+  return trial(`If ${cluster.label(from)} is lost`, question, { lost: [from] })
 }

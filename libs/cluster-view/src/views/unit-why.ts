@@ -19,7 +19,6 @@ import { renderAmount } from '@cluster/unit-file/internal'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import { plannerWithBrake } from '../loss-effects.ts'
 import { machineStatus, type Tone } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
@@ -50,7 +49,7 @@ type Member = { readonly id: string; readonly label: string; readonly objections
 type LineFinder = (verdict: PlacementVerdict) => ReturnType<ReturnType<typeof createDecidingLineFinder>>
 
 export const unitWhyView = computedView((cluster, { name, machine = '', page }: WhyQuery) => {
-  const explanation = explain(plannerWithBrake(cluster), name, {
+  const explanation = explain(cluster.planner(), name, {
     allRules: true,
     rebooting: rebootingMachineIds(cluster.machines),
   })
@@ -249,7 +248,7 @@ type Note = { readonly tone: Tone; readonly lines: readonly string[] }
 /** What concerns no single machine: the brake, a step that waits, peers, and the unit's data. */
 function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanation): readonly Note[] {
   const { brake, steps, unconfirmedMachines } = cluster.details
-  const [snapshot, planner] = [cluster.snapshot(), plannerWithBrake(cluster)]
+  const [snapshot, planner] = [cluster.snapshot(), cluster.planner()]
   const { machineId = '' } = cluster.units.get(name) ?? {}
   const [planned, unit] = [planner.placeOf(name), planner.unitByName(name)]
   const down = cluster.upMachines().has(machineId) ? undefined : cluster.machines.get(machineId)

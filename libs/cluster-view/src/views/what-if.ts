@@ -1,10 +1,12 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
 import type { Question } from '@cluster/fleet-ops'
+import { type Prediction, predict } from '@cluster/fleet-ops'
 import {
   compareNames,
   joinTruncated,
   parseQuestions,
   planQuestions,
+  predictMoves,
   type QuestionScenario,
   renderQuestions,
   shellQuoted,
@@ -16,9 +18,8 @@ import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
 import { toLabelAction } from '../label-action.ts'
-import { plannerWithBrake } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
-import { limitPrediction, type Prediction, predict } from '../prediction.ts'
+import { explainedMax, type PredictionView, viewPrediction } from '../prediction.ts'
 import { shortUnitName, toSentence } from '../text.ts'
 import { slicedView } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
@@ -36,7 +37,7 @@ type WhatIfAnswer = {
   | { readonly kind: 'empty'; readonly examples: readonly Suggestion[] }
   /** A question does not apply to this cluster. */
   | { readonly kind: 'invalid'; readonly problem: string; readonly examples: readonly Suggestion[] }
-  | (Prediction & {
+  | (PredictionView & {
       readonly kind: 'answer'
       /** The IDs of the machines that are assumed lost. */
       readonly lost: readonly string[]
@@ -72,14 +73,15 @@ export const whatIfView = slicedView(function* (
     const detail = 'Name a machine or a label above, and see which units would move, and which would have no place.'
     return yield { ...unanswered('What if a machine is lost, drained or changed?', detail), kind: 'empty' }
   }
-  const scenario = planQuestions(questions.value, plannerWithBrake(cluster), cluster.snapshot())
+  const scenario = planQuestions(questions.value, cluster.snapshot())
   if (!scenario.ok) return yield invalid(scenario.error)
-  const prediction = predict(cluster, scenario.value)
+  const prediction = predict(cluster.snapshot(), { ...scenario.value, explainedMax })
+  const shown = viewPrediction(cluster, prediction, { limit, stopped: scenario.value.stopped.length })
   const action = actionOf(cluster, questions.value, scenario.value)
   const answer = {
-    ...limitPrediction(prediction, limit),
+    ...shown,
     kind: 'answer',
-    headline: `${premiseOf(cluster, questions.value)}, ${prediction.verdict}`,
+    headline: `${premiseOf(cluster, questions.value)}, ${shown.verdict}`,
     command: commandOf(questions.value),
     lost: scenario.value.lost,
     map: drawMachineMap(cluster, { by, overlay: overlayOf(scenario.value, prediction) }),
@@ -87,7 +89,7 @@ export const whatIfView = slicedView(function* (
     remedies: [],
   } as const
   yield answer
-  const explained = prediction.unplaced.items.flatMap(({ unit, reasons }) => (reasons.length > 0 ? unit : []))
+  const explained = shown.unplaced.items.flatMap(({ unit, reasons }) => (reasons.length > 0 ? unit : []))
   if (explained.length > 0)
     yield { ...answer, remedies: yield* remediesFor(cluster, explained, scenario.value, questions.value) }
 })
@@ -128,23 +130,24 @@ function examplesOf(cluster: Cluster): readonly Suggestion[] {
 
 const overlayOf = (
   { lost, drained, machines, stopped }: QuestionScenario,
-  { moves, unplaced, removed }: Prediction,
+  { moves, held, unplaced, removed }: Prediction,
 ): MapOverlay => ({
   lost,
   drained,
   machines,
-  moves: moves.items.filter(({ isHeld }) => !isHeld),
-  unplaced: [...unplaced.items, ...moves.items.filter(({ isHeld }) => isHeld)].map(({ unit }) => unit),
-  removed: [...stopped, ...removed.items],
+  moves,
+  unplaced: [...unplaced, ...held].map(({ unit }) => unit),
+  removed: [...stopped, ...removed],
 })
 
 function* remediesFor(
   cluster: Cluster,
   units: readonly string[],
-  { changes }: QuestionScenario,
+  scenario: QuestionScenario,
   stack: readonly Question[],
 ) {
-  const shared = plannerWithBrake(cluster)
+  const { changes } = predictMoves(cluster.snapshot(), scenario)
+  const shared = cluster.planner()
   const after = yield* createPlannerYielding(shared.state(), shared.policy)
   after.applyAll(changes)
   const nameOf = (id: string): string => machineName(cluster, id)

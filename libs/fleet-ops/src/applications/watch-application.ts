@@ -73,6 +73,41 @@ export async function* watchApplication(
   { timeoutMs }: { readonly timeoutMs?: number | undefined } = {},
 ): AsyncGenerator<ApplicationEvent, ApplicationOutcome> {
   const { fleet, signal } = context
+  const rollout = createRolloutCheck(goal)
+  const lastingWaits = createLastingWaitFinder()
+  let status: ApplicationStatus | undefined
+  let outcome: ApplicationOutcome | undefined
+  let isAnswered = false
+  yield* poll<ApplicationEvent>(context, {
+    async *attempt(elapsedMs) {
+      isAnswered = false
+      const found = await fleet.getApplication(name, signal)
+      isAnswered = true
+      status = found === 'no-such-application' ? undefined : found
+      const checked = rollout.check(status, elapsedMs())
+      yield* [...checked.events, ...lastingWaits(status, elapsedMs())]
+      outcome = checked.outcome
+      if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
+      return outcome !== undefined
+    },
+    progress: () => [{ kind: 'application-progress', status: isAnswered ? status : undefined }],
+    isRetryable: isTransientError,
+    firstPauseMs: 50,
+    pauseMsMax: 400,
+    outageMsMax,
+    timeoutMs,
+  })
+  if (outcome === undefined) return { kind: 'timeout', status }
+  const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : outcome.kind === 'done'
+  // After a rollback the spare is removed, and `status` would report it until it has stopped.
+  if (!isSuccess && outcome.kind !== 'rolled-back') return outcome
+  const leftovers = yield* waitForRemoval(context, rollout.removed(), { statesBefore: [], timeoutMs })
+  const running = leftovers.filter(({ states }) => states.some(isActiveOrChanging)).map((leftover) => leftover.name)
+  return running.length === 0 || !isSuccess ? outcome : { kind: 'not-stopped', status, running }
+}
+
+/** Decides whether an update, a `scale` or a removal is done. Give `check` each status after the commit, in order. */
+export function createRolloutCheck(goal: ApplicationGoal) {
   const planned = goal.kind === 'destroy' ? [] : (goal.plan?.groups.flatMap(({ members }) => members) ?? [])
   // A new revision is done when the leader says so. Without one the state does not change, so the members are watched.
   const hasRevision = goal.kind === 'revision' && goal.plan?.revision !== goal.plan?.basedOn
@@ -91,18 +126,12 @@ export async function* watchApplication(
       .map(({ unit }) => unit),
   )
   const added = new Set(planned.filter(({ change }) => change === 'add').map(({ unit }) => unit))
-  const lastingWaits = createLastingWaitFinder()
   const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
-  let status: ApplicationStatus | undefined
-  let outcome: ApplicationOutcome | undefined
-  let isAnswered = false
+  let before: ApplicationStatus | undefined
   let changedAtMs = 0
-  yield* poll<ApplicationEvent>(context, {
-    async *attempt(elapsedMs) {
-      isAnswered = false
-      const [before, found] = [status, await fleet.getApplication(name, signal)]
-      isAnswered = true
-      status = found === 'no-such-application' ? undefined : found
+  return {
+    /** `outcome` is absent while the leader is at work. */
+    check(status: ApplicationStatus | undefined, elapsedMs: number) {
       const events = statusChanges(before, status, added)
       for (const { unit } of membersOf(status)) seen.add(unit)
       for (const member of goal.kind === 'revision' ? membersOf(status) : []) {
@@ -114,27 +143,16 @@ export async function* watchApplication(
       // A member that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
       const isProgress = (event: ApplicationEvent) =>
         event.kind === 'member-removed' || (event.kind === 'member' && event.member.isReady && !event.before?.isReady)
-      if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs()
-      yield* [...events, ...lastingWaits(status, elapsedMs())]
-      outcome = outcomeOf(goal, status, awaited, elapsedMs() - changedAtMs)
-      if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
-      return outcome !== undefined
+      if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs
+      before = status
+      return { events, outcome: outcomeOf(goal, status, awaited, elapsedMs - changedAtMs) }
     },
-    progress: () => [{ kind: 'application-progress', status: isAnswered ? status : undefined }],
-    isRetryable: isTransientError,
-    firstPauseMs: 50,
-    pauseMsMax: 400,
-    outageMsMax,
-    timeoutMs,
-  })
-  if (outcome === undefined) return { kind: 'timeout', status }
-  const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : outcome.kind === 'done'
-  // After a rollback the spare is removed, and `status` would report it until it has stopped.
-  if (!isSuccess && outcome.kind !== 'rolled-back') return outcome
-  for (const { unit } of membersOf(status)) seen.delete(unit)
-  const leftovers = yield* waitForRemoval(context, [...seen], { statesBefore: [], timeoutMs })
-  const running = leftovers.filter(({ states }) => states.some(isActiveOrChanging)).map((leftover) => leftover.name)
-  return running.length === 0 || !isSuccess ? outcome : { kind: 'not-stopped', status, running }
+    /** The units that the application has had and no longer has. The work is done only when they have stopped. */
+    removed(): readonly string[] {
+      const kept = new Set(membersOf(before).map(({ unit }) => unit))
+      return [...seen].filter((unit) => !kept.has(unit))
+    },
+  }
 }
 
 /** The members of all groups, with spares and units that leave. */

@@ -1,16 +1,9 @@
 /** Changes of a machine's labels (its metadata): their syntax, and their effect on units. */
 import type { MetadataChange } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { createPlanner, explain, type Machine, type Planner } from '@cluster/scheduler'
-import { plannerAfterChanges } from '@cluster/scheduler/internal'
-import { type PlacementImpact, predictPlacementImpact } from '../predict/predict.ts'
+import type { Machine } from '@cluster/scheduler'
+import type { WhatIfScenario } from '../predict/prediction.ts'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
-
-export type LabelImpact = PlacementImpact & {
-  /** Global units that the machine would start, and those that it would stop. */
-  readonly globalsStarted: readonly string[]
-  readonly globalsStopped: readonly string[]
-}
 
 /** Parses arguments as kubectl does: `KEY=VALUE` sets a label, and `KEY-` removes it. The error is a one-line message. */
 export function parseLabelChanges(
@@ -45,25 +38,13 @@ export function withLabelChanges(machine: Machine, changes: readonly MetadataCha
   return { ...machine, metadata: changed(machine.metadata), apiMetadata: changed(machine.apiMetadata) }
 }
 
-/** Predicts what the engine and the machine would do after these changes. Nothing happens on a machine that is down. */
-export function previewLabelChanges(
-  snapshot: ClusterSnapshot,
+/** The scenario of these changes, for `predict`. Nothing happens on a machine that is down. */
+export const labelScenario = (
+  { state }: ClusterSnapshot,
   machineId: string,
   labels: readonly MetadataChange[],
-): LabelImpact {
-  const changes = snapshot.state.machines
+): WhatIfScenario => ({
+  changes: state.machines
     .filter(({ id }) => id === machineId)
-    .map((machine) => ({ kind: 'put-machine', machine: withLabelChanges(machine, labels) }) as const)
-  const planner = createPlanner(snapshot.state)
-  const globalsOn = (of: Planner): readonly string[] =>
-    snapshot.state.units.flatMap(({ name, requirements }) => {
-      const situation = requirements.global ? explain(of, name).situation : undefined
-      return situation?.kind === 'global' && situation.machines.includes(machineId) ? [name] : []
-    })
-  const [before, after] = [globalsOn(planner), globalsOn(plannerAfterChanges(planner, changes))]
-  return {
-    ...predictPlacementImpact(planner, { changes }, snapshot),
-    globalsStarted: after.filter((unit) => !before.includes(unit)),
-    globalsStopped: before.filter((unit) => !after.includes(unit)),
-  }
-}
+    .map((machine) => ({ kind: 'put-machine', machine: withLabelChanges(machine, labels) })),
+})

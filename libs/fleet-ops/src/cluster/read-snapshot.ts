@@ -1,6 +1,13 @@
 /** Reads all units, unit states and machines from the API, as input for `why` and `what-if`. */
 
-import { catchUnsupportedRoute, type FleetClient, type FleetUnitState } from '@cluster/fleet-api/browser'
+import {
+  catchUnsupportedRoute,
+  type FleetClient,
+  type FleetHomes,
+  type FleetSteps,
+  type FleetUnit,
+  type FleetUnitState,
+} from '@cluster/fleet-api/browser'
 import { emptyOnError, type OpsContext } from '../context.ts'
 import { type ClusterSnapshot, toClusterSnapshot } from './cluster-snapshot.ts'
 import { isMachineUp, type MachineDetails, type MachinesById, machinesById } from './machine-label.ts'
@@ -14,17 +21,33 @@ export type FleetSnapshot = Omit<ClusterSnapshot, 'states'> & {
   readonly states: readonly FleetUnitState[]
 }
 
-/** Lists all units, unit states, machines and homes, in parallel requests. @throws FleetApiError */
-export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Promise<FleetSnapshot> {
+/** Lists all units, unit states, machines and homes, in parallel requests. `steps` names the spares. @throws FleetApiError */
+export async function readSnapshot(
+  fleet: FleetClient,
+  signal?: AbortSignal,
+  steps?: FleetSteps,
+): Promise<FleetSnapshot> {
   const [units, states, known, homes] = await Promise.all([
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
     listKnownMachines(fleet, signal),
     catchUnsupportedRoute(fleet.listHomes(signal)),
   ])
+  return toFleetSnapshot(units, known, states, homes === 'unsupported' ? undefined : homes, steps)
+}
+
+/** Builds a snapshot from the API's lists. @param known all machines, also those that are down */
+export function toFleetSnapshot(
+  units: readonly FleetUnit[],
+  known: readonly MachineDetails[],
+  states: readonly FleetUnitState[] = [],
+  homes?: FleetHomes,
+  steps?: FleetSteps,
+): FleetSnapshot {
+  const spares = steps?.groups.flatMap((group) => group.spares ?? [])
   const up = known.filter(isMachineUp)
   return {
-    ...toClusterSnapshot(units, up, states, homes === 'unsupported' ? undefined : homes),
+    ...toClusterSnapshot(units, up, states, homes, spares),
     states,
     machines: machinesById(up),
     knownMachines: machinesById(known),

@@ -1,6 +1,7 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
 import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
+import { judgeReboot } from '../effects/reboot.ts'
 import type { ClusterProblem } from '../health/problem.ts'
 import { rebootProblem } from '../health/reboot-checks.ts'
 import { poll } from '../wait/poll.ts'
@@ -56,8 +57,8 @@ export async function* waitForReboots(
     const left = [...pending.keys()].filter((id) => !queued.has(id))
     const machines = left.length === 0 ? [] : await fleet.listKnownMachines(signal)
     for (const machineId of left) {
-      const { bootId = bootIds.get(machineId) } = machines.find(({ id }) => id === machineId) ?? {}
-      const kind = bootId === bootIds.get(machineId) ? 'cancelled' : 'rebooted'
+      const machine = machines.find(({ id }) => id === machineId)
+      const kind = judgeReboot(bootIds.get(machineId), machine)
       pending.delete(machineId)
       ended[kind].push(machineId)
       yield { kind, machineId }

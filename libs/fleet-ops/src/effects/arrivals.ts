@@ -44,7 +44,7 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
         starting.push(name)
         continue
       }
-      const key = `${name} ${state.machineId}`
+      const key = `${name} ${state.machineId} ${targetState}`
       const { check, sinceMs } = checks.get(key) ?? {
         check: createStartOutcomeChecker({ targetState, options, together: moved, originalTimeoutMs }),
         sinceMs: elapsedMs,

@@ -1,7 +1,12 @@
-/** Computes the progress of a drain. The scheduling rule is `withoutDrainedMachines` in @cluster/scheduler. */
-import { type ClusterChange, planCluster, type Unit, withConstraints } from '@cluster/scheduler'
-import { machineDrainChanges, withoutDrainedMachines } from '@cluster/scheduler/internal'
-import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
+/** Decides how far a drain has come, and whether it is done. */
+
+import { groupOf } from '@cluster/rollout/internal'
+import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { findUnitsStillToMove } from '../predict/predict-moves.ts'
+import type { PredictedMove } from '../predict/prediction.ts'
+import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'
 
 /** The units that remain on drained machines, by name. */
 export type DrainProgress = {
@@ -15,8 +20,25 @@ export type DrainProgress = {
   readonly stopping: readonly string[]
 }
 
+/** `waitsFor`: why the budgets keep units from leaving, one line for each group. */
+export type DrainState = DrainProgress & DrainArrivals & { readonly waitsFor: readonly string[] }
+
+/** The state of a drain when the wait has ended. Check `isOver`: a timeout is not an error. */
+export type DrainResult = DrainState & {
+  /** The wait has ended early: units have failed where they went, and the rest of their groups waits for them. */
+  readonly isBlocked: boolean
+  /** Whether the drain has finished; false if the wait timed out, or the drain is blocked. */
+  readonly isOver: boolean
+  /** Units that were on the drained machines and are on other machines now. */
+  readonly moved: readonly PredictedMove[]
+  /** One of the machines no longer drains, as after `uncordon`. */
+  readonly isCalledOff: boolean
+  /** The machines are empty and their units run elsewhere, so they may be switched off. */
+  readonly isDone: boolean
+}
+
 /** Names of the units that are assigned to any of these machines. */
-export const unitsAssignedTo = ({ units }: ClusterSnapshot, machines: ReadonlySet<string>): readonly string[] =>
+const unitsAssignedTo = ({ units }: ClusterSnapshot, machines: ReadonlySet<string>): readonly string[] =>
   [...units.values()].flatMap(({ name, machineId }) =>
     machineId !== undefined && machines.has(machineId) ? [name] : [],
   )
@@ -27,13 +49,13 @@ export const unitsAssignedTo = ({ units }: ClusterSnapshot, machines: ReadonlySe
  * @param before names of the units that were assigned to them when the drain began
  */
 export function drainProgress(
-  snapshot: ClusterSnapshot,
+  snapshot: ClusterMirror,
   machines: ReadonlySet<string>,
   before: Iterable<string>,
 ): DrainProgress {
   const { units, states } = snapshot
   const here = unitsAssignedTo(snapshot, machines)
-  const moving = here.length === 0 ? new Set<string>() : unitsThatMove(snapshot, machines)
+  const moving = new Set(findUnitsStillToMove(snapshot, here, { drained: [...machines] }))
   const stopping = states.flatMap(({ name, machineId }) => {
     const place = units.get(name)?.machineId
     // Skip unassigned units: a global unit stays, and any other is counted once it has a new machine.
@@ -53,32 +75,42 @@ export function drainProgress(
   }
 }
 
-/** The units that the engine would unschedule if these machines were drained in addition to those that already are. */
-function unitsThatMove(snapshot: ClusterSnapshot, machines: ReadonlySet<string>): ReadonlySet<string> {
-  const { state } = snapshot
-  const drained = state.machines.map((machine) =>
-    machines.has(machine.id) ? { ...machine, isDrained: true } : machine,
+/** Returns the function that judges a drain in each later mirror. `elapsedMs` is the time since it began. */
+export function createDrainCheck(before: ClusterMirror, machineIds: readonly string[]) {
+  const machines = new Set(machineIds)
+  const unitsBefore = unitsAssignedTo(before, machines)
+  // A drain that is repeated must not succeed while the units that its first run has moved do not run.
+  const movedBefore = [...before.units.values()].flatMap(({ name, cameFrom = '' }) =>
+    machines.has(cameFrom) && before.machines.get(cameFrom)?.cordon === 'draining' ? [name] : [],
   )
-  const { tasks } = planCluster(
-    withoutDrainedMachines({ machines: drained, units: withDrainSteps(snapshot, machines) }),
-  )
-  return new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unschedule' ? [unit] : [])))
+  const checkArrivals = createArrivalCheck(before, machines)
+  return (now: ClusterMirror, elapsedMs: number): DrainResult => {
+    const { steps } = now
+    const progress = drainProgress(now, machines, unitsBefore)
+    const moved = unitsBefore.flatMap((unit) => {
+      const [from, to] = [before, now].map(({ units }) => units.get(unit)?.machineId)
+      return to === undefined || machines.has(to) ? [] : [{ unit, from, to }]
+    })
+    const isElsewhere = (unit: string): boolean => {
+      const place = now.units.get(unit)?.machineId
+      return place !== undefined && !machines.has(place)
+    }
+    const arrived = [...new Set([...unitsBefore, ...movedBefore])].filter(isElsewhere)
+    const { failed, ...arrivals } = checkArrivals(now, arrived, elapsedMs)
+    const hasFailed = (unit: string): boolean => failed.some(({ name }) => name === unit)
+    const passing = unitsInMoveSteps(steps).filter((unit) => arrived.includes(unit) && !hasFailed(unit))
+    const starting = [...new Set([...arrivals.starting, ...passing])]
+    const isIdle = progress.stopping.length + starting.length === 0
+    const isOver = isIdle && progress.leaving.length === 0
+    // A unit's companions are in other groups, so one group that waits for a failed member is enough.
+    const waitsForFailed = progress.leaving.some(
+      (unit) => failed.some(({ name }) => groupOf(name) === groupOf(unit)) && stepWaitsOf(steps, [unit]).length > 0,
+    )
+    const isMoving = unitsInMoveSteps(steps).some((unit) => progress.leaving.includes(unit))
+    const waitsFor = stepWaitsOf(steps, progress.leaving)
+    const isBlocked = isIdle && waitsForFailed && !isMoving
+    const isCalledOff = machineIds.some((id) => now.knownMachines.get(id)?.cordon !== 'draining')
+    const isDone = isOver && !isCalledOff && progress.staying.length + failed.length === 0
+    return { ...progress, starting, failed, waitsFor, moved, isOver, isBlocked, isCalledOff, isDone }
+  }
 }
-
-/** The units, with a move step for each one on these machines that has a budget. It moves only with all its companions. */
-function withDrainSteps({ state, homes }: ClusterSnapshot, draining: ReadonlySet<string>): readonly Unit[] {
-  const moves = state.units.flatMap(({ name, machine: from, settings }) =>
-    settings?.hasBudget && draining.has(from ?? '') ? { unit: name, from } : [],
-  )
-  return moves.length === 0
-    ? state.units
-    : withConstraints(state.units, { ...toPlacementFacts(homes), draining, moves })
-}
-
-/** The planner's changes for a drain of these machines, with all its steps. */
-export const drainChanges = (snapshot: ClusterSnapshot, machineIds: readonly string[]): readonly ClusterChange[] => [
-  ...withDrainSteps(snapshot, new Set(machineIds)).flatMap((unit) =>
-    unit.constraints?.isHeld ? { kind: 'put-unit' as const, unit } : [],
-  ),
-  ...machineDrainChanges(machineIds),
-]

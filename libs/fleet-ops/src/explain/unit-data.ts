@@ -66,7 +66,7 @@ export const stickyRemedy =
   'add Sticky=yes to [X-Fleet] to keep it with its data, or Sticky=no if that may be left behind'
 
 /** Warns that a unit would leave its data behind. */
-export const unprotectedText = ({ unit, machine, data }: UnprotectedUnit): string =>
+export const unprotectedText = ({ unit, machine, data }: Omit<UnprotectedUnit, 'kind' | 'leftOn'>): string =>
   `${unit} keeps data on ${machine} (${data}), and would start without it on another machine`
 
 /**

@@ -122,6 +122,6 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
 }
 
 /** fleetd answers 404 for a store that has no members. */
-function undefinedIfNotFound(error: unknown): undefined {
+export function undefinedIfNotFound(error: unknown): undefined {
   if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
 }

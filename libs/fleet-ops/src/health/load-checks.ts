@@ -1,7 +1,8 @@
 /** The checks of how full machines are. Pure. */
+
 import { findExcesses } from '@cluster/scheduler/internal'
-import { openRebalanceMoves } from '../cluster/rebalance.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
+import { openRebalanceMoves } from '../effects/rebalance.ts'
 import { pluralize } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'

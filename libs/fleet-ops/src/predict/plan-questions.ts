@@ -2,19 +2,19 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
-import { type ClusterChange, type Machine, machineLossChanges, type Planner, withConstraints } from '@cluster/scheduler'
+import { type ClusterChange, type Machine, withConstraints } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import { parseCapacity, readRequirements, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
 import { parseLabelChanges, withLabelChanges } from '../cluster/label-changes.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
-import { drainChanges } from '../effects/drain.ts'
 import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { storedUnitSource } from '../files/unit-source.ts'
-import type { WhatIfScenario } from './predict.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import type { WhatIfScenario } from './prediction.ts'
 import type { Question } from './questions.ts'
-import { newIds, typicalCapacity, unitChanges } from './scenario-changes.ts'
+import { newIds, typicalCapacity, unitChanges, unitsAfterChanges } from './scenario-changes.ts'
 
 /** A scenario, with the machines and units that its questions name. */
 export type QuestionScenario = WhatIfScenario & {
@@ -41,13 +41,12 @@ type Draft = {
 /** Looks up the arguments of the questions, and returns their changes. The error is a one-line message. */
 export function planQuestions(
   questions: readonly Question[],
-  planner: Planner,
-  snapshot: ClusterSnapshot & { readonly knownMachines?: MachinesById },
+  snapshot: ClusterMirror,
 ): Result<QuestionScenario, string> {
   const before = new Map(snapshot.state.machines.map((machine) => [machine.id, machine]))
   const draft: Draft = {
     snapshot,
-    known: snapshot.knownMachines ?? new Map(),
+    known: snapshot.knownMachines,
     machines: new Map(before),
     lost: new Set(),
     drained: new Set(),
@@ -63,16 +62,13 @@ export function planQuestions(
   const machines = [...draft.machines.values()].filter((machine) => before.get(machine.id) !== machine)
   const put = [...draft.units.values()].filter((unit) => unit !== undefined)
   const removed = [...draft.units].flatMap(([name, unit]) => (unit === undefined ? name : []))
-  const ofUnits = draft.units.size === 0 ? [] : unitChanges(planner, snapshot, put, removed)
-  const after = ofUnits.length === 0 ? snapshot : withUnitChanges(snapshot, ofUnits)
+  const ofUnits = draft.units.size === 0 ? [] : unitChanges(snapshot, put, removed)
   const staying = machines.filter(({ id, isDrained }) => !draft.lost.has(id) && !draft.drained.has(id) && !isDrained)
   return ok({
     changes: [
       ...staying.map((machine) => ({ kind: 'put-machine', machine }) as const),
       ...ofUnits,
-      ...moveChanges(after, draft.moves),
-      ...(drained.length === 0 ? [] : drainChanges(after, drained)),
-      ...machineLossChanges(lost),
+      ...moveChanges(snapshot, ofUnits, draft.moves),
     ],
     sources: new Map(put.map((unit) => [unit.name, storedUnitSource(unit)])),
     lost,
@@ -225,21 +221,17 @@ function editOptions({ name, options }: FleetUnit, args: readonly string[]): Res
   return ok(edited)
 }
 
-function withUnitChanges(snapshot: ClusterSnapshot, changes: readonly ClusterChange[]): ClusterSnapshot {
-  const units = new Map(snapshot.state.units.map((unit) => [unit.name, unit]))
-  for (const change of changes) {
-    if (change.kind === 'put-unit') units.set(change.unit.name, change.unit)
-    else if (change.kind === 'remove-unit') units.delete(change.unit)
-  }
-  return { ...snapshot, state: { ...snapshot.state, units: [...units.values()] } }
-}
-
 /** As with `fleetctl move --leave-data`, a unit's home does not keep it. */
-const moveChanges = ({ state, homes }: ClusterSnapshot, moves: Draft['moves']): readonly ClusterChange[] =>
+const moveChanges = (
+  snapshot: ClusterSnapshot,
+  before: readonly ClusterChange[],
+  moves: Draft['moves'],
+): readonly ClusterChange[] =>
   moves.length === 0
     ? []
-    : withConstraints(state.units, { ...toPlacementFacts(homes), moves }).flatMap((unit) =>
-        unit.constraints?.move === undefined
-          ? []
-          : { kind: 'put-unit' as const, unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } },
+    : withConstraints(unitsAfterChanges(snapshot, before), { ...toPlacementFacts(snapshot.homes), moves }).flatMap(
+        (unit) =>
+          unit.constraints?.move === undefined
+            ? []
+            : { kind: 'put-unit' as const, unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } },
       )

@@ -1,8 +1,10 @@
 /** Building blocks of what-if scenarios. */
+
 import type { FleetUnit } from '@cluster/fleet-api/browser'
-import type { Amounts, ClusterChange, Planner, Unit } from '@cluster/scheduler'
+import type { Amounts, ClusterChange, Unit } from '@cluster/scheduler'
 import { differInLabels } from '@cluster/scheduler/internal'
 import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 
 /** Placeholder IDs for added machines. */
 export function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
@@ -26,26 +28,38 @@ export function typicalCapacity({ state }: ClusterSnapshot): Amounts | undefined
 
 /** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */
 export function unitChanges(
-  planner: Planner,
-  snapshot: ClusterSnapshot,
+  cluster: ClusterMirror,
   put: readonly FleetUnit[],
   removed: readonly string[] = [],
 ): readonly ClusterChange[] {
-  const after = new Map([...snapshot.units, ...put.map((unit) => [unit.name, unit] as const)])
+  const planner = cluster.planner()
+  const spares = cluster.steps.groups.flatMap((group) => group.spares ?? [])
+  const after = new Map([...cluster.units, ...put.map((unit) => [unit.name, unit] as const)])
   for (const name of removed) after.delete(name)
   const tiesOf = ({ requirements, constraints }: Unit): string => JSON.stringify([requirements.machineOf, constraints])
-  const tiesBefore = new Map(snapshot.state.units.map((unit) => [unit.name, tiesOf(unit)]))
+  const tiesBefore = new Map(cluster.state.units.map((unit) => [unit.name, tiesOf(unit)]))
   const isPut = new Set(put.map(({ name }) => name))
   const inPlace = (unit: Unit): Unit => {
     const placed = { ...unit, machine: planner.placeOf(unit.name) }
     const isSame = !differInLabels(planner.unitByName(unit.name) ?? unit, unit)
     return isSame ? placed : { ...placed, constraints: { ...unit.constraints, requiresNewLabels: true } }
   }
-  const changed = toSchedulerUnits([...after.values()], snapshot.homes).filter(
+  const changed = toSchedulerUnits([...after.values()], cluster.homes, spares).filter(
     (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
   )
   return [
     ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
     ...changed.map((unit) => ({ kind: 'put-unit', unit: inPlace(unit) }) as const),
   ]
+}
+
+/** The scheduler's units, with these changes. */
+export function unitsAfterChanges({ state }: ClusterSnapshot, changes: readonly ClusterChange[]): readonly Unit[] {
+  if (changes.length === 0) return state.units
+  const units = new Map(state.units.map((unit) => [unit.name, unit]))
+  for (const change of changes) {
+    if (change.kind === 'put-unit') units.set(change.unit.name, change.unit)
+    else if (change.kind === 'remove-unit') units.delete(change.unit)
+  }
+  return [...units.values()]
 }

@@ -2,26 +2,19 @@
 
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import {
-  type ClusterChange,
-  type LossScenarioSelector,
-  type Machine,
-  machineLossChanges,
-  type Planner,
-} from '@cluster/scheduler'
+import type { ClusterChange, LossScenarioSelector, Machine } from '@cluster/scheduler'
 import { enumerateLossScenarios } from '@cluster/scheduler/internal'
 import { renderAmounts } from '@cluster/unit-file/internal'
 import { match } from 'ts-pattern'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import type { MachinesById } from '../cluster/machine-label.ts'
-import { drainChanges } from '../effects/drain.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { pluralize } from '../text.ts'
 import { planSubmission, type SubmissionError, type SubmissionNotice } from '../units/submission.ts'
 import { submissionErrorLines } from '../units/submission-text.ts'
 import { planQuestions } from './plan-questions.ts'
-import type { WhatIfScenario } from './predict.ts'
+import type { WhatIfScenario } from './prediction.ts'
 import { type Question, renderQuestions } from './questions.ts'
 import { newIds, typicalCapacity, unitChanges } from './scenario-changes.ts'
 
@@ -60,18 +53,17 @@ export type WhatIfError =
 const setsMax = 10_000_000
 
 /** Validates a what-if request against the cluster snapshot, and translates it into the changes to simulate. */
-export function planWhatIf(
-  question: WhatIfQuestion,
-  planner: Planner,
-  snapshot: ClusterSnapshot & { readonly knownMachines?: MachinesById },
-): Result<WhatIfPlan, WhatIfError> {
+export function planWhatIf(question: WhatIfQuestion, snapshot: ClusterMirror): Result<WhatIfPlan, WhatIfError> {
   switch (question.kind) {
     case 'drain':
-      return ok({ ...changesOf(drainChanges(snapshot, question.machines)), drained: question.machines })
-    case 'lose':
-      return ok(changesOf(machineLossChanges(question.machines)))
+    case 'lose': {
+      const missing = question.machines.find((id) => !snapshot.machines.has(id))
+      if (missing !== undefined)
+        return err({ kind: 'invalid-question', problem: `no machine that is up has the ID ${missing}` })
+      return ok({ ...changesOf([]), [question.kind === 'drain' ? 'drained' : 'lost']: question.machines })
+    }
     case 'lose-sets':
-      return planSets(question.which, planner.machines())
+      return planSets(question.which, snapshot.state.machines)
     case 'add-machine': {
       const { metadata } = question
       const capacity = { ...typicalCapacity(snapshot), ...question.capacity }
@@ -81,16 +73,16 @@ export function planWhatIf(
     case 'remove': {
       const missing = question.units.filter((name) => !snapshot.units.has(name))
       if (missing.length > 0) return err({ kind: 'no-such-units', units: missing, isToBeEdited: false })
-      return ok(changesOf(unitChanges(planner, snapshot, [], question.units)))
+      return ok(changesOf(unitChanges(snapshot, [], question.units)))
     }
     case 'all': {
-      const scenario = planQuestions(question.questions, planner, snapshot)
+      const scenario = planQuestions(question.questions, snapshot)
       if (!scenario.ok) return err({ kind: 'invalid-question', problem: scenario.error })
       return ok({ ...scenario.value, kind: 'changes', notices: [] })
     }
     case 'add':
     case 'edit':
-      return planUnits(question, planner, snapshot)
+      return planUnits(question, snapshot)
     default:
       return question satisfies never
   }
@@ -118,8 +110,7 @@ function planSets(which: LossScenarioSelector, machines: readonly Machine[]): Re
 
 function planUnits(
   { kind, units, files }: WhatIfQuestion & { readonly kind: 'add' | 'edit' },
-  planner: Planner,
-  snapshot: ClusterSnapshot,
+  snapshot: ClusterMirror,
 ): Result<WhatIfPlan, WhatIfError> {
   const isEdit = kind === 'edit'
   for (const { name: unit } of units) {
@@ -140,7 +131,7 @@ function planUnits(
     const { targetState = 'launched', machineId } = snapshot.units.get(name) ?? {}
     put.push({ name, options, targetState, machineId })
   }
-  return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
+  return ok({ kind: 'changes', changes: unitChanges(snapshot, put), sources, notices })
 }
 
 /** Marks all units inactive, so that `planSubmission` allows a hypothetical replacement of any of them. */

@@ -3,8 +3,15 @@
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { Application, Revision, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
-import { describeRevisionCause, describeWait } from '@cluster/rollout'
+import {
+  type Application,
+  describeRevisionCause,
+  describeWait,
+  type Revision,
+  type RevisionGroup,
+  type RevisionRecord,
+  type StoredApplication,
+} from '@cluster/rollout'
 import {
   changedSources,
   groupOf,
@@ -18,17 +25,21 @@ import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
-import type { RouteHandler } from './context.ts'
+import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
 
-export const listApplications: RouteHandler<'listApplications'> = async (
-  { readView, registry, nowMs },
-  { signal, nextTurn },
-) => {
-  const view = await readView(1, signal)
+export const listApplications: RouteHandler<'listApplications'> = async (context, call) =>
+  await describeApplications(context, await context.readView(1, call.signal), call)
+
+/** By name, and without their instances. */
+export async function describeApplications(
+  { registry, nowMs }: ApiContext,
+  view: ClusterView,
+  { signal, nextTurn }: RouteRequest,
+) {
   const listed: ApplicationStatus[] = []
   for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const numbers = [wantedRecord(application)?.number]

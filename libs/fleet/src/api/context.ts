@@ -1,9 +1,9 @@
 import type { FleetAccess } from '@cluster/auth'
-import type { FleetCertificate, FleetClusterInfo, FleetStoreMember } from '@cluster/fleet-api'
+import type { FleetCertificate, FleetClusterInfo, FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api'
 import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/internal/portable'
 import type { Clock, Trigger } from '@cluster/prelude'
-import type { Policy } from '@cluster/scheduler'
+import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'
 import type { AuditEntry, FleetEvents } from '../events.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -42,6 +42,13 @@ export type StoreMembers = {
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }
 
+/** The inputs of a prediction that are not in the registry. */
+export type DaemonFacts = {
+  readonly store: FleetStoreMembership | 'unknown' | undefined
+  readonly brakePolicy: RescheduleBrakePolicy | 'off'
+  readonly unconfirmedMachines: readonly string[]
+}
+
 /** The dependencies of the API's handlers. */
 export type ApiContext = {
   readonly registry: Registry
@@ -50,6 +57,11 @@ export type ApiContext = {
   /** The page size of lists (fleet's `token_limit`). */
   readonly tokenLimit: number
   readonly policy: Policy
+  readonly brakePolicy: RescheduleBrakePolicy | 'off'
+  /** The missing machines whose loss is not confirmed yet. Default: those of the watched view. */
+  readonly unconfirmedMachines: (view?: ClusterView) => readonly string[]
+  /** In a worker thread: what the main thread has read for this request. */
+  readonly daemonFacts?: DaemonFacts | undefined
   /** Wall-clock time, in milliseconds since the Unix epoch. */
   readonly nowMs: () => number
   readonly clock: Pick<Clock, 'sleep'>

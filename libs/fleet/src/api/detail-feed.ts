@@ -5,33 +5,27 @@
 import { type Clock, describeError, type Trigger } from '@cluster/prelude'
 import { createSerialQueue, createTrigger } from '@cluster/prelude/internal'
 import type { StoredApplication } from '@cluster/rollout'
-import type { RescheduleBrakePolicy } from '@cluster/scheduler'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { StoredEvent } from '../registry/event-codec.ts'
 import { runYielding } from '../yielding.ts'
 import { toAnomalies } from './anomalies.ts'
-import { toBrakeStatus } from './brake.ts'
 import type { ApiContext, DetailFeed } from './context.ts'
 import { createEventTable } from './event-table.ts'
+import { type SchedulingContext, toScheduling } from './scheduling.ts'
 import { readStoreMembership } from './store.ts'
 import { createUnitTimes } from './unit-times.ts'
 import { createViewEvents } from './view-events.ts'
 
-type DetailFeedOptions = Pick<
-  ApiContext,
-  'registry' | 'policy' | 'version' | 'events' | 'isServing' | 'agent' | 'certificates' | 'store' | 'remoteStore'
-> & {
-  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
-  readonly clock: Clock
-  /** The ID of this machine. */
-  readonly machine: string
-  readonly clusterName: () => string
-  readonly brakePolicy: RescheduleBrakePolicy | 'off'
-  /** Whether the loss of a machine that is missing is confirmed. */
-  readonly isLost: (machine: string) => boolean
-}
+type DetailFeedOptions = SchedulingContext &
+  Pick<ApiContext, 'registry' | 'events' | 'isServing' | 'agent' | 'certificates' | 'store' | 'remoteStore'> & {
+    readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+    readonly clock: Clock
+    /** The ID of this machine. */
+    readonly machine: string
+    readonly clusterName: () => string
+  }
 
 /** The shortest time between two batches of a watch. The changes meanwhile are coalesced. */
 export const batchIntervalMs = 100
@@ -99,7 +93,7 @@ export function createDetailFeed(options: DetailFeedOptions): DetailFeed {
 
 /** @param onRead called when a read beside the registry has ended, so that the next round has something to do */
 function createTableUpdater(options: DetailFeedOptions, onRead: () => void) {
-  const { registry, clock, machine, version, policy, brakePolicy } = options
+  const { registry, clock, machine } = options
   const table = createEventTable(`${machine}.${Math.floor(clock.nowMs())}`)
   const times = createUnitTimes()
   const emitViewEvents = createViewEvents(times, table.stage)
@@ -167,19 +161,10 @@ function createTableUpdater(options: DetailFeedOptions, onRead: () => void) {
   }
 
   const stageSummary = (view: ClusterView): void => {
-    const leader = view.lease?.machine
-    const missing = new Set<string>()
-    for (const { machine: id } of view.units.values()) if (id !== undefined && !view.machines.has(id)) missing.add(id)
     const cluster = {
       name: options.clusterName(),
       servedBy: machine,
-      version,
-      engine: { machineId: leader },
-      leaderVersion: view.machines.get(leader ?? '')?.version,
-      policy,
-      brakePolicy,
-      brake: toBrakeStatus(view),
-      unconfirmedMachines: [...missing].filter((id) => !options.isLost(id)).sort(),
+      ...toScheduling(options, view),
       anomalies: toAnomalies(view),
       unanswered: Array.from(failures, ([subject, error]) => ({ subject, error })),
     }

@@ -28,6 +28,7 @@ import { putUnit, putUnitText } from './put-unit.ts'
 import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
+import { toScheduling } from './scheduling.ts'
 import { removeSecret, setSecret } from './secret-commands.ts'
 import { createSecretKey, recoverSecretKey, rotateSecretKey } from './secret-key.ts'
 import { grantHistory, listSecrets } from './secret-list.ts'
@@ -37,7 +38,6 @@ import { listHomes, listSteps, requestStep } from './steps.ts'
 import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
-import { whatIf } from './what-if.ts'
 import { explainPlacement } from './why.ts'
 
 export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
@@ -88,7 +88,12 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   readLog,
   watch: watchCluster,
   listEvents,
-  whatIf,
+  // Loaded on demand, because only a worker thread needs the predictor.
+  whatIf: async (context, call) => await (await import('./what-if.ts')).whatIf(context, call),
+  scheduling: async (context, { signal }) => ({
+    ...toScheduling(context, await context.readView(1, signal)),
+    nowMs: Math.floor(context.nowMs()),
+  }),
   listKnownMachines,
   forgetMachine,
   async listCordons({ readView }, { signal }) {

@@ -55,6 +55,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       cordonedAtMs: cordons.get(id)?.atMs,
       cordonedBy: cordons.get(id)?.by,
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
+      isEngineDisabled: (live?.engineDisabled && !isAgent) || undefined,
       reboot,
       bootId: live?.bootId,
       state: stateOf(),

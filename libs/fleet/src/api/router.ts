@@ -41,6 +41,7 @@ import { normalizeFieldCase } from './fold-fields.ts'
 import { routeHandlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
 import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
+import { readDaemonFacts } from './scheduling.ts'
 import type { WorkerPool } from './worker-pool.ts'
 import { type Job, type JobResult, workerRoutes } from './worker-protocol.ts'
 
@@ -273,7 +274,10 @@ async function runAdmitted(
   const job = { ...subject, routeName, request, query: query.toString(), body }
   const [{ workers }, workerBytesMin] = [context, workerRoutes.get(routeName)]
   if (workers !== undefined && workerBytesMin !== undefined && body.length >= workerBytesMin)
-    return await admitted.runExclusively(() => workers.run(job, signal, reauthorize))
+    return await admitted.runExclusively(async () => {
+      const daemonFacts = routeName === 'whatIf' ? await readDaemonFacts(context) : undefined
+      return await workers.run({ ...job, daemonFacts }, signal, reauthorize)
+    })
   return await admitted.run(async () =>
     workerBytesMin === undefined &&
     new TextDecoder().decode(body).split(/[,[{]|\\u/, jsonValuesMax + 1).length > jsonValuesMax

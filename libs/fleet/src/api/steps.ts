@@ -22,8 +22,9 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
   const transitions = listTransitions(view, nowMs)
   return {
     transitions: transitions.length === 0 ? undefined : transitions,
-    groups: byKey(records.steps).map(([group, { steps, waitsFor }]) => ({
+    groups: byKey(records.steps).map(([group, { steps, spares, waitsFor }]) => ({
       group,
+      spares,
       steps: steps.map(({ kind, unit, machine, to, cause }) => ({
         kind,
         unit,

@@ -3,7 +3,7 @@
 import type { Handler } from '@cluster/http/internal/portable'
 import type { Kv } from '@cluster/kv'
 import { type Clock, silentLogger, silentMeter } from '@cluster/prelude'
-import { defaultPolicy } from '@cluster/scheduler'
+import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'
 import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
@@ -33,6 +33,8 @@ export function createStoreContext({ kv, prefix, version, clock, onFailure }: St
     // Use the largest page size, because each page reads the whole store again.
     tokenLimit: 65_535,
     policy: defaultPolicy,
+    brakePolicy: defaultBrakePolicy,
+    unconfirmedMachines: () => [],
     nowMs: clock.nowMs,
     clock,
     events: { ...createFleetEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },

@@ -32,7 +32,7 @@ export const workerRoutes: ReadonlyMap<string, number> = new Map<RouteName, numb
 ])
 
 /** An authenticated request, as plain data. */
-export type Job = {
+export type Job = Pick<ApiContext, 'daemonFacts'> & {
   readonly routeName: string
   /** `{name}` of the path. */
   readonly name: string

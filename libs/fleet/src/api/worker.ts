@@ -48,7 +48,9 @@ export function serveApiWorker(port: Pick<ApiWorker, 'postMessage' | 'on'>, cloc
       const { job, settings } = message
       context ??= { ...createStoreContext({ ...settings, kv, clock, onFailure }), ...settings }
       client = new AbortController()
-      void runJob(context, job, client.signal).then((result) => post({ type: 'result', result }))
+      void runJob({ ...context, daemonFacts: job.daemonFacts }, job, client.signal).then((result) =>
+        post({ type: 'result', result }),
+      )
     } else if (message.type === 'abort') client.abort()
     else if (message.type === 'entries') pending.get(message.id)?.entries.push(...message.entries)
     else {

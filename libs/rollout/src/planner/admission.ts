@@ -30,6 +30,7 @@ export type Ledger = {
   readonly members: ReadonlyMap<string, Member>
   readonly away: Set<string>
   readonly inStep: Set<string>
+  readonly restarting: readonly string[]
   /** The size of the group, for a percentage. */
   readonly size: number
   readonly passedSpares: number
@@ -56,12 +57,16 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     })
 
   /** Why the budget of a group does not allow a step that interrupts these members of it. */
-  const objection = (name: string, hit: readonly Member[], isForced = false): StepWait | undefined => {
+  const objection = (name: string, hit: readonly Member[], { step, isForced }: Candidate): StepWait | undefined => {
     const ledger = ledgerOf(name)
-    const { away, inStep, size, passedSpares } = ledger
+    const { inStep, size, passedSpares } = ledger
     const serving = hit.filter((member) => !isDown(member))
     const { maxUnavailable } = serving[0]?.settings ?? {}
     if (maxUnavailable === undefined || (isForced && inStep.size === 0)) return undefined
+    // A healthy instance does not move on the strength of one that is up between two crashes.
+    const countsLoops =
+      step.kind === 'move' && ledger.restarting.length > 0 && serving.some(({ run }) => !run?.isRestarting)
+    const away = countsLoops ? new Set([...ledger.away, ...ledger.restarting]) : ledger.away
     const added = serving.filter(({ key }) => !away.has(key)).length
     if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
     const [first] = away
@@ -69,15 +74,16 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     return { kind: 'budget', group: name, limit: maxUnavailable, action: 'step', needed: added, blocker }
   }
 
-  const tryToAdmit = ({ member, step, isForced }: Candidate): StepWait | undefined => {
+  const tryToAdmit = (candidate: Candidate): StepWait | undefined => {
+    const { member, step } = candidate
     if (input.steps.length + admitted.length >= stepsMax) return { kind: 'step-limit', count: stepsMax }
     if (moving.has(member.key)) return { kind: 'companion', unit: member.unit.name }
-    const own = isDown(member) ? undefined : (spareWait ?? objection(group, [member], isForced))
+    const own = isDown(member) ? undefined : (spareWait ?? objection(group, [member], candidate))
     if (own !== undefined) return own
     const interrupts = interruptedUnits(round, member, step)
     const hit = [member, ...interrupts.flatMap((unit) => membersOn(ledgerOf(groupOf(unit)), unit, member.machine))]
     for (const [name, members] of groupBy(hit, ({ unit }) => groupOf(unit.name))) {
-      const found = objection(name, members, isForced)
+      const found = objection(name, members, candidate)
       if (found !== undefined) return found
     }
     for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)
@@ -136,6 +142,7 @@ export function openLedger(
     members,
     away: new Set(),
     inStep: new Set(),
+    restarting: [...members.values()].flatMap(({ key, run }) => (run?.isRestarting ? key : [])),
     size: members.size - surplus.filter((unit) => members.has(unit)).length,
     passedSpares,
   }

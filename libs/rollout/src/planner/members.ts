@@ -219,6 +219,7 @@ export function asBlocker({ cluster }: Round, { unit, machine, availability, run
   const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
   if (isRebooting) return { ...instance, state: 'rebooting' }
   if (availability === 'unready' && run?.status === 'held') return { ...instance, state: 'held' }
+  if (availability === 'ready' && run?.isRestarting) return { ...instance, state: 'unready' }
   return { ...instance, state: availability === 'ready' ? 'not-passed' : availability }
 }
 

@@ -29,6 +29,8 @@ export type Run = {
   readonly isOutdated?: boolean | undefined
   /** systemd calls it `activating`, as it does a oneshot while it runs. */
   readonly isActivating?: boolean | undefined
+  /** Its status is `restarting`, although it may be `ready` between two crashes. */
+  readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
   readonly isHeld?: boolean | undefined
   readonly invocation?: string | undefined

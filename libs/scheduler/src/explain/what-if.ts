@@ -36,7 +36,7 @@ export function explainUnplaced(
 }
 
 /** A new planner for the cluster after the changes. */
-export function plannerAfterChanges(planner: Planner, changes: readonly ClusterChange[]): Planner {
+function plannerAfterChanges(planner: Planner, changes: readonly ClusterChange[]): Planner {
   const after = createPlanner(planner.state(), planner.options)
   after.applyAll(changes)
   return after

@@ -18,9 +18,5 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',
   'agreement/skipped-service': 'a service that a condition has skipped counts as ready',
   'agreement/name-without-fleetd': 'a running database leaves its name when only its fleetd is away',
-  'predictions/no-quorum': '`what-if` does not know the quorum',
-  'predictions/brake': '`what-if` does not know the brake',
-  'predictions/drain-destination': '`what-if drain` does not know that spares and budgets decide where a unit goes',
-  'predictions/plan-omits-companion': 'the preview of `apply` omits the units that restart with a changed one',
   'settling/skipped-spare': 'a spare that a condition skips is replaced for ever',
 }

@@ -1,9 +1,15 @@
 /** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
+
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
 import type { ClusterProblem } from '@cluster/fleet-ops'
 import type { Observation } from './observation.ts'
 
-export type Move = { readonly unit: string; readonly from: string | null; readonly to: string }
+export type Move = {
+  readonly unit: string
+  readonly from: string | null
+  readonly to: string
+  readonly dependsOn?: string
+}
 
 export type Outputs = {
   readonly status: {
@@ -28,7 +34,7 @@ export type Outputs = {
   readonly diff: ApplicationPlan
   readonly rebalance: { readonly moves: readonly Move[] }
   readonly 'what-if': {
-    readonly consequences: { readonly moves: readonly Move[] }
+    readonly consequences: { readonly moves: readonly Move[]; readonly held: readonly Move[] }
   }
 }
 

@@ -1,6 +1,6 @@
 /** Asks for a prediction in a cluster at rest, makes the change, and compares the machines with the prediction. */
 import { match, P } from 'ts-pattern'
-import { findMachine, type Operator, type Process } from './observation.ts'
+import { findMachine, type Operator } from './observation.ts'
 import { type Move, queryJson } from './outputs.ts'
 import { waitForRest } from './settling.ts'
 
@@ -53,7 +53,7 @@ async function isPredictable(operator: Operator): Promise<boolean> {
 async function verifyMoves(
   operator: Operator,
   kind: string,
-  predict: () => Promise<{ readonly moves: readonly Move[] } | undefined>,
+  predict: () => Promise<{ readonly moves: readonly Move[]; readonly held?: readonly Move[] } | undefined>,
   change: () => Promise<boolean>,
 ): Promise<void> {
   const { machines, wait, report, nowMs } = operator
@@ -71,12 +71,17 @@ async function verifyMoves(
   )
     return
   for (const [unit, from] of before) {
-    const expected = findMachine(operator, prediction.moves.findLast((move) => move.unit === unit)?.to)?.name
+    const move = prediction.moves.findLast((each) => each.unit === unit)
+    const expected = findMachine(operator, move?.to)?.name
     const actual = placesOf(unit).find((place) => !from.includes(place))
-    if (expected === actual) continue
+    // A unit whose destination is declared an estimate must move all the same.
+    if (expected === actual || (move?.dependsOn !== undefined && actual !== undefined)) continue
+    // The brake lets the units of the first lost machine go, if the engine notices that loss by itself.
+    const mayGoFirst = prediction.held?.some((each) => each.unit === unit && each.dependsOn === 'order-of-losses')
+    if (mayGoFirst && (await wait(queryJson(operator, 'brake')))?.held) continue
     const cause =
       actual === undefined
-        ? await whyNotMoved(operator, kind)
+        ? `${kind}-moves-less`
         : expected === undefined
           ? `${kind}-moves-more`
           : `${kind}-destination`
@@ -88,13 +93,6 @@ async function verifyMoves(
   }
 }
 
-async function whyNotMoved(operator: Operator, kind: string): Promise<string> {
-  if (!operator.hasQuorum()) return 'no-quorum'
-  const brake = await operator.wait(queryJson(operator, 'brake'))
-  if (brake === undefined) return 'no-engine'
-  return brake.held ? 'brake' : `${kind}-moves-less`
-}
-
 /** A successful `apply` stops exactly the servers that `diff` has said it would restart or remove. */
 async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   const plan = (await isPredictable(operator)) ? await operator.wait(queryJson(operator, 'diff', folder)) : undefined
@@ -103,12 +101,12 @@ async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   if (plan?.groups === undefined || exit !== 0 || plan.groups.some(({ canary }) => canary)) return
   if (operator.machines.some(({ disconnectedMs }) => disconnectedMs >= startMs)) return
   const changes = new Map(plan.groups.flatMap(({ members }) => members.map(({ unit, change }) => [unit, change])))
-  const isTied = ({ text }: Process): boolean => /^(BindsTo|Requires|MachineOf)=/m.test(text)
+  for (const unit of plan.groups.flatMap(({ interrupts = [] }) => interrupts)) changes.set(unit, 'restart')
   for (const server of servers) {
     const change = changes.get(server.unit) ?? 'none'
     const wasStopped = server.stopMs !== undefined
     if (wasStopped === (change === 'restart' || change === 'remove')) continue
-    const cause = !wasStopped ? 'plan-not-carried-out' : isTied(server) ? 'plan-omits-companion' : `plan-says-${change}`
+    const cause = !wasStopped ? 'plan-not-carried-out' : `plan-says-${change}`
     operator.report(
       'predictions',
       cause,

@@ -1,15 +1,12 @@
 /** Indexes of the registry by group and by application. They are updated for changed units only. Pure. */
+
 import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf, unitsThatRestart } from '@cluster/rollout/internal'
 import { isReplacing } from '@cluster/scheduler/internal'
-import { listedUnits } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 
 export type GroupIndex = ReturnType<typeof createGroupIndex>
-
-/** systemd restarts a unit when it restarts one that these keys name. */
-const restartKeys = ['Requires', 'Requisite', 'BindsTo', 'PartOf']
 
 const needsSteps = ({ options }: RegistryUnit): boolean =>
   options.some(({ section, name }) => section === 'X-Fleet' && (name === 'MaxUnavailable' || name === 'Recover'))
@@ -33,7 +30,7 @@ export function createGroupIndex() {
       stepped[isRequested || (unit !== undefined && needsSteps(unit)) ? 'add' : 'delete'](group, name)
       setOrDelete(replacers, name, unit?.requirements.replaces.length ? unit : undefined)
       const before = links.get(name)
-      const required = unit === undefined ? [] : listedUnits(name, unit.options, 'Unit', restartKeys)
+      const required = unit === undefined ? [] : unitsThatRestart(name, unit.options)
       for (const other of before?.required ?? []) dependents.delete(other, name)
       for (const other of required) dependents.add(other, name)
       setOrDelete(links, name, owner === undefined && required.length === 0 ? undefined : { owner, required })

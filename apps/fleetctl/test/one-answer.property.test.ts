@@ -1,0 +1,244 @@
+/** fleetctl, the API, the SDK and the console answer what-if and status questions alike, and as the machines then behave. */
+import type { WhatIfResult } from '@cluster/fleet-api'
+import type { HeldMove, PredictedMove, Question } from '@cluster/fleet-ops'
+import { renderQuestions } from '@cluster/fleet-ops/internal'
+import { testMachineId } from '@cluster/testing'
+import { sampleSize } from '@cluster/testing/support/sample-size'
+import fc from 'fast-check'
+import { assert, expect, it } from 'vitest'
+import { type FourClients, type Layout, openFourClients } from './four-clients.ts'
+import { service } from './running-world.ts'
+
+type Workload = {
+  /** Further lines of [X-Fleet] for the application's three instances of `web@`. */
+  readonly web: readonly string[]
+  readonly hasSidecar: boolean
+  readonly hasCrashLoop: boolean
+  /** The line of [X-Fleet] of each of the units `u0`, `u1` and so on, which belong to no application. */
+  readonly plain: readonly string[]
+}
+
+async function deploy(clients: FourClients, { web, hasSidecar, hasCrashLoop, plain }: Workload): Promise<void> {
+  const { files, fleetctl, api, crashing, pass } = clients
+  const pace = ['[X-Fleet]', 'Recover=no', 'MinReadySec=1']
+  files.set('shop/web@.service', service('Restart=always', ...pace, 'Replicas=3', ...web))
+  if (hasSidecar) files.set('shop/side@.service', service(...pace, 'MachineOf=web@%i.service'))
+  expect(await fleetctl('apply', '--yes', 'shop/')).toMatchObject({ exit: 0 })
+  for (const [at, line] of plain.entries())
+    await api.putUnit(`u${at}.service`, { text: service('[X-Fleet]', line), targetState: 'launched' })
+  if (hasCrashLoop) crashing.add('web@1.service')
+  await pass(hasCrashLoop ? 14 : 4)
+}
+
+const isSpare = (unit: string): boolean => /@[4-9]/.test(unit)
+
+type Answer = {
+  readonly isSafe: boolean
+  readonly moves: readonly (PredictedMove & Partial<HeldMove>)[]
+  readonly held?: readonly HeldMove[]
+  readonly unplaced: readonly { readonly unit: string; readonly stays: boolean }[]
+}
+
+/** The fields that all four have, by unit. */
+const essenceOf = ({ isSafe, moves, held = [], unplaced }: Answer) => ({
+  isSafe,
+  moves: new Map(
+    [...moves, ...held].map(({ unit, from, to, dependsOn, by }) => [
+      unit,
+      { from: from ?? undefined, to, dependsOn, by },
+    ]),
+  ),
+  unplaced: new Map(unplaced.map(({ unit, stays }) => [unit, stays])),
+})
+
+async function askWhatIf({ api, sdk, fleetctl, view }: FourClients, question: Question): Promise<WhatIfResult> {
+  const q = renderQuestions([question])
+  const ofConsole = await view('whatIf', { q })
+  assert(ofConsole.kind === 'answer', JSON.stringify(ofConsole))
+  const ofApi = await api.whatIf({ all: q })
+  const ofSdk = await sdk.whatIf({ kind: 'all', questions: [question] })
+  const argv = ['lose', 'drain', 'remove'].includes(question.kind) ? q.split(' ') : ['all', q]
+  const { exit, json } = await fleetctl('what-if', ...argv, '--fail-on-unplaced')
+  const shown = { isSafe: ofConsole.isSafe, moves: ofConsole.moves.items, unplaced: ofConsole.unplaced.items }
+  for (const answer of [ofSdk, json.consequences, shown]) expect(essenceOf(answer), q).toEqual(essenceOf(ofApi))
+  for (const { effects } of [ofSdk, json.consequences]) expect(effects, q).toEqual(ofApi.effects)
+  expect(exit, q).toBe(ofApi.isSafe ? 0 : 1)
+  return ofApi
+}
+
+async function carryOut({ api, powerOff, powerOn, pass }: FourClients, { kind, args }: Question): Promise<void> {
+  const [first = '', setting = ''] = args
+  const [key = '', value = ''] = setting.split(/=(.*)/)
+  const indexOf = (name: string): number => Number(name.slice(1))
+  const machineId = testMachineId(indexOf(first))
+  if (kind === 'lose') await powerOff(args.map(indexOf))
+  else if (kind === 'recover') await powerOn(indexOf(first))
+  else if (kind === 'drain') await api.cordon({ machineId, drain: true })
+  else if (kind === 'uncordon') await api.uncordon(machineId)
+  else if (kind === 'relabel') await api.changeMetadata([{ kind: 'set', machineId, key, value }])
+  else if (kind === 'remove') await api.deleteUnit(`${first}.service`)
+  else {
+    const { options = [] } = (await api.getUnit(`${first}.service`)) ?? {}
+    await api.putUnit(`${first}.service`, {
+      options: [...options, { section: 'X-Fleet', name: key, value }],
+      targetState: 'launched',
+    })
+  }
+  await pass(kind === 'lose' ? 50 : 30)
+}
+
+/** Asks, makes the change, and compares the processes on all machines with the answer. */
+async function checkWhatIf(clients: FourClients, kind: Question['kind'], ...args: readonly string[]) {
+  const answer = await askWhatIf(clients, { kind, args })
+  const expected = clients.running()
+  await carryOut(clients, { kind, args })
+  const actual = clients.running()
+  const about = `${kind} ${args.join(' ')}: ${JSON.stringify(answer)}`
+  const stopped = [
+    ...[...expected].flatMap(([unit, id]) => (clients.cluster.machine(id).isRunning() ? [] : unit)),
+    ...answer.unplaced.flatMap(({ unit, stays }) => (stays ? [] : unit)),
+    ...answer.effects.flatMap((effect) => (effect.kind === 'fenced' ? effect.units : [])),
+  ]
+  for (const unit of stopped) expected.delete(unit)
+  if (kind === 'remove') expected.delete(`${args[0]}.service`)
+  for (const { unit, from, to, dependsOn } of answer.moves) {
+    const place = actual.get(unit)
+    expected.set(unit, dependsOn !== undefined && place !== undefined && place !== from ? place : to)
+  }
+  // Spares come and go with the steps.
+  const withoutSpares = (places: typeof actual) => Object.fromEntries([...places].filter(([unit]) => !isSpare(unit)))
+  expect(withoutSpares(actual), about).toEqual(withoutSpares(expected))
+  for (const unit of answer.removed) expect(actual.has(unit), about).toBe(false)
+  if (!clients.hasQuorum() || stopped.some((unit) => !isSpare(unit) && !actual.has(unit)))
+    expect(answer.isSafe, about).toBe(false)
+  return answer
+}
+
+async function checkStatus({ api, sdk, fleetctl, view, running, crashing }: FourClients): Promise<void> {
+  const units = (await api.listUnits()).filter(({ targetState }) => targetState === 'launched').map(({ name }) => name)
+  const well = units.filter((unit) => running().has(unit) && !crashing.has(unit))
+  const status = await sdk.status()
+  assert(status.kind === 'available')
+  expect(status.unitsByState.running).toBe(well.length)
+  expect(await fleetctl('status')).toMatchObject({
+    exit: status.problems.length === 0 ? 0 : 1,
+    json: { unitsByState: status.unitsByState, troubles: status.problems.map(({ kind }) => ({ kind })) },
+  })
+  const listed: readonly { unit: string; ready: boolean }[] = (await fleetctl('list-units')).json
+  expect(listed.flatMap(({ unit, ready }) => (ready ? unit : []))).toEqual(well)
+  expect(await view('unitNames', { q: 'state:running' })).toEqual(well)
+
+  const instances = units.filter((unit) => unit.includes('@') && !isSpare(unit))
+  const ready = instances.filter((unit) => well.includes(unit))
+  const application = await api.getApplication('shop')
+  assert(application !== 'no-such-application')
+  const ofApi = application.groups
+    .flatMap(({ members }) => members)
+    .filter(({ role, isReady }) => role === 'member' && isReady)
+  expect(ofApi.map(({ unit }) => unit).sort()).toEqual(ready)
+  expect(await fleetctl('status', 'shop/')).toMatchObject({
+    exit: ready.length === instances.length ? 0 : 1,
+    json: { groups: application.groups.map(({ name, ready }) => ({ name, ready })) },
+  })
+}
+
+/** "May any one machine be lost?" is a search in fleetctl and in the console, and one request for each machine in the API. */
+async function checkAnyLoss({ api, fleetctl, view }: FourClients): Promise<void> {
+  const { failing } = await view('losses', undefined)
+  const answers = await Promise.all((await api.listMachines()).map(({ id }) => api.whatIf({ lose: [id] })))
+  expect(answers.filter(({ isSafe }) => !isSafe)).toHaveLength(failing)
+  expect(await fleetctl('what-if', 'lose', '--any=1', '--fail-on-unplaced')).toMatchObject({
+    exit: Math.min(failing, 1),
+    json: { sets: { failing } },
+  })
+}
+
+const layouts = fc.record<Layout>({
+  machines: fc.integer({ min: 4, max: 6 }),
+  members: fc.constantFrom(0, 1, 3, 3),
+  hasBrake: fc.constantFrom(true, true, false),
+})
+const rules = ['MachineMetadata=disk=ssd', 'Conflicts=web@*.service', 'Spread=zone']
+const workloads = fc.record<Workload>({
+  web: fc
+    .tuple(
+      fc.constantFrom(
+        ['MaxUnavailable=1', 'MaxSurge=0'],
+        ['MaxUnavailable=0', 'MaxSurge=1'],
+        ['MaxUnavailable=1', 'MaxSurge=1'],
+      ),
+      fc.subarray(rules),
+    )
+    .map((lines) => lines.flat()),
+  hasSidecar: fc.boolean(),
+  hasCrashLoop: fc.boolean(),
+  plain: fc.array(
+    fc.constantFrom('', 'Sticky=yes', 'AtMostOne=true', 'MaxUnavailable=1', 'MachineMetadata=disk=hdd', ...rules),
+    { minLength: 2, maxLength: 5 },
+  ),
+})
+const machine = fc.nat(3).map((index) => `m${index}`)
+const questionOf = (kind: Question['kind'], args: fc.Arbitrary<string[]>) =>
+  fc.record({ kind: fc.constant(kind), args })
+const changes = fc
+  .tuple(
+    questionOf('drain', fc.tuple(machine)),
+    questionOf('uncordon', fc.tuple(machine)),
+    questionOf('relabel', fc.tuple(machine, fc.constant('disk=hdd'))),
+    questionOf(
+      'edit',
+      fc.tuple(fc.constant('u0'), fc.constantFrom('MachineMetadata=zone=z1', 'Conflicts=web@*.service')),
+    ),
+    questionOf('remove', fc.constant(['u1'])),
+    questionOf('lose', fc.uniqueArray(machine, { minLength: 1, maxLength: 3 })),
+  )
+  .chain((all) => fc.shuffledSubarray(all, { minLength: 4 }))
+
+it('all clients give the same answers about a drawn cluster, and the machines bear them out', async () => {
+  const property = fc.asyncProperty(layouts, workloads, changes, async (layout, workload, questions) => {
+    await using clients = await openFourClients(layout)
+    await deploy(clients, workload)
+    await checkStatus(clients)
+    let lost: readonly string[] = []
+    for (const { kind, args } of questions) {
+      if (args.some((name) => lost.includes(name))) continue
+      await checkWhatIf(clients, kind, ...args)
+      if (!clients.hasQuorum()) return
+      if (kind === 'lose') lost = args
+    }
+    await checkStatus(clients)
+    await checkAnyLoss(clients)
+    if (lost.length === 1) await checkWhatIf(clients, 'recover', ...lost)
+  })
+  await fc.assert(property, { numRuns: sampleSize(40), endOnFailure: true })
+})
+
+const plainWorkload = { web: [], hasSidecar: false, hasCrashLoop: false, plain: ['', '', 'AtMostOne=true'] }
+
+it.each([
+  ['no-quorum', 3],
+  ['brake', 0],
+])('all clients know when the loss of two machines ends in %s', async (kind, members) => {
+  await using clients = await openFourClients({ machines: 4, members, hasBrake: true })
+  await deploy(clients, plainWorkload)
+  expect(await clients.fleetctl('what-if', 'lose', '--any=2', '--fail-on-unplaced')).toMatchObject({ exit: 1 })
+  const { moves, held } = await checkWhatIf(clients, 'lose', 'm0', 'm2')
+  expect(moves).toEqual([])
+  expect(held[0]?.by).toEqual({ kind })
+})
+
+it('all clients know that a crash loop holds up a drain, and that its spare goes with a lost machine', async () => {
+  await using clients = await openFourClients({ machines: 4, members: 0, hasBrake: true })
+  await deploy(clients, {
+    ...plainWorkload,
+    web: ['MaxUnavailable=0', 'MaxSurge=1', 'MinReadySec=3'],
+    hasCrashLoop: true,
+    plain: [],
+  })
+  const placeOf = (unit: string): string => `m${clients.cluster.runsOn(unit)[0]}`
+  const { held } = await checkWhatIf(clients, 'drain', placeOf('web@2.service'))
+  expect(held).toMatchObject([{ unit: 'web@2.service', by: { kind: 'budget', unavailable: 'web@1.service' } }])
+  await checkStatus(clients)
+  await checkWhatIf(clients, 'uncordon', placeOf('web@2.service'))
+  expect(await checkWhatIf(clients, 'lose', placeOf('web@4.service'))).toMatchObject({ removed: ['web@4.service'] })
+})

@@ -1,0 +1,57 @@
+/** Decides whether a requested move is done. */
+import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'
+
+/** How `moveUnit` has ended. A timeout is a result, and the request stays in effect. */
+export type MoveResult =
+  | { readonly kind: 'no-such-unit' }
+  | { readonly kind: 'already-there'; readonly machine: string }
+  /** The unit is inactive or destroyed. Its next start is on `machine`, or on any machine if that is absent. */
+  | { readonly kind: 'new-home'; readonly machine: string | undefined }
+  /** The leader has dropped the request, because the unit no longer fits on the new machine. */
+  | { readonly kind: 'dropped' }
+  /** `machine`: where the unit is, if it has moved. */
+  | { readonly kind: 'timeout'; readonly machine: string | undefined; readonly waitsFor: readonly string[] }
+  /** The move has succeeded if `failed` is empty. */
+  | ({ readonly kind: 'moved'; readonly machine: string } & Pick<DrainArrivals, 'failed'>)
+
+/** A unit that is still on its machine so long after its request and its step have gone will not move. */
+const droppedAfterMs = 5000
+
+type MoveReply = {
+  readonly from?: string | undefined
+  readonly to?: string | undefined
+  readonly companions: readonly string[]
+}
+
+/** Whether the leader has a request to move the unit, or a step that does. */
+export const isMoveUnderWay = ({ steps }: ClusterMirror, name: string): boolean =>
+  steps.requests.some(({ kind, unit }) => kind === 'move' && unit === name) || unitsInMoveSteps(steps).includes(name)
+
+/** Returns the function that judges a move in each mirror. Its result is `timeout` while the move goes on. */
+export function createMoveCheck(before: ClusterMirror, name: string, { from = '', to, companions }: MoveReply) {
+  const checkArrivals = createArrivalCheck(before, new Set([from]))
+  const units = [name, ...companions]
+  const isInactive = (cluster: ClusterMirror): boolean =>
+    (cluster.units.get(name)?.targetState ?? 'inactive') === 'inactive'
+  let idleSinceMs: number | undefined
+  return (now: ClusterMirror, elapsedMs: number): MoveResult => {
+    if (to === from) return { kind: 'already-there', machine: from }
+    if (isInactive(before)) return { kind: 'new-home', machine: to }
+    if (!now.units.has(name)) return { kind: 'no-such-unit' }
+    const machine = now.units.get(name)?.machineId
+    const isUnderWay = now === before || isMoveUnderWay(now, name)
+    if (machine === undefined || machine === from || now === before) {
+      const isIdle = !isUnderWay && (isInactive(now) || (machine === from && now.machines.has(from)))
+      idleSinceMs = isIdle ? (idleSinceMs ?? elapsedMs) : undefined
+      if (elapsedMs - (idleSinceMs ?? elapsedMs) >= droppedAfterMs) return { kind: 'dropped' }
+      return { kind: 'timeout', machine: undefined, waitsFor: stepWaitsOf(now.steps, units) }
+    }
+    // A companion that had no machine before, and has none now, is not waited for.
+    const awaited = units.filter((unit) => [before, now].some((each) => each.units.get(unit)?.machineId !== undefined))
+    const { starting, failed } = checkArrivals(now, awaited, elapsedMs)
+    const isOver = failed.length > 0 || (starting.length === 0 && !isUnderWay)
+    return isOver ? { kind: 'moved', machine, failed } : { kind: 'timeout', machine, waitsFor: [] }
+  }
+}

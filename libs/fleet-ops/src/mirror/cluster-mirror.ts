@@ -1,0 +1,90 @@
+/** The input of predictions and of the checks for "done". Requests fill it here; an event stream or a registry can too. */
+import { catchUnsupportedRoute, type FleetSteps } from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { type ClusterState, createPlanner, defaultPolicy, type Planner, type Policy } from '@cluster/scheduler'
+import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
+import { readSteps } from '../cluster/step-progress.ts'
+import { isAborted, type OpsContext } from '../context.ts'
+import { undefinedIfNotFound } from '../health/facts.ts'
+import type { ClusterDetails } from './event-mirror.ts'
+
+/** Everything besides the scheduler's input that decides whether a unit moves. */
+export type SchedulingFacts = Pick<ClusterDetails, 'policy' | 'brakePolicy' | 'unconfirmedMachines' | 'applications'> &
+  Partial<Pick<ClusterDetails, 'brake' | 'engine' | 'version' | 'leaderVersion'>> & {
+    readonly steps: FleetSteps
+    /** Absent if the store has no members to show; `unknown` if they could not be read. */
+    readonly store?: ClusterDetails['store'] | 'unknown'
+    /** fleetd's time, in milliseconds since the Unix epoch. */
+    readonly nowMs: number
+  }
+
+/** A cluster at one moment, with all that a prediction needs. */
+export type ClusterMirror = FleetSnapshot &
+  SchedulingFacts & {
+    /**
+     * For questions only: it takes its own plan as done, while the engine may wait. Take places from `units`. Mirrors
+     * may share it, so never `apply` a change to it, and expect a newer state in it after a pause.
+     */
+    readonly planner: () => Planner
+  }
+
+/** The original fleetd has no brake, no steps and no applications. */
+const originalFacts: SchedulingFacts = {
+  policy: defaultPolicy,
+  brakePolicy: 'off',
+  unconfirmedMachines: [],
+  applications: [],
+  steps: { groups: [], requests: [] },
+  nowMs: 0,
+}
+
+const planners = new WeakMap<ClusterState, Planner>()
+
+/**
+ * Joins a snapshot with the facts. Those that are not given are as with the original fleetd.
+ * @param plannerFor gives the planner of a state; default: a new one, at its first use
+ */
+export function toClusterMirror(
+  snapshot: FleetSnapshot,
+  given: Partial<SchedulingFacts> = {},
+  plannerFor = (state: ClusterState, policy: Policy): Planner =>
+    getOrCreate(planners, state, () => createPlanner(state, policy)),
+): ClusterMirror {
+  const facts = { ...originalFacts, ...given }
+  // Like the engine, the planner leaves units on the lost machines for which the brake holds.
+  const braked = facts.brake?.kind === 'held' ? facts.brake.lostMachines : []
+  const state = { ...snapshot.state, unconfirmedMachines: [...facts.unconfirmedMachines, ...braked] }
+  return { ...facts, ...snapshot, planner: () => plannerFor(state, facts.policy) }
+}
+
+/** Reads a mirror by requests, which needs no event stream. @throws FleetApiError */
+export async function readMirror(context: OpsContext): Promise<ClusterMirror> {
+  const { fleet, signal } = context
+  const orNone = <Answer>(request: Promise<Answer>) =>
+    catchUnsupportedRoute(request).then((answer) => (answer === 'unsupported' ? undefined : answer))
+  const [scheduling, applications = [], store] = await Promise.all([
+    orNone(fleet.scheduling(signal)),
+    orNone(fleet.listApplications(signal)),
+    // An external store may refuse to list its members. That matters only for the loss of machines.
+    orNone(fleet.store(signal).catch(undefinedIfNotFound)).catch((error: unknown) =>
+      isAborted(error) ? Promise.reject(error) : ('unknown' as const),
+    ),
+  ])
+  return await refreshMirror(context, { ...originalFacts, ...scheduling, applications, store })
+}
+
+/** Reads the steps, units and machines again, for a wait. The other facts stay as they are. @throws FleetApiError */
+export async function refreshMirror(context: OpsContext, facts: SchedulingFacts): Promise<ClusterMirror> {
+  // In this order, a step that is over has moved its unit in the snapshot.
+  const steps = await readSteps(context)
+  return toClusterMirror(await readSnapshot(context.fleet, context.signal, steps), { ...facts, steps })
+}
+
+const derived = new WeakMap<ClusterState, Map<unknown, unknown>>()
+
+/** Calls `compute` once for the mirror's data, because a search asks thousands of questions. It must not read `nowMs`. */
+export function deriveOnce<Value>(cluster: ClusterMirror, compute: (cluster: ClusterMirror) => Value): Value {
+  const values = getOrCreate(derived, cluster.state, () => new Map())
+  // The value under a function is that function's result.
+  return getOrCreate(values, compute, () => compute(cluster)) as Value
+}

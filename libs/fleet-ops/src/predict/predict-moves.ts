@@ -1,0 +1,186 @@
+/**
+ * Decides which units a change moves: the scheduler's plan, less what the quorum, the brake and the budgets hold up. For
+ * a loss it takes time in proportion to the moves, so that a search can try thousands. See docs/decisions/038.
+ */
+import {
+  type ClusterChange,
+  type DryRun,
+  machineLossChanges,
+  type Planner,
+  type Unit,
+  withConstraints,
+} from '@cluster/scheduler'
+import { machineDrainChanges, matchesMetadata } from '@cluster/scheduler/internal'
+import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
+import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
+import { budgetedCompanions, createBudgetCheck } from './budgets.ts'
+import { brakeEffect, engineEffect, findUnusedSpares, isPlannedLoss, isQuorumLost, storeEffect } from './losses.ts'
+import type { HeldMove, PredictedMove, Prediction, UnplacedUnit, WhatIfScenario } from './prediction.ts'
+import { unitsAfterChanges } from './scenario-changes.ts'
+
+/** The core of a `Prediction`. `attempt` is the scheduler's result for `changes`. */
+export type PredictedMoves = Pick<Prediction, 'isSafe' | 'moves' | 'held' | 'removed' | 'effects'> & {
+  readonly unplaced: readonly Pick<UnplacedUnit, 'unit' | 'stays'>[]
+  readonly changes: readonly ClusterChange[]
+  readonly attempt: DryRun
+}
+
+/** Predicts the moves of a scenario, without explanations. */
+export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): PredictedMoves {
+  const { lost = [], drained = [], changes: given = [] } = scenario
+  const placeOf = (unit: string): string => cluster.units.get(unit)?.machineId ?? ''
+  const store = storeEffect(cluster, lost)
+  const engine = isQuorumLost(store) ? undefined : engineEffect(cluster, lost)
+  const outage = isQuorumLost(store) ? 'no-quorum' : engine?.kind === 'no-engine' ? 'no-engine' : undefined
+  const removed = outage ? [] : deriveOnce(cluster, findUnusedSpares).filter((unit) => lost.includes(placeOf(unit)))
+  const ongoing = findOngoingDrains(cluster, scenario)
+  const pending = deriveOnce(cluster, findPendingMoves).filter(
+    ({ unit }) => !given.some((change) => change.kind === 'remove-unit' && change.unit === unit),
+  )
+  const run = attemptStepsLast(cluster.planner(), [
+    ...pending.map(({ stored }) => putUnit(stored)),
+    ...given,
+    ...drainChanges(cluster, given, [...ongoing, ...drained]),
+    ...machineLossChanges(lost),
+    ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
+  ])
+  const unplanned = lost.filter((id) => !isPlannedLoss(cluster, id))
+  const brake = outage ? undefined : brakeEffect(cluster, unplanned, run.attempt.tasks)
+  const destinations = new Map([...pending, ...run.attempt.moves].map(({ unit, to }) => [unit, to]))
+  for (const unit of run.attempt.newlyUnplaced) destinations.delete(unit)
+  const unplaced = run.attempt.newlyUnplaced
+    .filter((unit) => !ongoing.includes(placeOf(unit)))
+    .map((unit) => ({ unit, stays: drained.includes(placeOf(unit)) }))
+  for (const unit of findUnitsThatLoseLabels(cluster, given))
+    if (!destinations.has(unit) && !run.attempt.newlyUnplaced.includes(unit)) unplaced.push({ unit, stays: true })
+
+  const moves: PredictedMove[] = []
+  const held: HeldMove[] = []
+  const stepped: PredictedMove[] = []
+  for (const [unit, to] of destinations) {
+    const from = placeOf(unit)
+    if (from === to) continue
+    const move = { unit, from: from || undefined, to }
+    const ofLoss: PredictedMove = lost.length > 1 ? { ...move, dependsOn: 'order-of-losses' } : move
+    const isPlanned = cluster.machines.has(from) && !lost.includes(from)
+    if (outage) held.push({ ...move, by: { kind: outage } })
+    else if (brake !== undefined && unplanned.includes(from)) held.push({ ...ofLoss, by: { kind: 'brake' } })
+    else if (!isPlanned || budgetedCompanions(cluster, unit).length === 0) moves.push(ofLoss)
+    else stepped.push(run.stepOf(unit)?.to === undefined ? { ...move, dependsOn: 'steps' } : move)
+  }
+  const budgetOf =
+    stepped.length === 0 || scenario.isForced
+      ? undefined
+      : checkBudgets(cluster, { ...run, moves: [...moves, ...stepped], held, unplaced })
+  for (const move of stepped) {
+    const by = budgetOf?.(move.unit)
+    if (by === undefined) moves.push(move)
+    else held.push({ ...move, by })
+  }
+
+  // A step that waits already is not the scenario's doing.
+  const waitsAlready = ({ unit, from = '', by }: HeldMove): boolean =>
+    by.kind === 'budget' &&
+    !drained.includes(from) &&
+    (ongoing.includes(from) || pending.some((move) => move.unit === unit))
+  const isSafe = !outage && store?.kind !== 'store-unknown' && unplaced.length === 0 && held.every(waitsAlready)
+  const effects = [store, brake, engine].filter((effect) => effect !== undefined)
+  return { isSafe, moves, held, unplaced, removed, effects, changes: run.changes, attempt: run.attempt }
+}
+
+/** Those of these units that have yet to leave their machine, or to get one: by the engine's next plan, or by a step. */
+export function findUnitsStillToMove(cluster: ClusterMirror, units: readonly string[], scenario: WhatIfScenario = {}) {
+  if (units.length === 0) return []
+  const moving = new Set(predictMoves(cluster, scenario).attempt.moves.map(({ unit }) => unit))
+  const planner = cluster.planner()
+  return units.filter((unit) => moving.has(unit) || planner.placeOf(unit) !== cluster.units.get(unit)?.machineId)
+}
+
+const putUnit = (unit: Unit): ClusterChange => ({ kind: 'put-unit', unit })
+
+/** The check of budgets for the time when all that needs no step has happened. */
+function checkBudgets(
+  cluster: ClusterMirror,
+  { changes, attempt, moves, held, unplaced }: Omit<PredictedMoves, 'isSafe' | 'removed' | 'effects'>,
+) {
+  const isDown = new Map(moves.map(({ unit }) => [unit, false]))
+  for (const { unit } of [...held, ...unplaced.filter(({ stays }) => !stays)]) isDown.set(unit, true)
+  return createBudgetCheck(cluster, {
+    isDown: (unit) => isDown.get(unit),
+    hasRoomFor: (spare) => cluster.planner().attempt([...changes, putUnit(spare)]).moves.length > attempt.moves.length,
+  })
+}
+
+/**
+ * The moves off live machines that the planner takes as done, while the leader has yet to make them, as after a changed
+ * label. A prediction begins with these units where they really are.
+ */
+function findPendingMoves(cluster: ClusterMirror) {
+  const planner = cluster.planner()
+  return cluster.state.units.flatMap((stored) => {
+    const to = planner.placeOf(stored.name)
+    const isPending = to !== undefined && to !== stored.machine && cluster.machines.has(stored.machine ?? '')
+    return isPending ? { unit: stored.name, to, stored } : []
+  })
+}
+
+/** The units whose machines lose a label that they require. One with a budget stays, unless another machine fits. */
+function findUnitsThatLoseLabels(cluster: ClusterMirror, changes: readonly ClusterChange[]): readonly string[] {
+  const changed = new Map(
+    changes.flatMap((change) => (change.kind === 'put-machine' ? [[change.machine.id, change.machine]] : [])),
+  )
+  if (changed.size === 0) return []
+  return unitsAfterChanges(cluster, changes).flatMap((unit) => {
+    const before = cluster.machines.get(unit.machine ?? '')
+    const after = changed.get(unit.machine ?? '')
+    return before && after && matchesMetadata(unit, before) && !matchesMetadata(unit, after) ? unit.name : []
+  })
+}
+
+const drainingMachines = ({ state }: ClusterMirror): readonly string[] =>
+  state.machines.flatMap(({ id, isDrained }) => (isDrained ? id : []))
+
+/** The machines that are being drained already, and go on. The scenario may make room for their remaining units. */
+function findOngoingDrains(cluster: ClusterMirror, { changes = [], lost = [], drained = [] }: WhatIfScenario) {
+  const uncordoned = changes.flatMap((change) =>
+    change.kind === 'put-machine' && !change.machine.isDrained ? change.machine.id : [],
+  )
+  const named = new Set([...lost, ...drained, ...uncordoned])
+  return deriveOnce(cluster, drainingMachines).filter((id) => !named.has(id))
+}
+
+/** The changes for a drain, with a move step for each unit that has a budget. It moves only with all its companions. */
+function drainChanges(cluster: ClusterMirror, before: readonly ClusterChange[], machineIds: readonly string[]) {
+  if (machineIds.length === 0) return []
+  const draining = new Set(machineIds)
+  const units = unitsAfterChanges(cluster, before).filter(({ machine = '' }) => draining.has(machine))
+  const moves = units.flatMap(({ name, machine: from, settings }) => (settings?.hasBudget ? { unit: name, from } : []))
+  const stepping = withConstraints(units, { ...toPlacementFacts(cluster.homes), draining, moves })
+  return [...stepping.filter(({ constraints }) => constraints?.isHeld).map(putUnit), ...machineDrainChanges(machineIds)]
+}
+
+/**
+ * A dry run in the order of a drain: the engine places the units without a budget at once, and the steps follow. A single
+ * plan would carry out the steps first. The resulting `changes` have the units where they are before the first step.
+ */
+function attemptStepsLast(planner: Planner, given: readonly ClusterChange[]) {
+  const changed = new Map(
+    given.flatMap((change) => (change.kind === 'put-unit' ? [[change.unit.name, change.unit]] : [])),
+  )
+  const stepOf = (unit: string) => changed.get(unit)?.constraints?.move
+  const waiting = [...changed.values()]
+    .filter(({ constraints }) => constraints?.isHeld)
+    .map((unit) => putUnit({ ...unit, constraints: { ...unit.constraints, move: undefined } }))
+  const first = planner.attempt([...given, ...waiting])
+  if (waiting.length === 0) return { attempt: first, changes: given, stepOf }
+  const places = new Map(
+    first.tasks.map(({ kind, unit, machine }) => [unit, kind === 'schedule' ? machine : undefined]),
+  )
+  const settled = [...places].flatMap(([name, machine]) => {
+    const unit = changed.get(name) ?? planner.unitByName(name)
+    return unit === undefined ? [] : putUnit({ ...unit, machine })
+  })
+  const changes = [...given, ...settled]
+  const second = planner.attempt(changes)
+  return { attempt: { ...second, tasks: [...first.tasks, ...second.tasks] }, changes, stepOf }
+}

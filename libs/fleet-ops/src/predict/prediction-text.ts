@@ -1,0 +1,79 @@
+/** The sentences about a prediction that fleetctl and the console share. They name machines by their full ID. */
+import { joinTruncated, pluralize } from '../text.ts'
+import type { PredictedEffect, Prediction } from './prediction.ts'
+import type { predictReboots } from './reboots.ts'
+
+export type Remark = { readonly level: 'error' | 'warning' | 'info'; readonly text: string }
+
+const error = (text: string): Remark => ({ level: 'error', text })
+const warning = (text: string): Remark => ({ level: 'warning', text })
+const info = (text: string): Remark => ({ level: 'info', text })
+
+const namedMax = 3
+const untilReleased = 'until the machines return, or an admin releases it'
+
+export function describeEffect(effect: PredictedEffect): Remark {
+  switch (effect.kind) {
+    case 'store': {
+      const left = `${effect.working} of ${pluralize(effect.voters, 'member')}`
+      if (effect.mayFail > 0) return info(`The store goes on with ${left}, and may lose ${effect.mayFail} more.`)
+      if (effect.mayFail === 0) return warning(`The store goes on with ${left}, and may lose no more.`)
+      return error(
+        `The store would have ${left}, and no quorum. Units on other machines keep running, but nothing can move or be changed.`,
+      )
+    }
+    case 'store-unknown':
+      return error('The members of the store cannot be read, so it may lose its quorum. See: fleetctl store status')
+    case 'no-engine':
+      return error('No machine would be left to lead the engine, so nothing can move.')
+    case 'brake':
+      return warning(
+        `The brake would hold: ${effect.wouldMove} of ${effect.placedUnits} units would move at once, and it allows ${effect.allowed}. They stay ${untilReleased}.`,
+      )
+    case 'brake-holds':
+      return warning(`The brake holds already, and would hold these units too, ${untilReleased}.`)
+    case 'fenced':
+      return error(`Units with AtMostOne=true would stop too: ${joinTruncated(effect.units, namedMax)}.`)
+    case 'global-starts':
+      return info(`The global unit ${effect.unit} would start on ${joinTruncated(effect.machines, namedMax)}.`)
+    case 'global-stops':
+      return warning(`The global unit ${effect.unit} would stop on ${joinTruncated(effect.machines, namedMax)}.`)
+    case 'leader-lost':
+      return info(`${effect.machine} leads the engine; another member takes over first.`)
+    case 'other-version':
+      return warning(
+        `This is the answer of fleetd ${effect.version}. The leader runs ${effect.leaderVersion}, and may decide differently.`,
+      )
+    default:
+      return effect satisfies never
+  }
+}
+
+/** The effects, the budgets that hold moves, and what depends on timing. */
+export function describePrediction({ effects, moves, held, removed }: Prediction): readonly Remark[] {
+  const stepped = moves.flatMap(({ unit, dependsOn }) => (dependsOn === 'steps' ? unit : []))
+  const notes = [
+    stepped.length > 0 &&
+      `${joinTruncated(stepped, namedMax)} may get another machine than shown: a unit with a budget is placed when its turn comes.`,
+    [...moves, ...held].some(({ dependsOn }) => dependsOn === 'order-of-losses') &&
+      'If the engine notices these losses one after another, it may move other units, or choose other machines.',
+    removed.length > 0 &&
+      `Above the count of their group, and removed instead of moved: ${joinTruncated(removed, namedMax)}.`,
+  ]
+  return [...effects.map(describeEffect), ...describeBudgets(held), ...notes.filter((note) => note !== false).map(info)]
+}
+
+const describeBudgets = (held: Prediction['held']): readonly Remark[] =>
+  held
+    .flatMap(({ unit, by }) => {
+      if (by.kind !== 'budget') return []
+      const reason = by.unavailable === undefined ? 'without a spare' : `while ${by.unavailable} is unavailable`
+      return warning(`${unit} cannot leave ${reason}, because of MaxUnavailable=.`)
+    })
+    .slice(0, namedMax)
+
+export const describeReboots = ({ down, held, store }: ReturnType<typeof predictReboots>): readonly Remark[] => [
+  ...(down.length === 0 ? [] : [warning(`Down while their machine reboots: ${joinTruncated(down, 8)}.`)]),
+  ...describeBudgets(held),
+  ...(store === undefined ? [] : [describeEffect(store)]),
+]

@@ -1,0 +1,24 @@
+/** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { compareNames } from '../text.ts'
+import { isQuorumLost, storeEffect } from './losses.ts'
+import { predictMoves } from './predict-moves.ts'
+
+/**
+ * `down`: the units that cannot leave, and are down while their machine reboots. `store`: the worst effect on it.
+ * Only the first `drainsMax` machines are drained, because each costs a pass over all units.
+ */
+export function predictReboots(
+  cluster: ClusterMirror,
+  machineIds: readonly string[],
+  { isForced = false, drainsMax = Infinity } = {},
+) {
+  const drains = machineIds.slice(0, drainsMax).map((id) => predictMoves(cluster, { drained: [id], isForced }))
+  const stores = machineIds.flatMap((id) => storeEffect(cluster, [id]) ?? [])
+  return {
+    moves: drains.flatMap(({ moves }) => moves),
+    held: drains.flatMap(({ held }) => held),
+    down: drains.flatMap(({ unplaced }) => unplaced.map(({ unit }) => unit)).sort(compareNames),
+    store: stores.find(isQuorumLost) ?? stores[0],
+  }
+}
