@@ -20,7 +20,8 @@ it('tells what happened to the instances of a template and to a machine, with ho
   const { stdout } = await fleetctlIn(world, ['events', '--machine', 'm2', '--output', 'json'])
   expect(JSON.parse(stdout)).toContainEqual({
     time: expect.stringMatching(/^2020-01-01T.*Z$/),
-    until: expect.any(String),
+    since: expect.any(String),
+    fact: { kind: 'lost' },
     kind: 'lost',
     unit: null,
     application: null,

@@ -5,6 +5,7 @@
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
 
+export type { EventFact, MoveCause } from './event-fact.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export type { ClusterName } from './name-routes.ts'
 

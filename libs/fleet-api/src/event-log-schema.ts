@@ -1,5 +1,7 @@
 /** The entities of the event log, an extension of fleet's API: what happened to units, applications and machines. */
+
 import * as v from 'valibot'
+import { eventFactSchema } from './event-fact.ts'
 import { machineIdSchema, optionalString, queryString } from './schema.ts'
 import { type DecodedValue, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
@@ -8,18 +10,20 @@ const recordedEvent = wireObject({
   subjectKind: v.picklist(['unit', 'application', 'machine', 'cluster']),
   subject: withOpenApiDescription("The name of the unit or application, the machine's ID, or leader", v.string()),
   application: withOpenApiDescription('The application that owns or last owned the unit', optionalString),
-  kind: withOpenApiDescription('A stable code; programs match on it, not on the text', v.string()),
+  fact: withOpenApiDescription('What happened; programs read this, not the text', eventFactSchema),
   text: withOpenApiDescription('One sentence, with the reason at the time', v.string()),
   machineId: withWireName('machineID', optionalString, 'Where it happened'),
   isOnManyMachines: withWireName('manyMachines', v.optional(v.literal(true)), 'The repeats are of several machines'),
-  user: withOpenApiDescription('Who asked for it', optionalString),
   lastLine: withOpenApiDescription("The last line of the unit's log", optionalString),
   count: withOpenApiDescription('How often it happened; absent for once', v.optional(v.number())),
   lastAtMs: withOpenApiDescription('With count: when it last happened', v.optional(v.number())),
 })
 
-/** Extension: one entry of the event log. Repeats of one kind and text are one entry with a count. */
+/** Extension: one entry of the event log. Repeats of one fact are one entry with a count. */
 export type RecordedEvent = DecodedValue<typeof recordedEvent>
+
+/** The time of an event's latest occurrence, by which events are ordered. */
+export const lastTimeOf = ({ atMs, lastAtMs = atMs }: Pick<RecordedEvent, 'atMs' | 'lastAtMs'>): number => lastAtMs
 
 const wholeNumber = (message: string) =>
   v.optional(withWireConversion(v.pipe(v.string(), v.regex(/^\d{1,15}$/, message)), Number, String))
@@ -31,12 +35,12 @@ export const eventQuery = wireObject({
   sinceMs: withWireName(
     'since',
     wholeNumber('"since" is a time in milliseconds since the Unix epoch'),
-    'Only from this time on',
+    'Only those that last happened at this time or later',
   ),
   untilMs: withWireName(
     'until',
     wholeNumber('"until" is a time in milliseconds since the Unix epoch'),
-    'Only up to this time',
+    'Only those that last happened up to this time',
   ),
   limit: withOpenApiDescription(
     'At most this many of the newest events, plus any with the same timestamp as the oldest of them',
@@ -52,7 +56,7 @@ export const eventQuery = wireObject({
 export type EventQuery = DecodedValue<typeof eventQuery>
 
 export const eventList = wireObject({
-  events: withOpenApiDescription('Oldest first', v.array(recordedEvent)),
+  events: withOpenApiDescription('In the order of their latest occurrence', v.array(recordedEvent)),
   isTruncated: withWireName(
     'truncated',
     v.optional(v.literal(true)),

@@ -25,6 +25,7 @@ export {
   isFleetApiError,
   isTransientError,
 } from './errors.ts'
+export type { EventFact, MoveCause } from './event-fact.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export type { ClusterName } from './name-routes.ts'
 export { hasAgentAcceptedOrder } from './order.ts'

@@ -22,6 +22,9 @@ export {
   type StoreRequest,
   secretBytesMax,
 } from './defaults.ts'
+export { describeEvent, eventSentence } from './describe-event.ts'
+export { eventFactSchema } from './event-fact.ts'
+export { lastTimeOf } from './event-log-schema.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { openApiDocument } from './openapi.ts'

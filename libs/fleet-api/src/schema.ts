@@ -177,6 +177,10 @@ export const agentUnitReportSchema = wireObject({
     v.optional(v.literal(true)),
     'The run still has an earlier text than that of the state: its restart or reload has not happened yet',
   ),
+  lastFailure: withOpenApiDescription(
+    'In a restart loop: why the run before this one ended, if the agent saw that',
+    v.optional(unitReason),
+  ),
   machineText: withOpenApiDescription(
     "The hash of the text that an update gives a global unit on this machine, instead of the unit's own",
     optionalString,
@@ -668,7 +672,7 @@ export const unitLog = wireObject({ lines: v.array(logLine), machineId: withWire
 /** Extension: log lines of a unit on one machine, oldest first. */
 export type FleetLog = DecodedValue<typeof unitLog>
 
-const verdict: Schema<PlacementVerdict> = v.variant('kind', [
+export const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone', 'avoided']) }),
   v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),

@@ -1,5 +1,6 @@
 /** Log lines and metrics of the service: one function per event. `fleetctl events` is in `event-log/`. */
 
+import { describeEvent } from '@cluster/fleet-api/internal'
 import { createStoreOutageLog } from '@cluster/kv/internal'
 import { type Clock, describeError, isClusterError, type LogFields, type Logger, type Meter } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
@@ -217,9 +218,9 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     },
     unitKeptOff: (fields: { unit: string; rule: string }): void =>
       tell('kept off', (all) => log.warn('unit kept off this machine', all), fields),
-    rebootChanged({ machine, kind, text }: RebootEvent): void {
-      reboots.add({ kind })
-      log.info(text, { machine })
+    rebootChanged(event: RebootEvent): void {
+      reboots.add({ kind: event.kind })
+      log.info(describeEvent(event), { machine: event.machine })
     },
     rebootBegins: (fields: { source: string; user: string | undefined }): void =>
       log.info('the machine is cleared, and reboots', fields),

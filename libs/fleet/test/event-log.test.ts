@@ -74,6 +74,29 @@ it('a new leader records the loss of the old one, the moves, and that events may
   ])
 })
 
+it('the newest event of a machine that flaps says whether it is up, also among those of other subjects', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  for (let round = 0; round < 5; round++) {
+    await cluster.put(`a@${round}.service`, sleepServiceText(), 'inactive')
+    await cluster.powerOff(1)
+    await cluster.clock.advance(15_000)
+    expect(await textsOf(cluster, { limit: 1 })).toEqual([expect.stringMatching(/^lost/)])
+    await cluster.powerOn(1)
+    await cluster.clock.advance(3000)
+    expect(await textsOf(cluster, { limit: 1 })).toEqual([expect.stringMatching(/^is back/)])
+  }
+})
+
+it('a unit that Recover= has moved has no failure on its new machine', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  await cluster.put('a.service', sleepServiceText('Recover=move'))
+  await cluster.clock.advance(10_000)
+  cluster.machine(0).systemd.crash('a.service')
+  await cluster.clock.advance(20_000)
+  const { events } = await cluster.client.listEvents({ unit: 'a.service', machineId: machineIdAt(1) })
+  expect(events.map(({ fact }) => fact.kind)).toEqual(['moved', 'ready'])
+})
+
 it('keeps the reason of a wait and of a move as it was at that moment', async () => {
   await using cluster = await startCluster({ size: 2 })
   const label = async (at: number, value: string): Promise<void> => {
@@ -111,10 +134,11 @@ it('counts the crashes of a unit, writes them once a minute, and escapes what it
     await cluster.clock.advance(3000)
   }
   await cluster.clock.advance(60_000)
-  expect(await textsOf(cluster, { unit: 'a.service' })).toContain('restarted by systemd x40')
+  const restarts = (await textsOf(cluster, { unit: 'a.service' })).filter((text) => text.startsWith('restarted'))
+  expect(restarts).toEqual(['restarted by systemd', 'restarted by systemd', 'restarted by systemd x38'])
   expect(writes.times.length).toBeLessThanOrEqual(5)
   const ended = (await cluster.client.listEvents({ unit: 'b.service' })).events.at(-1)
-  expect(ended).toMatchObject({ kind: 'ended', lastLine: expect.stringMatching(/^[ -~]*configuration$/) })
+  expect(ended).toMatchObject({ fact: { kind: 'ended' }, lastLine: expect.stringMatching(/^[ -~]*configuration$/) })
 })
 
 it.each([
@@ -156,7 +180,7 @@ it.each([
   using writes = watchWrites(cluster)
   await cluster.clock.advance(70_000)
   const { events } = await cluster.client.listEvents({ sinceMs })
-  expect(events.filter(({ kind }) => kind !== 'leader')).toEqual([])
+  expect(events.filter(({ fact }) => fact.kind !== 'leader')).toEqual([])
   expect(writes.times).toEqual([])
 })
 
@@ -195,7 +219,7 @@ it('units are placed while the store refuses events; that is logged once, and a 
 it('the leader deletes the events of a unit that has been gone for 14 days, and a value that is no log', async () => {
   await using cluster = await startCluster({ size: 1 })
   const old = JSON.stringify({
-    events: [{ atMs: cluster.clock.nowMs() - 15 * 86_400_000, kind: 'ready', text: 'old' }],
+    events: [{ atMs: cluster.clock.nowMs() - 15 * 86_400_000, fact: { kind: 'replaced', hash: 'old' } }],
   })
   await cluster.store.put(`${eventsPrefix}/unit/a.service`, old)
   await cluster.store.put(`${eventsPrefix}/unit/gone.service`, old)

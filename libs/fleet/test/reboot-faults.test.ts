@@ -24,9 +24,13 @@ it('reboots each machine once, the leader last, within the budgets, and keeps a 
   expect(await world.client.listCordons()).toEqual([{ machineId: world.machine(3).id, drain: false }])
   await world.clock.advance(2000)
   const { events } = await world.client.listEvents({})
-  expect(events.filter(({ kind }) => ['lost', 'brake', 'waits'].includes(kind))).toEqual([])
-  const own = events.filter(({ subject, kind }) => subject === world.machine(1).id && kind.startsWith('reboot'))
-  expect(own.map(({ kind }) => kind)).toEqual(['reboot-leaving', 'reboot-cleared', 'reboot-settling', 'rebooted'])
+  expect(
+    events.filter(({ fact: { kind } }) => ['lost', 'brake', 'waits', 'unplaced', 'step-waits'].includes(kind)),
+  ).toEqual([])
+  const own = events.filter(
+    ({ subject, fact: { kind } }) => subject === world.machine(1).id && kind.startsWith('reboot'),
+  )
+  expect(own.map(({ fact }) => fact.kind)).toEqual(['reboot-leaving', 'reboot-cleared', 'reboot-settling', 'rebooted'])
 })
 
 describe('budgets', () => {

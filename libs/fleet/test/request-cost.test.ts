@@ -215,7 +215,7 @@ describe('stored data', () => {
     for (let unit = 0; unit < 1000; unit++) {
       const events = Array.from(
         { length: 40 },
-        (_, at) => ({ atMs: at * 1000 + unit, kind: 'requested', text: 'start' }) as const,
+        (_, at) => ({ atMs: at * 1000 + unit, fact: { kind: 'requested', action: 'start', user: 'ann' } }) as const,
       )
       await registry.eventLog.swap({ subjectKind: 'unit', subject: `w@${unit}.service` }, undefined, { events }, signal)
     }

@@ -20,6 +20,7 @@ export {
 } from './commit.ts'
 export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
 export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
+export type { RebootEvent } from './facts/reboot-event.ts'
 export { type Blocker, describeWait, type StepWait, type Wait } from './facts/wait.ts'
 export {
   type MemberReport,
@@ -42,7 +43,7 @@ export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText }
 export { planApplication } from './planner/plan-application.ts'
 export { planGroup } from './planner/plan-group.ts'
 export type { Decision, Round, Timers, Write } from './planner/round.ts'
-export { planReboots, type RebootEvent, type RebootObservation, type RebootWrite } from './reboot/plan-reboots.ts'
+export { planReboots, type RebootObservation, type RebootWrite } from './reboot/plan-reboots.ts'
 export type { RebootRequest, RebootSlot, RebootSlots } from './reboot/reboot.ts'
 export type { ObservedStoreMember } from './reboot/store-health.ts'
 export { parseRebootWindow, type RebootWindow } from './reboot/window.ts'

@@ -4,5 +4,7 @@
  * @packageDocumentation
  */
 export { revisionCauseSchema, stepCauseSchema } from './facts/cause.ts'
+export { fact, factUnion } from './facts/fact.ts'
 export { instanceFailureSchema } from './facts/failure.ts'
+export { rebootFacts } from './facts/reboot-event.ts'
 export { stepWaitSchema, waitSchema } from './facts/wait.ts'

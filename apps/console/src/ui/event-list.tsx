@@ -32,7 +32,7 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
               {row.lastLine}
             </code>
           )}
-          {row.repeats && <small>{`${row.repeats.count} times, until ${timeOfDay(row.repeats.lastAtMs)}`}</small>}
+          {row.repeats && <small>{`${row.repeats.count} times since ${timeOfDay(row.repeats.sinceMs)}`}</small>}
         </li>
       ))}
     </ol>

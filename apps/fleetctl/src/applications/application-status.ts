@@ -8,6 +8,7 @@ import {
   membersOf,
   readKnownMachines,
   renderApplicationOutcome,
+  waitsForItself,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { askAbout, forTerminal } from './application-command.ts'
@@ -51,7 +52,7 @@ export async function printApplicationStatus(
       return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
     })
     const waits = groups.flatMap((group) =>
-      group.waitsFor === undefined ? [] : [`${group.name} waits: ${group.waitsFor.message}`],
+      group.waitsFor === undefined || waitsForItself(group) ? [] : [`${group.name} waits: ${group.waitsFor.message}`],
     )
     io.stdout.write(
       renderLines([...forTerminal([heading, ...[...details, ...waits].map((line) => `  ${line}`)], machines), '']),

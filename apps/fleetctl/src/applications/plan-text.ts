@@ -104,7 +104,7 @@ function notesOf(
     ...secrets.map(
       ({ name, before, after }) => `secret ${name}: version ${before === undefined ? '' : `${before} -> `}${after}`,
     ),
-    data && `${sticky} (${data.length === 0 ? 'Sticky=yes' : joinTruncated(data, 3)})`,
+    data && (data.length === 0 ? sticky : `${sticky} (${joinTruncated(data, 3)})`),
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,

@@ -29,7 +29,7 @@ const eventsFlags = {
 export const command = defineFleetCommand({
   usage: '[--machine MACHINE] [--since TIME] [--follow] [NAME]',
   description:
-    'Shows what happened, oldest first, with the reason at the time. Repeats are counted.\n' +
+    'Shows what happened, oldest first, with the reason at the time. Repeats are counted at their latest time.\n' +
     'The cluster keeps the last 40 events of each unit, application and machine, until 14 days after its removal.',
   examples: [
     { line: 'fleetctl events --since yesterday', about: 'What happened last night?' },
@@ -112,25 +112,26 @@ function rowOf(event: RecordedEvent, machines: MachinesById): readonly string[] 
   const { atMs, subjectKind, subject, machineId, isOnManyMachines, lastLine, count, lastAtMs } = event
   const names = { unit: subject, application: `${subject}/`, machine: 'machine', cluster: 'cluster' }
   const where = isOnManyMachines ? 'several' : machineLabel(subjectKind === 'machine' ? subject : machineId, machines)
-  const time = formatLocalTime(atMs)
-  const until = lastAtMs === undefined ? '' : `, until ${formatLocalTime(lastAtMs).replace(time.slice(0, 11), '')}`
-  const details = [lastLine && `; last line: ${lastLine}`, count !== undefined && ` (${count} times${until})`]
+  const time = formatLocalTime(lastAtMs ?? atMs)
+  const since = lastAtMs === undefined ? '' : ` since ${formatLocalTime(atMs).replace(time.slice(0, 11), '')}`
+  const details = [lastLine && `; last line: ${lastLine}`, count !== undefined && ` (${count} times${since})`]
   return [time, names[subjectKind], where, withMachineLabels(event.text, machines) + details.filter(Boolean).join('')]
 }
 
 /** An event for `--output json`. Scripts rely on these keys. */
-function jsonOf({ atMs, lastAtMs = atMs, subjectKind, subject, kind, text, ...event }: RecordedEvent): unknown {
+function jsonOf({ atMs, lastAtMs = atMs, subjectKind, subject, fact, text, ...event }: RecordedEvent): unknown {
   const nameIf = (wanted: typeof subjectKind) => (subjectKind === wanted ? subject : undefined)
   return {
-    time: new Date(atMs).toISOString(),
-    kind,
+    time: new Date(lastAtMs).toISOString(),
+    kind: fact.kind,
+    fact,
     unit: nameIf('unit') ?? null,
     application: nameIf('application') ?? event.application ?? null,
     machine: nameIf('machine') ?? event.machineId ?? null,
     text,
-    user: event.user ?? null,
+    user: 'user' in fact ? fact.user : null,
     lastLine: event.lastLine ?? null,
     count: event.count ?? 1,
-    until: new Date(lastAtMs).toISOString(),
+    since: new Date(atMs).toISOString(),
   }
 }

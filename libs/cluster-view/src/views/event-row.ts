@@ -1,5 +1,7 @@
 /** An entry of the event log as a sentence with a tone. */
-import type { RecordedEvent } from '@cluster/fleet-api/browser'
+
+import type { EventFact, RecordedEvent } from '@cluster/fleet-api/browser'
+import { eventSentence } from '@cluster/fleet-api/internal'
 import type { Cluster } from '../cluster.ts'
 import type { Tone } from '../status.ts'
 import { shortUnitName } from '../text.ts'
@@ -26,70 +28,48 @@ export type EventRow = {
   readonly application: string
   /** The user who made the request. */
   readonly user: string | undefined
+  /** Of its latest occurrence. */
   readonly atMs: number
   /** Whether the time of day is enough to date it, by the server's clock. */
   readonly isRecent: boolean
-  readonly repeats: { readonly count: number; readonly lastAtMs: number } | undefined
+  readonly repeats: { readonly count: number; readonly sinceMs: number } | undefined
 }
 
 const recentMs = 20 * 3_600_000
 
-/** By the kind of an event. Other kinds are `idle`. */
-const tones: ReadonlyMap<string, Tone> = new Map(
-  (
-    [
-      ['failed', ['failed', 'ended', 'lost', 'halted', 'rolling-back']],
-      [
-        'waiting',
-        ['waits', 'not-ready', 'restarted', 'paused', 'rolled-back', 'restored', 'dropped', 'brake', 'reboot-waits'],
-      ],
-      [
-        'progress',
-        ['step', 'draining', 'rolling', 'destroying', 'reboot-leaving', 'reboot-cleared', 'reboot-settling'],
-      ],
-      ['ok', ['ready', 'up', 'done', 'placed', 'moved', 'succeeded', 'brake-ended', 'rebooted']],
-    ] as const
-  ).flatMap(([tone, kinds]) => kinds.map((kind) => [kind, tone] as const)),
-)
-
-/** The kinds whose text needs a verb to follow its subject. */
-const verbs: ReadonlyMap<string, string> = new Map([
-  ...['ready', 'not-ready', 'lost', 'draining'].map((kind) => [kind, 'is '] as const),
-  ...['placed', 'unloaded', 'destroyed', 'restarted', 'cordoned', 'uncordoned'].map((kind) => [kind, 'was '] as const),
-])
+/** The kinds of events by their tone. Other kinds are `idle`. */
+const tones: readonly (readonly [Tone, readonly EventFact['kind'][]])[] = [
+  ['failed', ['failed', 'ended', 'lost', 'halted', 'rolling-back']],
+  ['waiting', ['waits', 'unplaced', 'step-waits', 'reboot-waits', 'paused', 'brake']],
+  ['waiting', ['not-ready', 'restarted', 'rolled-back', 'restored', 'dropped', 'move-dropped']],
+  ['progress', ['step', 'draining', 'rolling', 'destroying', 'reboot-leaving', 'reboot-cleared', 'reboot-settling']],
+  ['ok', ['ready', 'up', 'done', 'placed', 'moved', 'succeeded', 'brake-ended', 'rebooted']],
+]
 
 /** Identifies an entry across its repeats. The key of an entry for several machines is a prefix of those for one. */
 export const eventKey = ({ subjectKind, subject, atMs, text, machineId = '' }: RecordedEvent): string =>
   `${subjectKind} ${subject} ${atMs} ${text} @${machineId}`
 
 export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
-  const { kind, subjectKind, machineId, atMs, count, lastAtMs = atMs } = event
-  const [head = '', ...reasons] = event.text.split(': ')
+  const { fact, subjectKind, machineId, atMs, count, lastAtMs = atMs } = event
+  const [link, head, detail = ''] = eventSentence(fact)
+  const hasVerdicts = fact.kind === 'unplaced' && fact.objections?.length !== 0
+  const [, , brief = detail] = hasVerdicts ? eventSentence({ ...fact, objections: undefined }) : []
   const machine = event.isOnManyMachines ? 'several machines' : machineId && cluster.label(machineId)
-  const hasPlace = machine && subjectKind === 'unit' && !(machineId && head.includes(machineId))
-  const isClause = subjectKind === 'application' ? !kind.startsWith('destroy') : subjectKind === 'cluster'
-  const predicate =
-    kind === 'step'
-      ? ` begins its ${head}`
-      : kind === 'leader'
-        ? ` ${head}`
-        : isClause || ['requested', 'restored'].includes(kind) || head.startsWith('its ') || head === 'reboot'
-          ? `: ${head}`
-          : ` ${verbs.get(kind) ?? ''}${head}`
-  const detail = cluster.withLabels(reasons.join(': '))
+  const hasPlace = machine && subjectKind === 'unit' && fact.kind !== 'moved'
   return {
     key: eventKey(event),
-    tone: tones.get(kind) ?? 'idle',
+    tone: tones.find(([, kinds]) => kinds.includes(fact.kind))?.[0] ?? 'idle',
     subject: subjectOf(event, cluster),
-    text: cluster.withLabels(predicate) + (hasPlace ? ` on ${machine}` : ''),
-    detail,
-    brief: detail.replace(/(?<=no machine can run it) \(.*/s, ''),
+    text: cluster.withLabels(link + (fact.kind === 'unknown' ? event.text : head)) + (hasPlace ? ` on ${machine}` : ''),
+    detail: cluster.withLabels(detail),
+    brief: cluster.withLabels(brief),
     lastLine: event.lastLine,
     application: subjectKind === 'application' ? event.subject : (event.application ?? ''),
-    user: event.user,
-    atMs,
-    isRecent: cluster.nowMs - atMs < recentMs,
-    repeats: count === undefined ? undefined : { count, lastAtMs },
+    user: 'user' in fact ? fact.user : undefined,
+    atMs: lastAtMs,
+    isRecent: cluster.nowMs - lastAtMs < recentMs,
+    repeats: count === undefined ? undefined : { count, sinceMs: atMs },
   }
 }
 

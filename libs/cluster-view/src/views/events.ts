@@ -1,5 +1,7 @@
 /** The event log, newest first: one page of it, which follows new events. */
+
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
+import { lastTimeOf } from '@cluster/fleet-api/internal'
 import { followEvents } from '@cluster/fleet-ops'
 import { compareNames, machineArgument, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
@@ -89,8 +91,11 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
       rows,
       older:
         next === undefined
-          ? unsearched && { untilMs: unsearched.atMs - 1, skip: 0 }
-          : { untilMs: next.atMs, skip: skip + limit - kept.findIndex(({ atMs }) => atMs === next.atMs) },
+          ? unsearched && { untilMs: lastTimeOf(unsearched) - 1, skip: 0 }
+          : {
+              untilMs: lastTimeOf(next),
+              skip: skip + limit - kept.findIndex((each) => lastTimeOf(each) === lastTimeOf(next)),
+            },
       command: commandOf(query, cluster),
     }
   }
@@ -104,12 +109,13 @@ function mergeEvents(known: readonly RecordedEvent[], added: readonly RecordedEv
     // fleetd has turned the last entry of one machine into the count for several.
     const replaced = event.isOnManyMachines && !byKey.has(key) && known.find((each) => eventKey(each).startsWith(key))
     if (replaced) byKey.delete(eventKey(replaced))
+    byKey.delete(key)
     byKey.set(key, event)
   }
   // The order within one millisecond must not depend on the arrival, because a cursor counts in it.
   return [...byKey.values()]
     .reverse()
-    .sort((one, other) => other.atMs - one.atMs || compareNames(one.subject, other.subject))
+    .sort((one, other) => lastTimeOf(other) - lastTimeOf(one) || compareNames(one.subject, other.subject))
 }
 
 /** It does not quote the newest event, because a screen reader announces each change of it. */

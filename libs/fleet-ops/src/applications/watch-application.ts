@@ -242,12 +242,17 @@ function statusChanges(
 /** Every update waits for its members to pass. A wait is news when it outlasts the default of `MinReadySec=`. */
 const briefWaitMs = 7000
 
+/** Whether a single unit waits only for its own readiness, which its status says already. */
+export const waitsForItself = ({ name, waitsFor }: ApplicationStatus['groups'][number]): boolean =>
+  waitsFor?.kind === 'instance' && waitsFor.blocker.unit === name && waitsFor.blocker.state === 'unready'
+
 /** Reports each reason for which a group waits once, when it has lasted. */
 function createLastingWaitFinder() {
   const waits = new Map<string, { readonly reason: string | undefined; readonly dueMs: number }>()
   return (status: ApplicationStatus | undefined, nowMs: number): readonly ApplicationEvent[] =>
-    (status?.groups ?? []).flatMap(({ name: group, waitsFor }) => {
-      const reason = waitsFor?.message
+    (status?.groups ?? []).flatMap((each) => {
+      const group = each.name
+      const reason = waitsForItself(each) ? undefined : each.waitsFor?.message
       const before = waits.get(group)
       if (before === undefined || before.reason !== reason) waits.set(group, { reason, dueMs: nowMs + briefWaitMs })
       if (reason === undefined || before?.reason !== reason || nowMs < before.dueMs) return []

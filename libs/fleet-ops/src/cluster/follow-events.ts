@@ -1,5 +1,7 @@
 /** Follows the event log. */
+
 import { type EventQuery, isTransientError, type RecordedEvent } from '@cluster/fleet-api/browser'
+import { lastTimeOf } from '@cluster/fleet-api/internal'
 import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 
@@ -21,7 +23,7 @@ export async function* followEvents(
     seen.size < seen.add([subjectKind, subject, atMs, text, machineId, count].join(' ')).size
   const first = await fleet.listEvents(query, signal)
   yield first.events.filter(isNew)
-  const sinceMs = first.isTruncated ? first.events[0]?.atMs : query.sinceMs
+  const sinceMs = first.isTruncated ? first.events.map(lastTimeOf)[0] : query.sinceMs
   let after = first.cursor
   while (signal?.aborted !== true) {
     try {

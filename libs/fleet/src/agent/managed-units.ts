@@ -56,6 +56,8 @@ export type UnitSummary = {
   readonly fetch?: AgentUnitReport['fetch']
   /** The required unit whose stop has stopped this one. */
   readonly stoppedWith?: string | undefined
+  /** It counts as launched only because another machine has reported its end. */
+  readonly hasEndedElsewhere?: true | undefined
   /** Changes with every start that systemd accepts. */
   readonly startId: number | undefined
   /** Whether the last call to systemd for this unit has failed. */
@@ -78,6 +80,7 @@ export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefine
   const { activity, startJob, failure, refusal, reload } = unit
   return {
     reload,
+    hasEndedElsewhere: unit.hasEndedElsewhere,
     launchedHash: unitFileHashAtLaunch(unit),
     startId: startJob.kind === 'none' ? undefined : startJob.id,
     hasStepFailed: failure !== undefined || reload?.failure !== undefined,

@@ -68,7 +68,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     summary: UnitSummary | undefined,
     diagnosis: Pick<
       AgentUnitReport,
-      'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports' | 'machineText' | 'timer'
+      'reason' | 'hasEnded' | 'restartLoop' | 'lastFailure' | 'health' | 'ports' | 'machineText' | 'timer'
     >,
     nowMs: number,
   ): UnitState | undefined => {
@@ -93,6 +93,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
       restartLoop: diagnosis.restartLoop,
+      lastFailure: diagnosis.lastFailure,
       restarts: runtime?.restarts || undefined,
       health: diagnosis.health,
       ports: diagnosis.ports,
@@ -154,6 +155,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         reason,
         hasEnded: isOver || undefined,
         restartLoop,
+        lastFailure:
+          restartLoop && history?.failedAtRestarts === (runtime?.restarts ?? 0) - 1 ? history.lastFailure : undefined,
         machineText: machineTextHash(view, unit, machine),
         timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
         ...(runtime && readHealth(unit, runtime)),
@@ -169,7 +172,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       })
       if (check !== undefined) checks.set(unit, check)
       if (check !== undefined) states.set(unit, withStart(state, check.start))
-      else if (stored?.ended === undefined && wasStoppedUnobserved(unit, startInput))
+      else if (stored?.ended === undefined && !summary?.hasEndedElsewhere && wasStoppedUnobserved(startInput))
         states.set(unit, { ...state, report: { ...state.report, reason: unobservedStopReason } })
       else states.set(unit, state)
     }
@@ -195,14 +198,14 @@ function isOutdated(runtime: UnitRuntimeState | undefined, summary: UnitSummary 
 }
 
 /**
- * Whether a service that an earlier fleetd process has started is inactive. systemd forgets the run of an inactive unit
+ * Whether a unit that an earlier fleetd process has started is inactive. systemd forgets the run of an inactive unit
  * while fleetd is away, so it cannot tell why. A oneshot, or a unit with a condition, may be inactive without a stop.
  */
-function wasStoppedUnobserved(unit: string, input: StartOutcomeInput): boolean {
+function wasStoppedUnobserved(input: StartOutcomeInput): boolean {
   const { state, options, isTargetLaunched, launchedHash, startId } = input
   const isAdopted = isTargetLaunched && launchedHash === state.hash && startId === undefined
   const isUnexplained = state.report?.job === undefined && state.report?.reason === undefined
-  if (!isAdopted || !isUnexplained || state.activeState !== 'inactive' || !unit.endsWith('.service')) return false
+  if (!isAdopted || !isUnexplained || state.activeState !== 'inactive') return false
   return !options.some(
     ({ name, value }) => /^(?:Exec)?Condition/.test(name) || (name === 'Type' && value === 'oneshot'),
   )
@@ -210,7 +213,7 @@ function wasStoppedUnobserved(unit: string, input: StartOutcomeInput): boolean {
 
 const unobservedStopReason: UnitFailureReason = {
   kind: 'stopped',
-  text: 'it was stopped on the machine, or has ended, before fleetd was restarted',
+  text: 'it is inactive, and fleetd has not seen how it ended',
   hint: 'start it again',
 }
 

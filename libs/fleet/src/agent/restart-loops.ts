@@ -20,6 +20,8 @@ export type RestartHistory = {
   readonly loopEndsMs?: number | undefined
   /** Why the unit last exited. systemd forgets that when it begins the next run. */
   readonly lastFailure?: UnitFailureReason | undefined
+  /** The count of restarts at which `lastFailure` was seen. */
+  readonly failedAtRestarts?: number | undefined
 }
 
 export type RestartObservation = {
@@ -48,6 +50,7 @@ export function nextRestartHistory(
     lastRestartMs: added > 0 ? nowMs : before.lastRestartMs,
     loopEndsMs: loopEndsMs > nowMs ? loopEndsMs : undefined,
     lastFailure: reason ?? before.lastFailure,
+    failedAtRestarts: reason === undefined ? before.failedAtRestarts : restarts,
   }
 }
 

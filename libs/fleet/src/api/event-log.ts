@@ -1,15 +1,19 @@
 /** `GET events`, an extension of fleet's API: reads the event log. */
+
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
+import { describeEvent, lastTimeOf } from '@cluster/fleet-api/internal'
 import { toRevision } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout/internal'
 import { checkUnitName, parseFleetName } from '@cluster/unit-file/internal'
-import { lastTimeOf } from '../event-log/fold.ts'
 import type { StoredEventLog } from '../registry/event-store.ts'
+import { sanitizeLine } from '../registry/stored-value.ts'
 import { forEachYielding, runYielding } from '../yielding.ts'
 import { agentOnlyDenialMessage } from './access.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
+
+type SelectedEvent = Omit<RecordedEvent, 'text'>
 
 const listedMax = 10_000
 /** How long a request with `after` waits for the first change, and then for further ones. */
@@ -26,8 +30,12 @@ export const listEvents: RouteHandler<'listEvents'> = async (context, { input: q
     after === undefined || after > revision ? undefined : await whileIdle(readChanges(context, after, signal))
   const logs = changes?.logs ?? (await readLogs(context, query, signal))
   const { events, count } = await runYielding(selectNewest(logs, query), signal)
-  const oldestMs = events.at(-(query.limit || listedMax))?.atMs ?? 0
-  const listed = events.filter(({ atMs }) => atMs >= oldestMs)
+  const oldestMs = lastTimeOf(events.at(-(query.limit || listedMax)) ?? { atMs: 0 })
+  const listed: RecordedEvent[] = []
+  const list = (event: SelectedEvent): void => {
+    if (lastTimeOf(event) >= oldestMs) listed.push({ ...event, text: sanitizeLine(describeEvent(event.fact)) })
+  }
+  await runYielding(forEachYielding(events, 1000, list), signal)
   return {
     events: listed,
     isTruncated: listed.length < count || undefined,
@@ -37,8 +45,9 @@ export const listEvents: RouteHandler<'listEvents'> = async (context, { input: q
 
 /** The newest `listedMax` events that match, oldest first, and the count of all that match. No sort has many more. */
 function* selectNewest(logs: readonly StoredEventLog[], query: EventQuery) {
-  const newestOf = (all: RecordedEvent[]) => all.sort((one, other) => one.atMs - other.atMs).slice(-listedMax)
-  let events: RecordedEvent[] = []
+  const newestOf = (all: SelectedEvent[]) =>
+    all.sort((one, other) => lastTimeOf(one) - lastTimeOf(other)).slice(-listedMax)
+  let events: SelectedEvent[] = []
   let count = 0
   const add = (log: StoredEventLog): void => {
     const selected = selectEvents(log, query)
@@ -79,7 +88,7 @@ async function readChanges({ registry, clock }: ApiContext, after: number, signa
   }
 }
 
-function selectEvents(log: StoredEventLog, query: EventQuery): readonly RecordedEvent[] {
+function selectEvents(log: StoredEventLog, query: EventQuery): readonly SelectedEvent[] {
   const { subjectKind, subject, application, events } = log
   const { unit, machineId, sinceMs = 0, untilMs = Infinity } = query
   const owner = subjectKind === 'application' ? subject : application
@@ -87,7 +96,7 @@ function selectEvents(log: StoredEventLog, query: EventQuery): readonly Recorded
   if (query.application !== undefined && owner !== query.application) return []
   const isOfMachine = machineId === undefined || (subjectKind === 'machine' && subject === machineId)
   return events
-    .filter((event) => lastTimeOf(event) >= sinceMs && event.atMs <= untilMs)
-    .filter((event) => isOfMachine || event.machineId === machineId || event.text.includes(machineId))
+    .filter((event) => lastTimeOf(event) >= sinceMs && lastTimeOf(event) <= untilMs)
+    .filter((event) => isOfMachine || event.machineId === machineId || JSON.stringify(event.fact).includes(machineId))
     .map((event) => ({ ...event, subjectKind, subject, application }))
 }

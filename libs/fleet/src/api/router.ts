@@ -176,10 +176,7 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
   const { status } = response
   const user = principalName(caller)
   for (const [subjectKind, subject, action] of status < 400 ? requested : [])
-    options.recordEvent?.(
-      { subjectKind, subject },
-      { atMs, kind: 'requested', text: `${action} requested by ${user}`, user },
-    )
+    options.recordEvent?.({ subjectKind, subject }, { atMs, fact: { kind: 'requested', action, user } })
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
   const isWrite = entry.route.right === 'own-session' ? change !== undefined : entry.route.right !== 'read'
   const mayHaveChanged = isWrite && (status < 400 || status >= 500)

@@ -2,8 +2,10 @@
  * Since when a unit runs, fails or waits. No key holds these times. A change that happens during a watch is timed when
  * it is seen, and for an earlier one the event log is read.
  */
+
+import type { EventFact } from '@cluster/fleet-api'
+import { lastTimeOf } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { lastTimeOf } from '../event-log/fold.ts'
 import type { UnitState } from '../registry/codec.ts'
 import type { StoredEvent } from '../registry/event-codec.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
@@ -69,22 +71,21 @@ export function createUnitTimes() {
   }
 }
 
-const latestOf = (events: readonly StoredEvent[], kinds: readonly string[]): StoredEvent | undefined =>
-  events
-    .filter(({ kind }) => kinds.includes(kind))
-    .sort((one, other) => lastTimeOf(one) - lastTimeOf(other))
-    .at(-1)
+const latestOf = (events: readonly StoredEvent[], kinds: readonly EventFact['kind'][]): StoredEvent | undefined =>
+  events.findLast(({ fact }) => kinds.includes(fact.kind))
 
 function findWaitTime(events: readonly StoredEvent[]): number | undefined {
-  const last = latestOf(events, ['waits', 'placed', 'moved'])
-  return last?.kind === 'waits' && last.machineId === undefined ? lastTimeOf(last) : undefined
+  const last = latestOf(events, ['unplaced', 'placed', 'moved'])
+  return last?.fact.kind === 'unplaced' ? lastTimeOf(last) : undefined
 }
 
 /** The time of the unit's last event on this machine, if that agrees with its state. */
 function findStateTime(events: readonly StoredEvent[], { machine, activeState, report }: UnitState) {
   const here = events.filter(({ machineId, isOnManyMachines }) => machineId === machine || isOnManyMachines)
-  // The log counts the repeats of a failure in its first entry.
+  // The log counts the repeats of a failure in one entry, which keeps the time of the first.
   if (report?.restartLoop !== undefined) return latestOf(here, ['ended', 'failed'])?.atMs
-  const last = latestOf(here, ['ready', 'ended', 'failed', 'stopped', 'waits'])
-  return last !== undefined && (last.kind === 'ready') === (activeState === 'active') ? lastTimeOf(last) : undefined
+  const last = latestOf(here, ['ready', 'ended', 'failed', 'stopped', 'skipped', 'waits'])
+  return last !== undefined && (last.fact.kind === 'ready') === (activeState === 'active')
+    ? lastTimeOf(last)
+    : undefined
 }

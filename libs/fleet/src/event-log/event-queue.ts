@@ -1,6 +1,12 @@
 /** The events that wait to be written, folded by subject, and the order of their writes. Pure; time is an argument. */
-import { type EventLog, type EventSubject, type StoredEvent, sanitizeEventText } from '../registry/event-codec.ts'
-import { findRepeated, foldEvent } from './fold.ts'
+import {
+  type EventLog,
+  type EventSubject,
+  type StoredEvent,
+  sanitizeEventFact,
+  sanitizeEventText,
+} from '../registry/event-codec.ts'
+import { findRepeats, foldEvent } from './fold.ts'
 
 /** The events of one subject that one write adds. */
 export type PendingEvents = EventSubject & EventLog & { readonly dueMs: number }
@@ -13,7 +19,7 @@ const [newsGapMs, repeatGapMs] = [1000, 60_000]
 const subjectsMax = 10_000
 
 /** When thousands of units start at once, these events wait for all others. */
-const isRoutine = ({ subjectKind }: EventSubject, { kind }: StoredEvent): boolean =>
+const isRoutine = ({ subjectKind }: EventSubject, { fact: { kind } }: StoredEvent): boolean =>
   subjectKind === 'unit' && ['requested', 'placed', 'ready'].includes(kind)
 
 const idOf = ({ subjectKind, subject }: EventSubject): string => `${subjectKind}/${subject}`
@@ -34,16 +40,17 @@ export function createEventQueue() {
         dropped += 1
         return
       }
-      const { atMs, text, lastLine, user } = given
+      const { atMs, fact, lastLine } = given
       const event = {
         ...given,
         atMs: Math.floor(atMs),
-        text: sanitizeEventText(text),
+        fact: sanitizeEventFact(fact),
         lastLine: lastLine && sanitizeEventText(lastLine),
-        user: user && sanitizeEventText(user),
       }
       const last = recent.get(id)
-      const allowedMs = last && last.writtenMs + (findRepeated(last.events, event) < 0 ? newsGapMs : repeatGapMs)
+      // A machine cannot flap faster than its key expires, and its newest event must tell whether it is up.
+      const mayWait = subject.subjectKind !== 'machine' && findRepeats(last?.events ?? [], event).isRepeat
+      const allowedMs = last && last.writtenMs + (mayWait ? repeatGapMs : newsGapMs)
       const dueMs = Math.min(before?.dueMs ?? Infinity, Math.max(nowMs + gatherMs, allowedMs ?? nowMs))
       if (queue === urgent) routine.delete(id)
       const application = subject.application ?? before?.application

@@ -68,8 +68,7 @@ export function createEventWriter(context: {
     const next = current?.pending ?? queue.take(clock.monotonicMs())
     if (typeof next === 'number') {
       const count = queue.takeDropped()
-      const text = `${count} events of units are missing: too many came at once`
-      if (count > 0) record(clusterSubject, { atMs: clock.nowMs(), kind: 'dropped', text })
+      if (count > 0) record(clusterSubject, { atMs: clock.nowMs(), fact: { kind: 'dropped', count } })
       return Math.min(idleMs, next - clock.monotonicMs())
     }
     current ??= { pending: next }
@@ -108,4 +107,4 @@ const outageCodes = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer', 'kv/ab
 /** A generous size of a key, for the estimate. */
 const keyBytes = 100
 /** The fields that tell two logs apart, in a fixed order, which decoding does not keep. */
-const fieldsInOrder: (keyof StoredEvent)[] = ['atMs', 'kind', 'count']
+const fieldsInOrder = ['atMs', 'fact', 'kind', 'count']

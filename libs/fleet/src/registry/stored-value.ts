@@ -135,6 +135,7 @@ function sanitizeUnitReport({
   order,
   hasEnded,
   reason,
+  lastFailure,
   restartLoop,
   restarts,
   start,
@@ -160,6 +161,7 @@ function sanitizeUnitReport({
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,
     hasEnded,
     reason: reason && sanitizeReason(reason),
+    lastFailure: lastFailure && briefReason(sanitizeReason(lastFailure)),
     restartLoop: restartLoop && sanitizeReason(restartLoop),
     restarts,
     start: start && {

@@ -6,7 +6,8 @@
 
 import { factKey } from '../facts/fact.ts'
 import { quoteLengthMax } from '../facts/failure.ts'
-import { describeWait, type Wait } from '../facts/wait.ts'
+import type { RebootEvent } from '../facts/reboot-event.ts'
+import { type Wait } from '../facts/wait.ts'
 import type { Round } from '../planner/round.ts'
 import { createUnitChecks, type UnitsByMachine } from './machine-units.ts'
 import {
@@ -37,13 +38,6 @@ export type RebootObservation = RebootQueueInput &
     readonly storeMembers: () => readonly ObservedStoreMember[] | undefined
   }
 
-/** An entry for the event log of a machine. */
-export type RebootEvent = {
-  readonly machine: string
-  readonly kind: `reboot-${RebootSlot['state'] | 'waits' | 'overdue' | 'deferred' | 'cancelled'}` | 'rebooted'
-  readonly text: string
-}
-
 /** A change of the store, conditional on `before`. The caller makes the writes in order, and stops at the first conflict. */
 export type RebootWrite = { readonly events: readonly RebootEvent[] } & (
   | { readonly kind: 'slots'; readonly before: RebootSlots | undefined; readonly after: RebootSlots | undefined }
@@ -53,7 +47,6 @@ export type RebootWrite = { readonly events: readonly RebootEvent[] } & (
 type Context = RebootObservation & {
   readonly round: Round
   readonly units: ReturnType<typeof createUnitChecks>
-  readonly nameOf: (machine: string) => string
 }
 type QueuedWait = NonNullable<RebootSlots['waits']>[number]
 type Candidate = ReturnType<typeof rebootQueue>[number]
@@ -75,8 +68,7 @@ const waitsMax = 32
  * @param round its `timers` belong to this planner alone; it must have seen all steps that the leader has written
  */
 export function planReboots(round: Round, observation: RebootObservation): readonly RebootWrite[] {
-  const nameOf = (machine: string): string => round.cluster.machine(machine).name
-  const context = { ...observation, round, nameOf, units: createUnitChecks(round, observation) }
+  const context = { ...observation, round, units: createUnitChecks(round, observation) }
   const writes = plan(context)
   context.units.keepTimers()
   return writes
@@ -94,7 +86,7 @@ function plan(context: Context): readonly RebootWrite[] {
   const fulfilled = queue.find(({ machine, request }) => hasRebooted(context, machine, request))
   if (fulfilled !== undefined) {
     const { machine, request: before } = fulfilled
-    const events = [{ machine, kind: 'rebooted', text: 'has rebooted without a slot' } as const]
+    const events = [{ machine, kind: 'rebooted', hadSlot: false } as const]
     return [{ kind: 'delete-request', machine, before, events }]
   }
   const candidates = queue.filter(
@@ -116,32 +108,31 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
   const { machine, state } = slot
   const request = requests.get(machine)
   const others = stored?.slots.filter((each) => each !== slot) ?? []
-  const replace = (next: RebootSlot | undefined, ...events: readonly Omit<RebootEvent, 'machine'>[]) =>
+  const replace = (next: RebootSlot | undefined, ...events: readonly RebootEvent[]) =>
     store(
       context,
       { ...stored, slots: (stored?.slots ?? []).flatMap((each) => (each === slot ? (next ?? []) : each)) },
-      events.map((event) => ({ ...event, machine })),
+      events,
     )
   const waiting = (reason: Wait): RebootSlot | readonly RebootWrite[] => {
     const next = { ...slot, waitsFor: reason }
     if (slot.isOverdue || context.round.wallMs - slot.sinceMs < overdueAfterMs) return next
-    const text = `reboot: it has held its slot for 30 minutes: ${describeWait(reason, context.nameOf)}`
-    return replace({ ...next, isOverdue: true }, { kind: 'reboot-overdue', text })
+    return replace({ ...next, isOverdue: true }, { machine, kind: 'reboot-overdue', waitsFor: reason })
   }
 
   // A request for the next boot does not cancel this one.
   if (request === undefined || (request.bootId === slot.bootId && !isSlotOf(slot, request)))
-    return replace(undefined, { kind: 'reboot-cancelled', text: `reboot: its slot is freed in the state ${state}` })
+    return replace(undefined, { machine, kind: 'reboot-cancelled', state })
   if (registered(machine) === undefined) return waiting({ kind: state === 'cleared' ? 'boot' : 'machine-down' })
   if (state !== 'settling' && hasRebooted(context, machine, slot)) {
     const next = { ...slot, state: 'settling', waitsFor: undefined } as const
-    return replace(next, { kind: 'reboot-settling', text: 'reboot: it is back with a new boot ID' })
+    return replace(next, { machine, kind: 'reboot-settling' })
   }
   if (state === 'cleared') return waiting({ kind: request.source === 'fleetlock' ? 'fleetlock' : 'shutdown' })
   if (state === 'settling') {
     const wait = units.settleWait(slot) ?? ownMemberWait(context, machine)
     if (wait !== undefined) return waiting(wait)
-    const done = { machine, kind: 'rebooted', text: 'reboot: done' } as const
+    const done = { machine, kind: 'rebooted', hadSlot: true } as const
     // The request goes first: without its slot, it would look like a reboot that nobody has coordinated.
     return isSlotOf(slot, request)
       ? [{ kind: 'delete-request', machine, before: request, events: [done] }, ...replace(undefined)]
@@ -151,9 +142,13 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
     units.drainWait(machine) ?? brakeWait(context) ?? objection(context, { machine, request }, others, () => true)
   if (wait !== undefined) return waiting(wait)
   const ready = units.readyUnits(machine)
-  const names = ready.map(({ unit }) => unit).join(', ')
-  const text = `reboot: cleared${names === '' ? '' : `; these units stay, and are down meanwhile: ${names}`}`
-  return replace({ ...slot, state: 'cleared', units: ready, waitsFor: undefined }, { kind: 'reboot-cleared', text })
+  const event: RebootEvent = {
+    machine,
+    kind: 'reboot-cleared',
+    units: ready.map(({ unit }) => unit),
+    count: ready.length,
+  }
+  return replace({ ...slot, state: 'cleared', units: ready, waitsFor: undefined }, event)
 }
 
 function ownMemberWait({ storeMembers, requests }: Context, machine: string): Wait | undefined {
@@ -213,8 +208,7 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
     if (reason === undefined) {
       const { bootId, atMs: requestedAtMs, source } = request
       const slot = { machine, state: 'leaving', bootId, requestedAtMs, sinceMs: round.wallMs } as const
-      const text = `reboot: it has a slot, and its units leave (source: ${source})`
-      return store(context, { ...base, slots: [...base.slots, slot] }, [{ machine, kind: 'reboot-leaving', text }])
+      return store(context, { ...base, slots: [...base.slots, slot] }, [{ machine, kind: 'reboot-leaving', source }])
     }
     if (waits.length >= waitsMax && machine !== leader) {
       isAnyLeftOut = true
@@ -222,18 +216,14 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
     }
     waits.push({ machine, waitsFor: reason, sinceMs: before?.sinceMs ?? round.wallMs })
     if (objected !== undefined && factKey(before?.waitsFor) !== factKey(objected))
-      events.push({
-        machine,
-        kind: 'reboot-waits',
-        text: `its reboot waits: ${describeWait(objected, context.nameOf)}`,
-      })
+      events.push({ machine, kind: 'reboot-waits', waitsFor: objected })
   }
   return store(context, { ...base, waits, waitsFor: isAnyLeftOut ? { kind: 'budget-or-store' } : undefined }, events)
 }
 
 /** Only a machine that is up and not cleared ever gives its slot back. */
 function planFullSlots(context: Context, base: RebootSlots, candidates: readonly Candidate[]): readonly RebootWrite[] {
-  const { round, units, registered, nameOf } = context
+  const { round, units, registered } = context
   const { slots, deferred = [] } = base
   const stalled = slots.find(
     ({ machine, state, sinceMs }) =>
@@ -247,9 +237,8 @@ function planFullSlots(context: Context, base: RebootSlots, candidates: readonly
     !deferred.includes(candidate.machine) && objectionToSlot(context, candidate, others) === undefined
   if (stalled !== undefined && clusterWait(context) === undefined && candidates.some(mayGo)) {
     const { machine, waitsFor } = stalled
-    const text = `reboot: it gives its slot back, and goes last: ${waitsFor && describeWait(waitsFor, nameOf)}`
     const after = { slots: others, deferred: [...new Set([...deferred, machine])] }
-    return store(context, after, [{ machine, kind: 'reboot-deferred', text }])
+    return store(context, after, [{ machine, kind: 'reboot-deferred', waitsFor }])
   }
   const machines = slots.slice(0, 5).map(({ machine }) => machine)
   const waitsFor: Wait = { kind: 'slots-taken', machines, count: slots.length }

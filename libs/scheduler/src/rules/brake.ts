@@ -95,11 +95,12 @@ export function applyRescheduleBrake(
 const namedMax = 10
 
 /** Says why units are not moved off lost machines, and what to do about it. It names ten machines at most. */
-export function renderBrakeReason({ lostMachines, wouldMove, moved, allowed, placedUnits }: BrakeReason): string {
+export function renderBrakeReason(reason: BrakeReason, lostCount = reason.lostMachines.length): string {
+  const { lostMachines, wouldMove, moved, allowed, placedUnits } = reason
   const before = moved === 0 ? '' : ` after ${moved} that moved already`
-  const named = lostMachines.length > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines
+  const named = lostCount > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines
   return (
-    `${lostMachines.length} machines vanished at once (${named.join(', ')}): ${wouldMove} units would move${before}, ` +
+    `${lostCount} machines vanished at once (${named.join(', ')}): ${wouldMove} units would move${before}, ` +
     `more than ${allowed} of ${placedUnits}; they stay until the machines return or the brake is released`
   )
 }

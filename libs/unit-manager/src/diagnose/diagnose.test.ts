@@ -579,3 +579,20 @@ describe('a refusal', () => {
     )
   })
 })
+
+const exit = { kind: 'exited', status: 3 } as const
+
+it.each<[Partial<UnitRuntimeState>, string]>([
+  [{ result: 'exit-code', exit }, 'exited with status 3'],
+  [{ result: 'exit-code', exit, job: undefined }, 'exited with status 3'],
+  [{ result: 'success', exit }, 'ended by itself, with status 3'],
+  [{ result: 'success' }, 'ended by itself'],
+  [
+    { result: 'exit-code', exit, activeState: 'failed', subState: 'failed-before-auto-restart' },
+    'exited with status 3; systemd starts it again',
+  ],
+])('between two automatic restarts, claims neither a success nor the start limit: %j', (runtime, text) =>
+  expect(diagnose('web.service', `${web}Restart=always\n`, started('done', runtime))?.text).toBe(
+    `/usr/bin/web ${text}`,
+  ),
+)

@@ -212,13 +212,14 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
 
 function stateReason(subject: Subject): UnitFailureReason | undefined {
   const { activeState, subState, job } = subject.runtime
+  // Between two runs, systemd 254 and later also pass through `dead-before-auto-restart` and `failed-before-auto-restart`.
+  if (subState.includes('auto-restart')) {
+    const why = runReason({ ...subject, runtime: { ...subject.runtime, activeState: 'activating' } })
+    return why && { ...why, text: `${why.text}; systemd starts it again` }
+  }
   switch (classifyActiveState(activeState)) {
     case 'running':
       return job?.kind === 'stop' && job.result === 'failed' ? stopFailedReason(subject) : undefined
-    case 'starting': {
-      const why = subState.startsWith('auto-restart') ? runReason(subject) : undefined
-      return why && { ...why, text: `${why.text}; systemd starts it again` }
-    }
     case 'failed':
       return runReason(subject) ?? reason('refused', 'it has failed', undefined, journalHint(subject.name))
     case 'ended':
@@ -249,7 +250,9 @@ function endReason(subject: Subject): UnitFailureReason | undefined {
   }
   if (unmetCondition !== undefined) return conditionReason(lines, unmetCondition)
   if (job !== undefined && job.result !== 'done') return jobReason(subject, job.result)
-  if (job === undefined) return undefined
+  // Between two automatic restarts, a unit is inactive for an instant, with the result of its failed run.
+  const failure = wasStopped === true ? undefined : runReason(subject)
+  if (failure !== undefined || job === undefined) return failure
   if (wasStopped === true) {
     const needed = lines.find('Requires', 'BindsTo', 'Requisite', 'PartOf')
     return reason('stopped', stoppedThere, needed, 'start it again')
@@ -257,7 +260,8 @@ function endReason(subject: Subject): UnitFailureReason | undefined {
   if (unitTypeOf(name) !== 'service' || typeOfService(lines) === 'oneshot') return undefined
   const { program, line } = commandOf(subject, exit)
   const hint = 'if it daemonizes, tell it to stay in the foreground, or use Type=forking'
-  return reason('ended', `${program} ended by itself, with success`, line, hint)
+  const how = exit?.kind === 'exited' ? `, with ${exit.status === 0 ? 'success' : `status ${exit.status}`}` : ''
+  return reason('ended', `${program} ended by itself${how}`, line, hint)
 }
 
 const stoppedThere =
@@ -328,7 +332,7 @@ function runReason(subject: Subject): UnitFailureReason | undefined {
       const limit = lines.find('MemoryMax', 'MemoryLimit')
       if (limit) return reason('out-of-memory', 'it used more memory than it may', limit, `raise ${limit.key}=`)
       const hint = 'give it a machine with more, or set MemoryMax='
-      return reason('out-of-memory', 'the machine ran out of memory', line, hint)
+      return reason('out-of-memory', 'it was killed for lack of memory', line, hint)
     }
     case 'resources':
       return resourcesReason(subject)
@@ -417,10 +421,10 @@ function meaningOf(path: string, status: number): string | undefined {
 }
 
 const conventionalStatuses: Readonly<Record<number, string>> = {
-  64: 'it was called with invalid arguments',
-  69: 'a service that it needs is unavailable',
-  77: 'it lacks rights',
-  78: 'its configuration is wrong',
+  64: 'by convention, it was called with invalid arguments',
+  69: 'by convention, a service that it needs is unavailable',
+  77: 'by convention, it lacks rights',
+  78: 'by convention, its configuration is wrong',
   126: 'a command in it cannot be executed',
   127: 'a command in it is not on this machine',
 }

@@ -129,7 +129,7 @@ const Row = ({ row }: { readonly row: EventRow }) => (
     <span>
       <EventSubject subject={row.subject} />
       {row.text}
-      {row.repeats && <span className="chip">{`${row.repeats.count} times, until ${time(row.repeats.lastAtMs)}`}</span>}
+      {row.repeats && <span className="chip">{`${row.repeats.count} times since ${time(row.repeats.sinceMs)}`}</span>}
       {row.detail && <span className="event-detail">{row.detail}</span>}
       {row.lastLine && <code>{row.lastLine}</code>}
     </span>

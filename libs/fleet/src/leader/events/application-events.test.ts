@@ -1,3 +1,4 @@
+import { describeEvent } from '@cluster/fleet-api/internal'
 import type { Application, ApplicationState, RevisionRecord } from '@cluster/rollout'
 import { expect, it } from 'vitest'
 import { deriveApplicationEvents } from './application-events.ts'
@@ -21,7 +22,7 @@ it('tells who committed each revision, each state, and a failure once', () => {
     undefined,
   ]
   const events = values.slice(1).flatMap((after, index) => deriveApplicationEvents(values[index], after))
-  expect(events.map(({ text }) => text)).toEqual([
+  expect(events.map(({ fact }) => describeEvent(fact))).toEqual([
     'revision 1 by anna: apply',
     'revision 1 is done',
     'revision 2 by ben: apply',

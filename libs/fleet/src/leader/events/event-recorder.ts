@@ -2,10 +2,10 @@
  * The leader's part of the event log: it derives events from each change of its view, explains units that wait, and
  * deletes old logs. It only queues events, so a slow store delays neither this loop nor the engine.
  */
+
 import { createTrigger, groupBy } from '@cluster/prelude/internal'
 import type { EngineTask, Planner } from '@cluster/scheduler'
-import { describeTaskReason } from '@cluster/scheduler'
-import { createPlannerYielding, verdictText } from '@cluster/scheduler/internal'
+import { createPlannerYielding } from '@cluster/scheduler/internal'
 import { eventWritePauseMs } from '../../event-log/event-writer.ts'
 import { resyncOf } from '../../observed-cluster.ts'
 import { runReconcileLoop } from '../../reconcile-loop.ts'
@@ -14,8 +14,10 @@ import { clusterSubject, eventLimits } from '../../registry/event-codec.ts'
 import { forEachYielding, runYielding } from '../../yielding.ts'
 import type { CandidateContext, LeaderContext, LeaderLoop } from '../context.ts'
 import { schedulableClusterState } from '../placement/incremental-plan.ts'
-import { createEventTracker, type Observation } from './event-tracker.ts'
+import { createEventTracker } from './event-tracker.ts'
+import type { Observation } from './observation.ts'
 import { planRetention } from './retention.ts'
+import type { Objections } from './unit-events.ts'
 
 /** A unit without a machine counts as waiting after this time. Usually the engine places it long before. */
 const waitGraceMs = 2000
@@ -38,8 +40,7 @@ export function startEventRecorder(context: CandidateContext, first: ClusterView
   const backlog: Observation[] = [baseline, baseline]
   let explainFromMs = 0
 
-  const text = 'became the leader: events of the last minute may be missing'
-  eventWriter.record(clusterSubject, { atMs: baseline.atMs, kind: 'leader', text, machineId: here.machine })
+  eventWriter.record(clusterSubject, { atMs: baseline.atMs, fact: { kind: 'leader' }, machineId: here.machine })
   observed.onChange((change, view) => {
     backlog.push({ ...change, view, atMs: clock.nowMs() })
     trigger.notify()
@@ -56,10 +57,10 @@ export function startEventRecorder(context: CandidateContext, first: ClusterView
       const state = schedulableClusterState(view, tracker.missingMachines())
       const planner = await runYielding(createPlannerYielding(state, policy))
       let reasons = 0
-      const why = (unit: string) => (reasons++ < reasonsMax ? whyUnplaced(planner, unit) : 'no machine can run it')
+      const why = (unit: string) => (reasons++ < reasonsMax ? whyUnplaced(planner, unit) : undefined)
       await runYielding(
         forEachYielding(due, 16, ([unit]) =>
-          tracker.explainWait(view, unit, planner.isUnplaced(unit) ? why(unit) : undefined),
+          tracker.explainWait(view, unit, planner.isUnplaced(unit) ? why(unit) : 'fits'),
         ),
       )
     }
@@ -80,21 +81,17 @@ export function startEventRecorder(context: CandidateContext, first: ClusterView
     done: runReconcileLoop({ trigger, round, onFailure: events.eventNotWritten, random }, signal),
     onTask({ kind, unit, reason }: EngineTask): void {
       eventWriter.giveWay()
-      if (kind === 'unschedule')
-        tracker.evicted(unit, reason.kind === 'unable' ? verdictText(reason.verdict) : describeTaskReason(reason))
+      if (kind === 'unschedule') tracker.evicted(unit, reason)
     },
   }
 }
 
 /** The objections of the machines to a unit, the most frequent first. */
-function whyUnplaced(planner: Planner, unit: string): string {
-  const byText = groupBy(planner.ableToRun(unit), ({ verdict }) => verdictText(verdict))
-  const objections = [...byText]
-    .sort(([, one], [, other]) => other.length - one.length)
+const whyUnplaced = (planner: Planner, unit: string): Objections =>
+  [...groupBy(planner.ableToRun(unit), ({ verdict }) => JSON.stringify(verdict)).values()]
+    .sort((one, other) => other.length - one.length)
     .slice(0, 3)
-    .map(([text, all]) => `${all.length === 1 ? all[0]?.machine : `${all.length} machines`}: ${text}`)
-  return objections.length === 0 ? 'no machine takes units' : `no machine can run it (${objections.join('; ')})`
-}
+    .flatMap((all) => all.slice(0, 1).map((first) => ({ ...first, count: all.length })))
 
 /** Creates the loop that deletes old logs: every hour, and earlier if the leader's writes approach the size limit. */
 export function createEventRetention({ eventWriter, events, clock }: CandidateContext): LeaderLoop {

@@ -16,7 +16,7 @@ const view = createClusterViewReader(keyspace).read(
 const logOf = (subject: string, atMs: number, sizeBytes = 100): StoredEventLog => ({
   subjectKind: 'unit',
   subject,
-  events: [{ atMs, kind: 'ready', text: '' }],
+  events: [{ atMs, fact: { kind: 'ready' } }],
   revision,
   sizeBytes,
 })

@@ -1,4 +1,5 @@
 import type { AgentUnitReport } from '@cluster/fleet-api'
+import { describeEvent } from '@cluster/fleet-api/internal'
 import { expect, it } from 'vitest'
 import { deriveRunEvents, type RunMemory } from './run-events.ts'
 
@@ -17,7 +18,7 @@ function textsOf(specs: readonly Spec[]): readonly string[] {
       report,
     })
     memory = derived.memory
-    return derived.events.map(({ text }) => text)
+    return derived.events.map(({ fact }) => describeEvent(fact))
   })
 }
 
@@ -65,11 +66,20 @@ it.each<readonly [string, readonly Spec[], readonly string[]]>([
     [['inactive', { job: { kind: 'start', result: 'running' }, reason: { kind: 'at-most-one', text: 'waits until' } }]],
     ['waits until'],
   ],
+  ['a unit that has failed on its last machine', [['inactive', { reason, hasEnded: true }]], []],
+  [
+    'a restart loop, of which the agent has seen only the first end',
+    [
+      ['active', { invocation: '2', restarts: 1, lastFailure: reason }],
+      ['active', { invocation: '3', restarts: 2 }],
+    ],
+    ['ended: status 7', 'restarted by systemd', 'ready', 'restarted by systemd', 'ready again'],
+  ],
   ['a unit that cannot be loaded', [['inactive', { reason }]], ['failed: status 7']],
 ])('%s', (_, specs, texts) => expect(textsOf(specs)).toEqual(texts))
 
 it('a stop in a shutdown is no failure', () => {
   const report = { invocation: '1', reason: { kind: 'stopped' as const, text: 'it was stopped on the machine' } }
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', machine: 'm', hash: '', report }
-  expect(deriveRunEvents(undefined, state, true).events).toEqual([{ kind: 'stopped', text: 'stopped by the shutdown' }])
+  expect(deriveRunEvents(undefined, state, true).events).toEqual([{ fact: { kind: 'stopped', isShutdown: true } }])
 })

@@ -1,11 +1,9 @@
 /** Derives events from the states that one machine publishes for one unit. Pure. */
-import { unitStatusOf } from '@cluster/fleet-api/browser'
+
+import { isUnitRunning, type UnitFailureReason, unitStatusOf } from '@cluster/fleet-api/browser'
 import { hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../../registry/codec.ts'
-import type { StoredEvent } from '../../registry/event-codec.ts'
-
-/** An event without its time. */
-export type DerivedEvent = Omit<StoredEvent, 'atMs'>
+import type { DerivedEvent } from './observation.ts'
 
 /** What the leader remembers of a unit on one machine. It outlasts a state that expires in an outage of the store. */
 export type RunMemory = {
@@ -18,7 +16,7 @@ export type RunMemory = {
 /** The events between what the leader remembers and a new state, and what it remembers then. */
 export function deriveRunEvents(before: RunMemory | undefined, state: UnitState, isShuttingDown = false) {
   const { activeState, subState, report = {} } = state
-  const { invocation, reason, health, restarts = 0, restartLoop, job } = report
+  const { invocation, reason, health, restarts = 0, lastFailure, job } = report
   const earlier = before?.state.report ?? {}
   const isNewRun = invocation !== earlier.invocation
   const events: DerivedEvent[] = []
@@ -26,19 +24,14 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
 
   const addedRestarts = restarts - (earlier.restarts ?? 0)
   if (addedRestarts > 0) {
-    // The end of a run can be too short for a state of its own. Its reason is then only in the text of the loop.
-    const isEndKnown = reported !== undefined && reported.invocation === earlier.invocation
-    const cause = isEndKnown || reason !== undefined ? undefined : restartLoop?.text.split('; last, ')[1]
-    if (cause !== undefined) events.push({ kind: 'ended', text: `ended: ${cause}` })
-    events.push({
-      kind: 'restarted',
-      text: 'restarted by systemd',
-      count: addedRestarts > 1 ? addedRestarts : undefined,
-    })
+    // The end of a run can be too short for a state of its own.
+    const isEndKnown = reason !== undefined || (reported !== undefined && reported.invocation === earlier.invocation)
+    if (lastFailure !== undefined && !isEndKnown) events.push({ fact: { kind: 'ended', reason: brief(lastFailure) } })
+    events.push({ fact: { kind: 'restarted' }, count: addedRestarts > 1 ? addedRestarts : undefined })
   }
 
   const isDown = hasEnded(activeState) || subState.startsWith('auto-restart')
-  const isUp = activeState === 'active' || activeState === 'reloading'
+  const isUp = isUnitRunning(state)
   const isReported = reported !== undefined && reported.invocation === invocation
   // While a unit starts again, its state still has the reason of the run before.
   const isOwnReason = isDown || (isUp && job !== undefined && !['done', 'running'].includes(job.result))
@@ -49,31 +42,35 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
   ) {
     // The agent postpones the start. Every move has the two short waits that are left out.
     const isNews = reason.text !== earlier.reason?.text && !['still-elsewhere', 'comes-along'].includes(reason.kind)
-    if (isNews) events.push({ kind: 'waits', text: reason.text })
+    if (isNews) events.push({ fact: { kind: 'waits', reason: brief(reason) } })
   } else if (reason !== undefined && isOwnReason && !(isReported && reported?.text === reason.text)) {
-    const kind = isDown && invocation !== undefined ? 'ended' : 'failed'
-    if (isShuttingDown && reason.kind === 'stopped') events.push({ kind: 'stopped', text: 'stopped by the shutdown' })
-    else events.push({ kind, text: `${kind}: ${reason.text}`, lastLine: reason.log?.at(-1) })
+    const hasRun = isDown && (invocation !== undefined || reason.kind === 'stopped')
+    const kind = reason.kind === 'condition' ? 'skipped' : hasRun ? 'ended' : 'failed'
+    // A unit that has ended on one machine brings the reason to its next one, where nothing has happened.
+    const isInherited = report.hasEnded === true && invocation === undefined && job === undefined
+    if (isShuttingDown && reason.kind === 'stopped') events.push({ fact: { kind: 'stopped', isShutdown: true } })
+    else if (!isInherited) events.push({ fact: { kind, reason: brief(reason) }, lastLine: reason.log?.at(-1) })
     reported = { invocation, text: reason.text }
   } else if (reason === undefined && isDown && !isReported && job?.result !== 'running') {
     const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
     const isStop = report.hasEnded !== true && (job?.kind === 'stop' || state.report === undefined)
     if (wasRunning || (isNewRun && invocation !== undefined)) {
-      if (activeState === 'failed') events.push({ kind: 'ended', text: 'ended: failed' })
-      else
-        events.push(isStop ? { kind: 'stopped', text: 'stopped' } : { kind: 'succeeded', text: 'ended with success' })
+      events.push({ fact: { kind: activeState === 'failed' ? 'failed' : isStop ? 'stopped' : 'succeeded' } })
       reported = invocation === undefined ? undefined : { invocation, text: undefined }
     }
   }
 
-  if (isUp && unitStatusOf({ state }).isServing) {
+  if (unitStatusOf({ state }).isServing) {
     const isNews = before === undefined || isNewRun || !unitStatusOf(before).isServing
-    if (isNews) events.push({ kind: 'ready', text: wasEverReady ? 'ready again' : 'ready' })
+    if (isNews) events.push({ fact: { kind: 'ready', isAgain: wasEverReady || undefined } })
     wasEverReady = true
   } else if (isUp && health?.status === 'failing') {
     const isNews = isNewRun || earlier.health?.status !== 'failing' || earlier.health.text !== health.text
-    if (isNews) events.push({ kind: 'not-ready', text: `not ready: ${health.text ?? 'its health check fails'}` })
+    const check = health.text === undefined ? undefined : ({ kind: 'not-ready', text: health.text } as const)
+    if (isNews) events.push({ fact: { kind: 'not-ready', reason: check } })
   }
   const memory: RunMemory = { state, wasEverReady, reported }
   return { events, memory }
 }
+
+const brief = ({ kind, text }: UnitFailureReason): UnitFailureReason => ({ kind, text })

@@ -63,9 +63,9 @@ export function createRebootCoordinator(leader: LeaderContext) {
       // What was known of the store before a machine's change of state must not decide the next one.
       if (write.events.some(({ kind }) => kind !== 'reboot-waits')) [answer, asking] = [undefined, undefined]
       if ((await registry.reboots.execute(write, signal)) === undefined) break
-      for (const { machine, ...event } of write.events) {
-        events.rebootChanged({ machine, ...event })
-        eventWriter.record({ subjectKind: 'machine', subject: machine }, { atMs: clock.nowMs(), ...event })
+      for (const { machine, ...fact } of write.events) {
+        events.rebootChanged({ machine, ...fact })
+        eventWriter.record({ subjectKind: 'machine', subject: machine }, { atMs: clock.nowMs(), fact })
       }
     }
     return rebootSlots.size > 0 || writes?.length !== 0 ? replanMs : never

@@ -118,10 +118,9 @@ function createValueCollector({ registry, observed, events, eventWriter, clock }
     await deleteVersions(registry.secrets, application, doomed)
     for (const { name, version } of doomed) {
       events.secretDeleted({ application, secret: name, version })
-      const text = `version ${version} of the secret ${name} is deleted: no revision in use names it`
       eventWriter.record(
         { subjectKind: 'application', subject: application },
-        { atMs: clock.nowMs(), kind: 'secret-deleted', text },
+        { atMs: clock.nowMs(), fact: { kind: 'secret-deleted', name, version } },
       )
     }
     // The view may lag behind the application's key. In any other state, the next change of that key wakes the loop.
