@@ -244,7 +244,7 @@ describe('why', () => {
     await fleetctlIn(world, ['start', '--no-block', 'a'])
     await advance(world)
     expect((await fleetctlIn(world, ['why', 'a'])).stdout).toContain(
-      'systemd says inactive (dead): systemd refuses the unit file: Service has no ExecStart=',
+      'systemd says inactive (dead); failed: systemd refuses the unit file: Service has no ExecStart=',
     )
   })
 

@@ -97,3 +97,33 @@ it('list-units shows no readiness for units that are only loaded', async () => {
   expect(await list('--fields=unit', '--state=not-ready')).toBe('plain.service\n')
   expect(JSON.parse(await list('web@1', '--output=json'))).toMatchObject([{ ready: false, health: null }])
 })
+
+it('no command counts an instance as ready between two crashes', async () => {
+  const world = await worldWith({
+    'shop/web@.service': service('Restart=always', '[X-Fleet]', 'Replicas=2', 'Recover=no'),
+  })
+  await fleetctlIn(world, ['apply', '--yes', 'shop/'])
+  for (let crash = 0; crash < 3; crash++) {
+    for (const index of world.cluster.runsOn('web@1.service'))
+      world.cluster.machine(index).systemd.crash('web@1.service')
+    await advance(world, 2500)
+  }
+  const json = async (...args: string[]) => JSON.parse((await fleetctlIn(world, [...args, '--output', 'json'])).stdout)
+  expect(await fleetctlIn(world, ['status', 'shop/'])).toMatchObject({
+    exit: 1,
+    stdout: expect.stringMatching(/1 of 2 ready.*keeps restarting/s),
+  })
+  expect(await json('list-apps')).toMatchObject([{ ready: 1 }])
+  expect(await json('list-units')).toMatchObject([{ status: 'restarting', ready: false }, { ready: true }])
+  expect(await json('status', 'web@1')).toMatchObject([{ kind: 'restarting', isReady: false, isServing: true }])
+})
+
+it('apply prints each state of a crash loop once, and no unit that waits for itself', async () => {
+  const text = '[Service]\nExecStart=/bin/dies\nRestart=always\nRestartSec=5\n'
+  const world = await worldWith({ 'shop/web.service': text })
+  const { stdout } = await fleetctlIn(world, ['apply', '--yes', 'shop/'])
+  const lines = stdout.split('\n').filter((line) => line.startsWith('web.service on'))
+  expect(lines.filter((line) => line.includes('keeps restarting'))).toHaveLength(1)
+  expect(lines).toEqual([...new Set(lines)])
+  expect(stdout).not.toContain('web.service waits')
+})

@@ -607,6 +607,25 @@ async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string, file
   return lines.map(({ message, fields }) => `${message} ${JSON.stringify(fields)}`).join('\n')
 }
 
+/** `why UNIT` must have every problem that `status` has for the unit, and the same statuses as `status UNIT`. */
+async function expectReasonsInWhy(faulty: FaultyCluster): Promise<void> {
+  const output = async (...args: string[]) => (await faulty.fleetctlOn(0, args)).stdout
+  const words = (text: string): string =>
+    text.replaceAll(/\s+/g, ' ').replaceAll(/[\da-f]{32}|[\da-f]{8}\.{3}|\bm\d\b/g, 'M')
+  for (const problem of await readProblems(faulty)) {
+    const [unit] = problem.code === 'stale' ? problem.units : [problem.about]
+    if (!unit?.endsWith('.service')) continue
+    const text = words(await output('why', unit))
+    const { states, troubles } = JSON.parse(await output('why', unit, '--output', 'json'))
+    if (problem.code !== 'stale') expect(troubles).toContainEqual(expect.objectContaining({ code: problem.code }))
+    if (problem.code === 'apart-from-data') expect(text).toContain(words(problem.message))
+    if ('reason' in problem && problem.reason) expect(text).toContain(words(problem.reason.text))
+    for (const { kind, message } of states) if (kind !== 'running') expect(text).toContain(words(message))
+    if (problem.code !== 'stray')
+      expect(JSON.parse(await output('status', unit, '--output', 'json'))).toEqual(expect.arrayContaining(states))
+  }
+}
+
 const cases = problemKinds.flatMap((kind) => scenarios[kind].map((scenario) => ({ kind, ...scenario })))
 
 it.each(cases)('status reports $kind when $when, and its remedy helps', async ({ kind, ...scenario }) => {
@@ -617,6 +636,7 @@ it.each(cases)('status reports $kind when $when, and its remedy helps', async ({
   const printed = stdout.split('\n\n').find((paragraph) => scenario.says.test(paragraph))
   expect([exit, printed], stdout).toEqual([1, expect.stringContaining('\n  -> ')])
   expect((await readProblems(faulty)).map((problem) => problem.kind)).toContain(kind)
+  await expectReasonsInWhy(faulty)
   if ('typedIn' in scenario) {
     const test = readFileSync(new URL(`../../../tools/lab/${scenario.typedIn}`, import.meta.url), 'utf8')
     return expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
@@ -641,13 +661,6 @@ it.each([
   certifyAll(faulty, differences)
   await faulty.cluster.clock.advance(2000)
   expect(await readProblems(faulty)).toEqual([])
-})
-
-it('why says that a unit keeps restarting, also while it is active', async () => {
-  await using faulty = await openFaultyCluster()
-  await scenarios.restarting.at(-1)?.cause(faulty)
-  const { stdout } = await faulty.fleetctlOn(0, ['why', 'web.service'])
-  expect(stdout).toContain('systemd says active (running): systemd has restarted it 3 times')
 })
 
 it('docs/operating.md explains every kind of problem', () => {

@@ -20,8 +20,7 @@ import type { OpsContext } from './context.ts'
 import type { DrainResult } from './effects/drain.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
-import { explainUnit } from './explain/explain-unit.ts'
-import type { PlacementDiagnosis } from './explain/why.ts'
+import { explainUnit, type UnitExplanation } from './explain/explain-unit.ts'
 import { createMemoryFileReader } from './files/read-unit-files.ts'
 import { isGlobPattern } from './files/unit-argument.ts'
 import { storedUnitSource } from './files/unit-source.ts'
@@ -93,7 +92,7 @@ export type FleetOps = {
   /** The health of the store, the machines and the units, with a list of problems, as `fleetctl status` shows it. */
   readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
   /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
-  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<PlacementDiagnosis>
+  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<UnitExplanation>
   /** Predicts what a change would cause, without making it. Check `isSafe`. */
   readonly whatIf: (
     question: Exclude<WhatIfQuestion, { kind: 'lose-sets' }>,

@@ -37,6 +37,7 @@ export type {
   StopEvent,
   SubmitEvent,
 } from './events.ts'
+export type { UnitExplanation } from './explain/explain-unit.ts'
 export type { MachinePlacementReason, PlacementReasonGroup } from './explain/machine-reasons.ts'
 export type { UnprotectedUnit } from './explain/unit-data.ts'
 export {

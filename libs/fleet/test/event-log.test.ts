@@ -114,7 +114,7 @@ it('keeps the reason of a wait and of a move as it was at that moment', async ()
   expect(await textsOf(cluster, { unit: 'a.service' })).toEqual(
     expect.arrayContaining([
       'waits: no machine can run it (2 machines: metadata disk=ssd is required, the machine has no disk)',
-      'moved from m0 to m1: local Machine metadata insufficient',
+      'moved from m0 to m1: metadata disk=ssd is required, the machine has disk=hdd',
     ]),
   )
 })

@@ -45,6 +45,8 @@ export type GroupSteps = {
   readonly waitsFor?: StepWait | undefined
   /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
   readonly spares?: readonly string[] | undefined
+  /** Those of `spares` that stand in for an instance, or have done so, with their companions. The others are leaving. */
+  readonly standIns?: readonly string[] | undefined
   /** When the newest of `spares` was created, in milliseconds since the Unix epoch. */
   readonly spareCreatedAtMs?: number | undefined
   readonly recoveries?: readonly Recovery[] | undefined

@@ -209,7 +209,7 @@ function memberChangeText(member: ApplicationMember, before: ApplicationMember |
   if (reason === undefined && (kind === 'outdated' || (kind === 'stopped' && step !== undefined))) return undefined
   if (kind === 'not-loaded') return 'starting'
   // The reason of a restart loop changes with each restart.
-  if (kind === 'restarting' && before?.status.kind === kind) return undefined
+  if (kind === 'restarting' && before?.status.kind === kind && before.status.reason !== undefined) return undefined
   if (!isReady || !isHealthyStatus(status)) return describeUnitStatus(status)
   // At the first look, a member whose step has just begun still serves with its old text.
   if (before === undefined && step !== undefined && role !== 'spare') return undefined

@@ -4,7 +4,7 @@
  */
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
-import { type FleetSnapshot, type PlacementDiagnosis } from '@cluster/fleet-ops'
+import type { FleetSnapshot, PlacementDiagnosis, UnitExplanation } from '@cluster/fleet-ops'
 import {
   expandPlacementReasons,
   explainUnit,
@@ -13,7 +13,6 @@ import {
   machineIdAndAddress,
   parseName,
   requireOneUnit,
-  statesForUnit,
   submissionErrorLines,
   unknownNameError,
 } from '@cluster/fleet-ops/internal'
@@ -22,6 +21,7 @@ import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { unitStatusJson } from '../print/readiness.ts'
 import { detectTextStyle, type TextStyle } from '../print/text-style.ts'
 import { renderUnitExplanation, replaceMachineIdsByLabels } from '../print/why-report.ts'
 
@@ -65,7 +65,7 @@ export const command = defineFleetCommand({
     if (flags.output === 'json') printJson(context.io, jsonOf(shown, snapshot))
     else if (flags.output === 'plain')
       printPlain(context, replaceMachineIdsByLabels(listed, machines, flags.full), style)
-    else context.io.stdout.write(renderUnitExplanation(listed, statesForUnit(snapshot, shown.unit), style))
+    else context.io.stdout.write(renderUnitExplanation(listed, style))
     return exitCodes.done
   },
 })
@@ -79,7 +79,7 @@ function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { mac
 }
 
 const jsonOf = (
-  { unit, isSubmitted, situation, lines, machineId, reasons, remedies }: PlacementDiagnosis,
+  { unit, isSubmitted, situation, lines, machineId, reasons, remedies, statuses, problems }: UnitExplanation,
   snapshot: FleetSnapshot,
 ): unknown => ({
   unit,
@@ -97,11 +97,6 @@ const jsonOf = (
     otherFailures: (reason.otherFailures ?? []).map(({ rule, text, line }) => ({ rule, text, place: line ?? null })),
   })),
   remedies: remedies ?? null,
-  states: statesForUnit(snapshot, unit).map((state) => ({
-    machine: state.machineId,
-    load: state.loadState,
-    active: state.activeState,
-    sub: state.subState,
-    reason: state.report?.reason ?? null,
-  })),
+  states: statuses.filter(({ machineId }) => machineId !== undefined).map(unitStatusJson),
+  troubles: problems,
 })

@@ -10,7 +10,6 @@ import {
   hasRestartJobFailed,
   primaryUnitState,
   renderFailureReasons,
-  statesForUnit,
   targetStateByVerb,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
@@ -132,13 +131,7 @@ function printUnschedulable(
   context: FleetContext,
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
-  context.io.stderr.write(
-    renderUnitExplanation(
-      answer,
-      statesForUnit(snapshot, unit),
-      detectTextStyle(context, 'stderr', snapshot.knownMachines),
-    ),
-  )
+  context.io.stderr.write(renderUnitExplanation(answer, detectTextStyle(context, 'stderr', snapshot.knownMachines)))
   if (!isGlobal)
     printStderr(context, `It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`)
 }

@@ -1,9 +1,17 @@
 /** Formats the answer of `fleetctl why` as text. */
 
 import { wrapText } from '@cluster/cli'
-import type { FleetUnitState } from '@cluster/fleet-api'
-import type { MachinePlacementReason, MachinesById, PlacementDiagnosis, VerifiedPlacementFix } from '@cluster/fleet-ops'
+import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api'
+import type {
+  MachinePlacementReason,
+  MachinesById,
+  PlacementDiagnosis,
+  UnitExplanation,
+  UnitHealth,
+  VerifiedPlacementFix,
+} from '@cluster/fleet-ops'
 import {
+  deriveUnitFailureReason,
   groupPlacementReasons,
   joinTruncated,
   machineLabel,
@@ -32,28 +40,36 @@ export function replaceMachineIdsByLabels(
 }
 
 /** Formats the summary, the unit's current states, why each machine can or cannot run it, and what would help. */
-export function renderUnitExplanation(
-  answer: PlacementDiagnosis,
-  states: readonly FleetUnitState[],
-  style: TextStyle,
-): string {
+export function renderUnitExplanation(answer: PlacementDiagnosis & Partial<UnitExplanation>, style: TextStyle): string {
   const { machines, paint, full, all, width } = style
   const { summary, reasons, machineId, remedies, source } = replaceMachineIdsByLabels(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
+  // The summary explains a unit without a machine, and the statuses have the problems on machines.
+  const problems = (answer.problems ?? [])
+    .filter((problem) => !('machineId' in problem))
+    .map(({ message }) => withMachineLabels(message, machines, { full }))
+  const statuses = (answer.statuses ?? []).filter(
+    (status) => status.machineId !== undefined || status.kind === 'unreadable',
+  )
   const isHere = ({ machineId: id, fits }: MachinePlacementReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
   const hidden = elsewhere.filter(({ otherFailures }) => otherFailures !== undefined).length
   const cordoned = reasons.filter(({ rule }) => rule === 'cordoned').map((reason) => reason.machineId)
   return [
     `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
-    ...[...more, ...rebootNotes(answer.unit, style)].map((line) => wrapText(line, { width, hanging: '  ' })),
-    ...states.flatMap((state) => {
-      const line = wrapText(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
-      const reason = state.report?.reason ?? state.report?.restartLoop
+    ...[...more, ...rebootNotes(answer.unit, style), ...problems].map((line) =>
+      wrapText(line, { width, hanging: '  ' }),
+    ),
+    ...statuses.flatMap((status) => {
+      const { reason, machineId: id } = status
+      const line = wrapText(`${id === undefined ? answer.unit : cell(id)}: ${statusText(status)}`, {
+        width,
+        hanging: '  ',
+      })
       const details = reason === undefined ? [] : renderFailureDetails(reason, source)
       return [
-        isTrouble(state) ? `${paint.bad(line.trimEnd())}\n` : line,
+        status.kind === 'failed' ? `${paint.bad(line.trimEnd())}\n` : line,
         ...details.map((detail) => wrapText(detail, { width, indent: '  ', hanging: '    ' })),
       ]
     }),
@@ -106,12 +122,12 @@ function remedyText({ text, moves, unplaced }: VerifiedPlacementFix): string {
   return price.length === 0 ? text : `${text} (${price.join('; ')})`
 }
 
-function stateText({ loadState, activeState, subState, report }: FleetUnitState): string {
-  const state = `systemd says ${activeState} (${subState})`
-  const reason = (report?.reason ?? report?.restartLoop)?.text
-  if (reason !== undefined) return `${state}: ${reason}`
-  return loadState === 'loaded' ? state : `${state}; it could not load the unit: ${loadState}`
+function statusText(status: UnitHealth): string {
+  const { state, reason } = status
+  if (state === undefined || status.kind === 'unknown') return describeUnitStatus(status)
+  const systemd = `systemd says ${state.activeState} (${state.subState})`
+  if (isHealthyStatus(status) && reason === undefined) return systemd
+  const derived = deriveUnitFailureReason(state)
+  const isNews = derived.kind !== 'unknown' && status.kind !== 'pulling'
+  return `${systemd}; ${describeUnitStatus(isNews ? { ...status, reason: derived } : status)}`
 }
-
-const isTrouble = ({ loadState, activeState }: FleetUnitState): boolean =>
-  loadState !== 'loaded' || activeState === 'failed'

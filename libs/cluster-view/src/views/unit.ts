@@ -201,8 +201,8 @@ const explainedStates: readonly UnitStatusKind[] = [
 
 /** What the agents report as wrong. Machines with the same reason share an entry. */
 function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: readonly string[]) {
-  const reported = statuses.flatMap(({ kind, tone, state }) =>
-    state !== undefined && (explainedStates.includes(kind) || state.report?.fetch?.reason !== undefined)
+  const reported = statuses.flatMap(({ kind, tone, state, reason }) =>
+    state !== undefined && (explainedStates.includes(kind) || (reason !== undefined && tone !== 'ok'))
       ? { tone, machineId: state.machineId, reason: deriveUnitFailureReason(state) }
       : [],
   )

@@ -7,8 +7,19 @@ import type { OpsContext } from '../context.ts'
 import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
+import { assessCluster } from '../health/assess.ts'
+import { readClusterFacts } from '../health/facts.ts'
+import type { ClusterProblem } from '../health/problem.ts'
+import { classifyUnits, type UnitHealth } from '../health/unit-health.ts'
 import { planSubmission, type SubmissionError } from '../units/submission.ts'
 import { explainStoredUnit, type PlacementDiagnosis, predictUnitPlacement } from './why.ts'
+
+/** A unit's placement, with all that the cluster's status says about it. */
+export type UnitExplanation = PlacementDiagnosis & {
+  /** One for each machine that has the unit or should have it, or one without a machine. */
+  readonly statuses: readonly UnitHealth[]
+  readonly problems: readonly ClusterProblem[]
+}
 
 /**
  * Explains where a unit runs, or why it cannot be scheduled.
@@ -17,12 +28,13 @@ import { explainStoredUnit, type PlacementDiagnosis, predictUnitPlacement } from
  * @throws FleetApiError
  */
 export async function explainUnit(
-  { fleet, signal }: OpsContext,
+  context: OpsContext,
   argument: UnitArgument,
   reader: UnitFileReader,
 ): Promise<
-  Result<{ readonly answer: PlacementDiagnosis; readonly snapshot: FleetSnapshot }, SubmissionError | 'not-found'>
+  Result<{ readonly answer: UnitExplanation; readonly snapshot: FleetSnapshot }, SubmissionError | 'not-found'>
 > {
+  const { fleet, signal } = context
   const { name } = argument
   const [explanation, snapshot, files] = await Promise.all([
     catchUnsupportedRoute(fleet.why(name, { allRules: true }, signal)),
@@ -30,18 +42,37 @@ export async function explainUnit(
     readUnitFiles(reader, [argument]),
   ])
   const unit = snapshot.units.get(name)
-  if (unit !== undefined && explanation !== 'no-such-unit')
-    return ok({
-      snapshot,
-      answer: explainStoredUnit(explanation, unit, snapshot, chooseUnitSource(unit, argument, files)),
-    })
+  const health = await readHealthOf(context, name, snapshot)
+  if (unit !== undefined && explanation !== 'no-such-unit') {
+    const placement = explainStoredUnit(explanation, unit, snapshot, chooseUnitSource(unit, argument, files))
+    return ok({ snapshot, answer: { ...health, ...placement } })
+  }
+  // The list of units has neither an unreadable one, nor a destroyed one that still runs.
+  if (health.statuses.length > 0) {
+    const { situation = 'unknown', lines = [`${name} is not in the cluster`] } =
+      typeof explanation === 'object' ? explanation : {}
+    const source = chooseUnitSource({ name, options: [] }, argument, files)
+    const placement = { unit: name, situation, lines, summary: lines, reasons: [], source }
+    return ok({ snapshot, answer: { ...health, ...placement, isSubmitted: situation !== 'unknown' } })
+  }
   const remote = snapshot.units
   const { outcome } = planSubmission({ verb: 'start', replace: false, units: [argument], remote, files })
   const [step] = outcome.ok ? outcome.value : []
   if (step !== undefined && step.kind !== 'keep') {
     const source = chooseUnitSource({ name, options: step.options }, argument, files)
-    return ok({ snapshot, answer: predictUnitPlacement(name, step.options, snapshot, source) })
+    return ok({ snapshot, answer: { ...health, ...predictUnitPlacement(name, step.options, snapshot, source) } })
   }
   const hasFile = [...files.files.values()].some(({ kind }) => kind !== 'absent')
   return err(!outcome.ok && hasFile ? outcome.error : 'not-found')
+}
+
+/** Assesses the cluster as `status` does, so that `why` lacks none of its reasons. */
+async function readHealthOf(context: OpsContext, name: string, snapshot: FleetSnapshot) {
+  const facts = await readClusterFacts(context, { units: [...snapshot.units.values()], states: snapshot.states })
+  const all = 'units' in facts ? classifyUnits(facts) : []
+  const { problems } = assessCluster(facts, { healths: () => all, snapshot: () => snapshot })
+  return {
+    statuses: all.filter((each) => each.name === name),
+    problems: problems.filter(({ about }) => about === name),
+  }
 }

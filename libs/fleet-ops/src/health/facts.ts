@@ -53,9 +53,13 @@ export type ClusterFacts = StoreFacts & {
 /**
  * Asks fleetd. Returns only the facts about the store if machines and units cannot be listed.
  *
+ * @param known the lists that the caller has read already
  * @throws FleetApiError if neither the store's members nor the lists can be read
  */
-export async function readClusterFacts(context: OpsContext): Promise<ClusterFacts | StoreFacts> {
+export async function readClusterFacts(
+  context: OpsContext,
+  known?: Pick<ClusterFacts, 'units' | 'states'>,
+): Promise<ClusterFacts | StoreFacts> {
   const { fleet, signal, clock = systemClock } = context
   const unanswered: UnansweredQuestion[] = []
   const note = (subject: string, error: unknown): undefined => {
@@ -82,9 +86,11 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     steps,
     secrets,
   ] = await Promise.all([
-    Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
-      (error: unknown) => (store === undefined ? Promise.reject(error) : { error }),
-    ),
+    Promise.all([
+      fleet.listMachines(signal),
+      known?.units ?? fleet.listUnits(signal),
+      known?.states ?? fleet.listStates({}, signal),
+    ]).catch((error: unknown) => (store === undefined ? Promise.reject(error) : { error })),
     ask('the machines that are down', fleet.listKnownMachines(signal)),
     ask("the engine's leader", fleet.engine(signal)),
     ask('the state of the brake', fleet.brake(signal)),

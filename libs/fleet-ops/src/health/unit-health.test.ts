@@ -58,6 +58,14 @@ it.each<[string, UnitStatusKind, FleetUnit, string, Partial<FleetUnitState>?]>([
     'inactive dead',
     { report: { job: { kind: 'start', result: 'running' } } },
   ],
+  ['a container at its first start', 'pulling', simple, 'activating pulling'],
+  [
+    'a container that starts again after a crash',
+    'starting',
+    simple,
+    'activating pulling',
+    { report: { restarts: 1 } },
+  ],
   ['a service between two runs', 'restarting', simple, 'activating auto-restart'],
   ['an active service with another unit file', 'outdated', simple, 'active running', { hash: 'old' }],
   [

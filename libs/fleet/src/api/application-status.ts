@@ -3,23 +3,8 @@
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import {
-  type Application,
-  describeRevisionCause,
-  describeWait,
-  type Revision,
-  type RevisionGroup,
-  type RevisionRecord,
-  type StoredApplication,
-} from '@cluster/rollout'
-import {
-  changedSources,
-  groupOf,
-  revisionMembers,
-  tiedGroups,
-  wantedRecord,
-  wantedRevision,
-} from '@cluster/rollout/internal'
+import { type Application, describeRevisionCause, describeWait, type Revision, type RevisionGroup, type RevisionRecord, type StoredApplication } from '@cluster/rollout'
+import { changedSources, groupOf, revisionMembers, wantedRecord, wantedRevision } from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
@@ -115,26 +100,11 @@ export function* describeApplication(
     if (!members.has(unit) && view.units.has(unit) && !parseFleetName(unit)?.isTemplate) add(unit)
   })
   const wantedGroups = groupsOf(revision)
-  const settings = new Map<string, ReturnType<typeof readFleetSettings>>()
-  const settingsOf = (group: string) =>
-    getOrCreate(settings, group, () =>
-      readFleetSettings(group, readOptionsOrEmpty(wantedGroups.get(group)?.text ?? '')),
-    )
-  yield* forEachYielding(wantedGroups.keys(), groupsPerYield, settingsOf)
-  const maxSurges = new Map<readonly string[], number>()
-  const isUnderWay = state === 'rolling' || state === 'paused' || state === 'rolling-back'
+  const spares = new Set([...unitsByGroup.keys()].flatMap((name) => view.records.steps.get(name)?.standIns ?? []))
   function* describeGroup(name: string) {
     const group = wantedGroups.get(name)
     const { steps = [], waitsFor } = view.records.steps.get(name) ?? {}
-    const { readyTimeoutMs } = settingsOf(name)
-    const tied = revision === undefined ? [name] : tiedGroups(revision, name)
-    const maxSurge = getOrCreate(maxSurges, tied, () => Math.max(...tied.map((each) => settingsOf(each).maxSurge)))
-    const isDrained = (member: string) => view.cordons.get(view.units.get(member)?.machine ?? '')?.drain === true
-    const mayHaveSpares = isUnderWay || steps.length > 0 || (unitsByGroup.get(name) ?? []).some(isDrained)
-    const isSpare = (unit: string): boolean => {
-      const above = Number(/@(\d+)\.\w+$/.exec(unit)?.[1]) - (scale[name] ?? group?.replicas ?? Number.NaN)
-      return above <= maxSurge && mayHaveSpares
-    }
+    const { readyTimeoutMs } = readFleetSettings(name, readOptionsOrEmpty(group?.text ?? ''))
     const isGlobal = unitsByGroup.get(name)?.some((unit) => view.units.get(unit)?.requirements.global) ?? false
     const revisionOf = revisionsByHash(stored, name, wanted)
     const describeUnit = (unit: string) =>
@@ -142,7 +112,7 @@ export function* describeApplication(
         ({ hash, ...member }): ApplicationMember => ({
           ...member,
           unit,
-          role: members.has(unit) ? 'member' : isSpare(unit) ? 'spare' : 'leaving',
+          role: members.has(unit) ? 'member' : spares.has(unit) ? 'spare' : 'leaving',
           revision: revisionOf.get(hash ?? ''),
           step: steps.find((step) => step.unit === unit && (!isGlobal || step.machine === member.machine))?.kind,
         }),

@@ -75,6 +75,7 @@ export const groupSteps = jsonCodec<GroupSteps>(
       }),
     ),
     waitsFor: v.optional(stepWaitSchema),
+    standIns: v.optional(v.array(v.string())),
     spares: v.optional(v.array(v.string())),
     spareCreatedAtMs: v.optional(v.number()),
     recoveries: v.optional(

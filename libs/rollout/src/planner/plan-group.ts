@@ -13,7 +13,7 @@ import { planRecovery } from './recovery.ts'
 import { cannotMove, leaveCandidates, planMoveRequests } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
-import type { SpareNeed, SparesPlan } from './spares.ts'
+import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 
 /** What an application adds to the planning of its group. */
 export type GroupDemands = {
@@ -22,6 +22,8 @@ export type GroupDemands = {
   readonly surplus: readonly Member[]
   /** The instances above the count that must stay for now, and so have to leave a draining machine. */
   readonly retained: readonly Member[]
+  /** The templates of which a spare has an instance beside it. */
+  readonly tied?: readonly string[] | undefined
   readonly surplusOf?: AdmissionInput['surplusOf']
   /** The text that a member is being updated to. */
   readonly goalOf: (member: Member) => UnitText | undefined
@@ -116,10 +118,13 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const created = spareWrites.flatMap((write) =>
     write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
   )
+  const standing = surplus.filter((each) => spares.includes(each) || before?.standIns?.includes(each.unit.name))
+  const withCompanions = (unit: string) => [unit, ...(demands.tied ?? []).map((other) => counterpart(unit, other))]
   const after = storedSteps({
     steps,
     waitsFor: isProgressing ? undefined : (waitsFor ?? rolling.waitsFor ?? demands.waitsFor ?? removalWait),
     spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
+    standIns: [...new Set([...standing.map(({ unit }) => unit.name), ...created].flatMap(withCompanions))],
     spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,
     recoveries: [...records.values()],
   })
@@ -191,8 +196,15 @@ export function giveText({ unit, machine }: Member, after: UnitText, machineText
 }
 
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
-function storedSteps({ steps, waitsFor, spares, spareCreatedAtMs, recoveries }: GroupSteps): GroupSteps | undefined {
-  const more = { waitsFor, spares: nonEmpty(spares), recoveries: nonEmpty(recoveries) }
+function storedSteps({
+  steps,
+  waitsFor,
+  spares,
+  standIns,
+  spareCreatedAtMs,
+  recoveries,
+}: GroupSteps): GroupSteps | undefined {
+  const more = { waitsFor, spares: nonEmpty(spares), standIns: nonEmpty(standIns), recoveries: nonEmpty(recoveries) }
   return steps.length === 0 && Object.values(more).every((value) => value === undefined)
     ? undefined
     : { steps, ...more, spareCreatedAtMs: more.spares && spareCreatedAtMs }
@@ -211,9 +223,10 @@ function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boo
   )
 }
 
-const summaryOf = ({ waitsFor, spares, recoveries = [] }: GroupSteps): string =>
+const summaryOf = ({ waitsFor, spares, standIns, recoveries = [] }: GroupSteps): string =>
   JSON.stringify([
     factKey(waitsFor),
     spares,
+    standIns,
     recoveries.map(({ member, attempts, failedOn }) => [member, attempts, failedOn.length]),
   ])

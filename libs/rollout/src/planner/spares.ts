@@ -120,7 +120,7 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
 }
 
 /** The instance of another template that has the same number as `unit`. */
-const counterpart = (unit: string, template: string): string =>
+export const counterpart = (unit: string, template: string): string =>
   instanceName(template, parseFleetName(unit)?.instance ?? '')
 
 const missingCompanions = ({ cluster }: Round, { tied }: SparesInput, spare: string) =>

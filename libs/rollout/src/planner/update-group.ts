@@ -63,6 +63,7 @@ export function updateGroup(
     members,
     surplus,
     retained,
+    tied: spec?.tied,
     surplusOf,
     goalOf: group.goalOf,
     isJudged: group.isJudged,
