@@ -19,7 +19,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
+import { type ShownUnit, toShownUnit, worstHealth } from './status.ts'
 
 export type Cluster = ClusterData & {
   /** The server's time in milliseconds since the Unix epoch. Ages are computed from it, because a laptop's clock may be wrong. */
@@ -33,9 +33,9 @@ export type Cluster = ClusterData & {
   /** The same in no order, which is much cheaper for many machines. */
   readonly unsortedUnitsOn: (machineId: string) => readonly FleetUnit[]
   /** The state of a unit, on the machine where it is worst; `undefined` if the cluster does not know the name. */
-  readonly unitStatus: (unit: string) => UnitStatus | undefined
+  readonly unitStatus: (unit: string) => ShownUnit | undefined
   /** The state of a unit on each machine that has it or should have it. */
-  readonly unitStatuses: (unit: string) => readonly UnitStatus[]
+  readonly unitStatuses: (unit: string) => readonly ShownUnit[]
   /** The judgement of `fleetctl status`. */
   readonly status: () => ClusterStatus
   /** The input of the explanations and predictions of `@cluster/fleet-ops`. */
@@ -99,9 +99,9 @@ function deriveCluster(
     unsortedUnitsOn,
     unitStatus(unit) {
       const worst = worstHealth(healthsByUnit().get(unit) ?? [])
-      return worst && toUnitStatus(worst)
+      return worst && toShownUnit(worst)
     },
-    unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toUnitStatus),
+    unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toShownUnit),
     status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot: mirror })),
     snapshot: once(() => ({ ...mirror(), nowMs })),
     planner: () => mirror().planner(),

@@ -12,7 +12,7 @@ export type Status = { readonly tone: Tone; readonly word: string }
 export type StateCount = Status & { readonly count: number; readonly term: string }
 
 /** The state of a unit on the machine where it is worst. */
-export type UnitStatus = Status & UnitHealth
+export type ShownUnit = Status & UnitHealth
 
 /** How each kind of status is shown. */
 export const unitStatuses: Readonly<Record<UnitStatusKind, Status>> = {
@@ -37,7 +37,7 @@ export const unitStatuses: Readonly<Record<UnitStatusKind, Status>> = {
 }
 
 /** Adds the tone and the word to the status of a unit on one machine. */
-export const toUnitStatus = (health: UnitHealth): UnitStatus => ({ ...health, ...unitStatuses[health.kind] })
+export const toShownUnit = (health: UnitHealth): ShownUnit => ({ ...health, ...unitStatuses[health.kind] })
 
 /** The worst of a unit's entries; a global unit has one for each machine. */
 export const worstHealth = (healths: readonly UnitHealth[]): UnitHealth | undefined =>

@@ -40,7 +40,7 @@ import { stopUnits } from './units/stop.ts'
 import { submitUnits } from './units/submit.ts'
 import { runOperation } from './wait/poll.ts'
 import { pollUnits } from './wait/poll-units.ts'
-import { isActiveOrChanging, type UnitStatus } from './wait/unit-status.ts'
+import { isActiveOrChanging, type UnitWithStates } from './wait/unit-status.ts'
 import { waitForStart } from './wait/wait-for-start.ts'
 
 /** Any event of an operation on units or machines. */
@@ -57,7 +57,7 @@ export type CallOptions<Event = FleetOpsEvent> = {
 }
 
 /** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
-export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
+export type WaitCondition = 'running' | 'stopped' | ((status: UnitWithStates) => boolean)
 
 /**
  * Cluster operations as promises. A name is a unit (`web@1`, with `.service` by default), a template (`web@`), a pattern
@@ -243,7 +243,7 @@ async function* stop(call: Call): OperationEvents<FleetOpsEvent> {
 async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
   const { context, name, timeoutMs } = call
   const holds = typeof condition === 'function' ? condition : preconditions[condition]
-  const check = (_: string, status: UnitStatus) => ({ isDone: holds(status) })
+  const check = (_: string, status: UnitWithStates) => ({ isDone: holds(status) })
   const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })
   if (late !== undefined) throw timeoutError(late, 'meet the condition')
   if (condition !== 'running') return true
@@ -256,6 +256,6 @@ async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<F
 }
 
 const preconditions = {
-  running: ({ unit }: UnitStatus) => unit?.targetState === 'launched',
-  stopped: ({ unit, states }: UnitStatus) => unit?.currentState !== 'launched' && !states.some(isActiveOrChanging),
+  running: ({ unit }: UnitWithStates) => unit?.targetState === 'launched',
+  stopped: ({ unit, states }: UnitWithStates) => unit?.currentState !== 'launched' && !states.some(isActiveOrChanging),
 }

@@ -99,5 +99,5 @@ export { type SubmitOptions, type SubmittedUnit, submitUnits } from './units/sub
 export { runOperation } from './wait/poll.ts'
 export type { AwaitedUnit, WaitGoal, WaitProgressEvent } from './wait/poll-units.ts'
 export type { StartOutcome } from './wait/start-outcome.ts'
-export type { UnitStatus } from './wait/unit-status.ts'
+export type { UnitWithStates } from './wait/unit-status.ts'
 export { type RemovalWaitOptions, waitForRemoval } from './wait/wait-for-removal.ts'

@@ -38,7 +38,7 @@ export {
   withMachineLabels,
 } from './cluster/machine-label.ts'
 export { resolveSshTarget, type SshTarget, type SshTargetError } from './cluster/machine-target.ts'
-export { readKnownMachines, readKnownMachinesOrNone, readMachines, statesForUnit } from './cluster/read-snapshot.ts'
+export { readKnownMachines, readKnownMachinesOrNone, readMachines } from './cluster/read-snapshot.ts'
 export { defaultRebalanceMoves, followRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
 export { stepWaitsOf } from './cluster/step-progress.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'

@@ -4,7 +4,7 @@ import { exitCodes, isInterruption, type Progress, startProgress } from '@cluste
 import {
   type MachinesById,
   runOperation,
-  type UnitStatus,
+  type UnitWithStates,
   type WaitGoal,
   type WaitProgressEvent,
 } from '@cluster/fleet-ops'
@@ -58,7 +58,7 @@ export async function runWithProgress<Event extends { readonly kind: string }, V
   }).finally(() => progress?.clear())
 }
 
-function delayText(status: UnitStatus): string {
+function delayText(status: UnitWithStates): string {
   const state = primaryUnitState(status)
   if (state !== undefined) return `: ${deriveUnitFailureReason(state).text}`
   return status.unit !== undefined && status.unit.machineId === undefined ? ': no machine has it yet' : ''

@@ -19,7 +19,7 @@ import { formatAge } from '../format-age.ts'
 import { amountText, type Gauge, toGauges } from '../gauge.ts'
 import { rebootText } from '../reboot-text.ts'
 import { showRemedy } from '../remedy.ts'
-import { holdsRebootSlot, machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
+import { holdsRebootSlot, machineStatus, type ShownUnit, type Status, type Tone } from '../status.ts'
 import { capitalize, countOf, sentence, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
 import { problemTraits } from './attention.ts'
@@ -97,7 +97,7 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
     .flatMap(({ name }) => cluster.unitStatuses(name).filter(isHere))
     // A unit that stops here after its move needs nobody.
     .map(
-      (unit): UnitStatus =>
+      (unit): ShownUnit =>
         unit.kind === 'stray' && unit.state?.activeState === 'deactivating'
           ? { ...unit, tone: 'progress', word: 'Stopping' }
           : unit,
@@ -184,7 +184,7 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
       }
     })
 
-function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note: string | undefined): MachineUnit {
+function toUnit(cluster: Cluster, { name, tone, word, state }: ShownUnit, note: string | undefined): MachineUnit {
   const reason = tone === 'ok' || tone === 'idle' || state === undefined ? undefined : deriveUnitFailureReason(state)
   const options = cluster.units.get(name)?.options ?? []
   const needs = Object.entries(readFleetSettings(name, options).needs ?? {})

@@ -21,7 +21,7 @@ import {
 } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import type { Status, UnitStatus } from '../status.ts'
+import type { ShownUnit, Status } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 import type { Fact } from './overview.ts'
@@ -96,7 +96,7 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   }
 })
 
-const rankOf = ({ kind }: UnitStatus): number => unitStatusKinds.indexOf(kind)
+const rankOf = ({ kind }: ShownUnit): number => unitStatusKinds.indexOf(kind)
 const isHealthy = ({ tone }: Status): boolean => tone === 'ok'
 const machineRef = ({ label }: Cluster, id: string) => ({ id, label: label(id) })
 
@@ -121,12 +121,12 @@ const predicates: Readonly<Record<UnitStatusKind, string>> = {
   inactive: 'is not started',
 }
 
-function predicateOf({ label }: Cluster, { name, kind, machineId }: UnitStatus): string {
+function predicateOf({ label }: Cluster, { name, kind, machineId }: ShownUnit): string {
   if (machineId === undefined) return kind === 'waiting' ? 'waits for a machine' : predicates[kind]
   return `${kind === 'running' && name.endsWith('.timer') ? 'is scheduled' : predicates[kind]} on ${label(machineId)}`
 }
 
-function ageOf({ units, nowMs }: Cluster, { name, state }: UnitStatus): string | undefined {
+function ageOf({ units, nowMs }: Cluster, { name, state }: ShownUnit): string | undefined {
   const sinceMs = state === undefined ? units.get(name)?.waitingSinceMs : state.sinceMs
   return sinceMs === undefined ? undefined : formatAge(nowMs - sinceMs)
 }
@@ -152,7 +152,7 @@ function instancesOf(cluster: Cluster, template: string, current: string) {
     .filter((name) => name.startsWith(prefix) && name !== template && parseFleetName(name)?.template === template)
     .flatMap((name) => cluster.unitStatus(name) ?? [])
   if (all.length === 0) return undefined
-  const byName = (one: UnitStatus, other: UnitStatus): number => compareNames(one.name, other.name)
+  const byName = (one: ShownUnit, other: ShownUnit): number => compareNames(one.name, other.name)
   const worstFirst = all.sort((one, other) => rankOf(one) - rankOf(other) || byName(one, other))
   const kept = new Set([...all.filter(({ name }) => name === current), ...worstFirst.slice(0, rowsMax)])
   return {
@@ -168,16 +168,16 @@ function instancesOf(cluster: Cluster, template: string, current: string) {
   }
 }
 
-const rowOf = (cluster: Cluster, status: UnitStatus) => ({
+const rowOf = (cluster: Cluster, status: ShownUnit) => ({
   tone: status.tone,
   word: status.word,
   machine: status.machineId === undefined ? undefined : machineRef(cluster, status.machineId),
   age: ageOf(cluster, status),
 })
 
-function statesOf(cluster: Cluster, statuses: readonly UnitStatus[]) {
+function statesOf(cluster: Cluster, statuses: readonly ShownUnit[]) {
   const placed = statuses.filter(({ machineId }) => machineId !== undefined)
-  const labelOf = ({ machineId = '' }: UnitStatus): string => cluster.label(machineId)
+  const labelOf = ({ machineId = '' }: ShownUnit): string => cluster.label(machineId)
   return {
     summary: groupBy(placed, ({ word }) => word)
       .map((group) => `${formatCount(group.length)} ${group[0].word.toLowerCase()}`)
@@ -200,7 +200,7 @@ const explainedStates: readonly UnitStatusKind[] = [
 ]
 
 /** What the agents report as wrong. Machines with the same reason share an entry. */
-function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: readonly string[]) {
+function failuresOf(cluster: Cluster, statuses: readonly ShownUnit[], lines: readonly string[]) {
   const reported = statuses.flatMap(({ kind, tone, state, reason }) =>
     state !== undefined && (explainedStates.includes(kind) || (reason !== undefined && tone !== 'ok'))
       ? { tone, machineId: state.machineId, reason: deriveUnitFailureReason(state) }
@@ -230,7 +230,7 @@ function locateLine(reported: string, lines: readonly string[]) {
 }
 
 /** `partner` is the unit that a timer starts, or the timer that starts this unit. */
-function factsOf(cluster: Cluster, unit: FleetUnit, status: UnitStatus | undefined) {
+function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefined) {
   const { units, states, nowMs } = cluster
   const { ports = {}, restarts, health } = status?.state?.report ?? {}
   const isTimer = unit.name.endsWith('.timer')
@@ -277,7 +277,7 @@ function logMachinesOf(cluster: Cluster, { name, machineId, cameFrom }: FleetUni
 }
 
 /** The commands that make sense in this state. Whether the user may give them is not decided here. */
-function actionsOf({ details }: Cluster, unit: FleetUnit | undefined, status: UnitStatus | undefined) {
+function actionsOf({ details }: Cluster, unit: FleetUnit | undefined, status: ShownUnit | undefined) {
   const isLaunched = unit?.targetState === 'launched'
   const hasEnded = status?.kind === 'stopped' || status?.kind === 'finished' || status?.kind === 'skipped'
   const isSticky = details.homes?.homes.some((home) => home.unit === unit?.name) === true

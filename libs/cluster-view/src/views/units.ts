@@ -9,7 +9,7 @@ import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import type { Status, UnitStatus } from '../status.ts'
+import type { ShownUnit, Status } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
@@ -51,7 +51,7 @@ type Entry = {
   readonly group: string
   readonly isTemplate: boolean
   readonly application: string | undefined
-  readonly status: UnitStatus
+  readonly status: ShownUnit
 }
 
 export const unitsView = listView((cluster, { q = '', sort = 'name', toggled = [] }: UnitsQuery) => {
@@ -118,7 +118,7 @@ export const unitSelectionView = computedView(
 const isNamed = (name: string) => (entry: Entry) => entry.name === name
 const withoutTemplates = (entries: readonly Entry[]): readonly Entry[] => entries.filter((each) => !each.isTemplate)
 const stateKey = ({ word }: Status): string => word.toLowerCase().replaceAll(' ', '-')
-const severity = ({ kind }: UnitStatus): number => unitStatusKinds.indexOf(kind)
+const severity = ({ kind }: ShownUnit): number => unitStatusKinds.indexOf(kind)
 
 /** The last result of `sortedNames`. Sorting from it takes linear time, whichever cluster it came from. */
 let lastSorted: readonly string[] = []
@@ -161,11 +161,11 @@ function filterEntries(cluster: Cluster, entries: readonly Entry[], q: string): 
   )
 }
 
-const restartsOf = (statuses: readonly UnitStatus[]): number =>
+const restartsOf = (statuses: readonly ShownUnit[]): number =>
   statuses.reduce((sum, { state }) => sum + (state?.report?.restarts ?? 0), 0)
 
 /** The time since the latest start of those that run. */
-function uptimeMsOf({ nowMs }: Cluster, statuses: readonly UnitStatus[]): number | undefined {
+function uptimeMsOf({ nowMs }: Cluster, statuses: readonly ShownUnit[]): number | undefined {
   const starts = statuses.flatMap(({ kind, state }) =>
     kind === 'running' || kind === 'not-ready' ? (state?.report?.startedAtMs ?? []) : [],
   )

@@ -70,7 +70,3 @@ async function listKnownMachines(fleet: FleetClient, signal?: AbortSignal): Prom
 /** Lists the machines that are up, by ID. @throws FleetApiError */
 export const readMachines = async ({ fleet, signal }: OpsContext): Promise<MachinesById> =>
   machinesById(await fleet.listMachines(signal))
-
-/** The states of one unit: one for each machine that has it. */
-export const statesForUnit = ({ states }: Pick<FleetSnapshot, 'states'>, unit: string): readonly FleetUnitState[] =>
-  states.filter(({ name }) => name === unit)

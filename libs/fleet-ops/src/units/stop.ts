@@ -10,7 +10,7 @@ import { isAborted, type OpsContext } from '../context.ts'
 import type { OperationEvents, StopEvent } from '../events.ts'
 import { createThrottledPlacementQuery, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
 import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
-import { isActiveOrChanging, type UnitStatus } from '../wait/unit-status.ts'
+import { isActiveOrChanging, type UnitWithStates } from '../wait/unit-status.ts'
 
 /** The options of `stopUnits`. */
 export type StopOptions = {
@@ -135,7 +135,7 @@ async function* waitForStop(
   const checkerOf = (expected: StoppingUnit) => {
     const unit = expected.name
     const why = createThrottledPlacementQuery(context, unit, firstStateMs)
-    return async (status: UnitStatus, elapsedMs: number): Promise<UnitPollResult<StopEvent>> => {
+    return async (status: UnitWithStates, elapsedMs: number): Promise<UnitPollResult<StopEvent>> => {
       const { currentState, machineId } = status.unit ?? {}
       const outcome = checkStopOutcome(expected, status, elapsedMs)
       if (outcome === undefined) {

@@ -4,7 +4,7 @@ import { catchUnsupportedRoute, isTransientError, type PlacementExplanation } fr
 import { backoffMs } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
-import type { UnitStatus } from './unit-status.ts'
+import type { UnitWithStates } from './unit-status.ts'
 
 /** The state that the polled units are expected to reach. */
 export type WaitGoal = 'loaded' | 'started' | 'reloaded' | 'stopped' | 'gone' | 'adopted' | 'condition' | 'step'
@@ -20,7 +20,7 @@ export type WaitProgressEvent = {
 }
 
 /** A unit that an operation still waits for, with its last known status. */
-export type AwaitedUnit = { readonly name: string; readonly status: UnitStatus }
+export type AwaitedUnit = { readonly name: string; readonly status: UnitWithStates }
 
 export type PollUnitsOptions<Event> = {
   readonly names: readonly string[]
@@ -28,7 +28,7 @@ export type PollUnitsOptions<Event> = {
   /** Called with each new status of a unit until it returns the unit's final events. */
   readonly check: (
     name: string,
-    status: UnitStatus,
+    status: UnitWithStates,
     elapsedMs: number,
   ) => Promise<UnitPollResult<Event>> | UnitPollResult<Event>
   /** How long to keep polling. Absent: no limit. */
@@ -51,7 +51,7 @@ export async function* pollUnits<Event = never>(
   context: OpsContext,
   { names, goal, check, timeoutMs }: PollUnitsOptions<Event>,
 ): AsyncGenerator<Event | WaitProgressEvent, readonly AwaitedUnit[]> {
-  const latest = new Map<string, UnitStatus>(names.map((name) => [name, { states: [] }]))
+  const latest = new Map<string, UnitWithStates>(names.map((name) => [name, { states: [] }]))
   const pending = (): readonly AwaitedUnit[] => [...latest].map(([name, status]) => ({ name, status }))
   if (names.length === 0) return []
   yield* poll<Event | WaitProgressEvent>(context, {

@@ -5,7 +5,7 @@ import {
   isActiveOrChanging,
   isUnitStateUnchanged,
   staleStateGraceMs,
-  type UnitStatus,
+  type UnitWithStates,
 } from './unit-status.ts'
 
 export type StopOutcome =
@@ -32,7 +32,7 @@ export type AwaitedStopRequest = {
  */
 export function checkStopOutcome(
   { targetState, isGlobal, before, order }: AwaitedStopRequest,
-  status: UnitStatus,
+  status: UnitWithStates,
   elapsedMs: number,
 ): StopOutcome | undefined {
   const { unit, states } = status

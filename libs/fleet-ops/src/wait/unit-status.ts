@@ -8,7 +8,7 @@ import {
 } from '@cluster/fleet-api/browser'
 
 /** What the cluster knows about a unit: its stored record, and the states that machines report. */
-export type UnitStatus = {
+export type UnitWithStates = {
   /** Absent: the cluster has no such unit. */
   readonly unit?: FleetUnit | undefined
   /** The unit's published systemd states: one for each machine that has the unit. */
@@ -16,7 +16,7 @@ export type UnitStatus = {
 }
 
 /** The state on the unit's assigned machine; otherwise the state on any machine. */
-export const primaryUnitState = ({ unit, states }: UnitStatus): FleetUnitState | undefined =>
+export const primaryUnitState = ({ unit, states }: UnitWithStates): FleetUnitState | undefined =>
   states.find(({ machineId }) => machineId === unit?.machineId) ?? states[0]
 
 /** Whether the unit is running, starting or stopping. */
@@ -40,7 +40,7 @@ export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReaso
  * Whether fleet reports the unit in a state. With `hash`, its machine must also have that text: right after a
  * replacement, the state of the old text may still be published.
  */
-export function hasReachedState(state: string, { unit, states }: UnitStatus, hash?: string): boolean {
+export function hasReachedState(state: string, { unit, states }: UnitWithStates, hash?: string): boolean {
   if (unit === undefined || unit.currentState !== state) return false
   if (hash === undefined || state === 'inactive') return true
   return states.some((published) => published.machineId === unit.machineId && published.hash === hash)

@@ -15,7 +15,7 @@ import {
   type UnitPollResult,
 } from './poll-units.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from './start-outcome.ts'
-import { hasReachedState, type UnitStatus } from './unit-status.ts'
+import { hasReachedState, type UnitWithStates } from './unit-status.ts'
 
 /** A unit whose start has been requested. */
 export type StartingUnit = {
@@ -43,7 +43,7 @@ type CheckOptions = StartWaitOptions & {
   readonly together: readonly string[]
 }
 
-type Checker = (status: UnitStatus, elapsedMs: number) => Promise<UnitPollResult<StartEvent>>
+type Checker = (status: UnitWithStates, elapsedMs: number) => Promise<UnitPollResult<StartEvent>>
 
 /** Yields each unit's result as soon as it is known. */
 export async function* waitForStart(

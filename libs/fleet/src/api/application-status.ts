@@ -3,7 +3,15 @@
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { type Application, describeRevisionCause, describeWait, type Revision, type RevisionGroup, type RevisionRecord, type StoredApplication } from '@cluster/rollout'
+import {
+  type Application,
+  describeRevisionCause,
+  describeWait,
+  type Revision,
+  type RevisionGroup,
+  type RevisionRecord,
+  type StoredApplication,
+} from '@cluster/rollout'
 import { changedSources, groupOf, revisionMembers, wantedRecord, wantedRevision } from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
