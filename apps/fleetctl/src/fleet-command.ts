@@ -17,7 +17,7 @@ import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files
 import { unitCompletionArgs } from './flags.ts'
 import { printFailure, printHint, printSourceProblems, printStderr } from './print/messages.ts'
 
-type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
+export type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
   /** The exit code if the client cannot be opened, or if `run` throws. Default 1. */

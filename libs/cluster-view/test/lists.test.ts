@@ -13,6 +13,17 @@ const keysOf = ({ list }: Awaited<ReturnType<typeof readUnits>>) =>
 const crash = ({ cluster }: Test, unit: string): void =>
   cluster.machine(cluster.runsOn(unit)[0] ?? -1).systemd.crash(unit)
 
+it('runs the job of a timer only if it is selected alone', async () => {
+  await using test = await openTestSession({ machines: machines.slice(0, 1) })
+  const { cluster } = test
+  await cluster.wait(cluster.client.putUnit('wipe.service', { text: service(), targetState: 'loaded' }))
+  await test.start('wipe.timer', '[Timer]\nOnCalendar=yearly\n')
+  await cluster.settle()
+  const toRun = async (...names: string[]) => (await test.read('unitSelection', { names })).toRun
+  expect(await toRun('wipe.service', 'wipe.timer')).toEqual(['wipe.timer'])
+  expect(await toRun('wipe.service')).toEqual(['wipe.service'])
+})
+
 describe('on a cluster with templates, a global unit and a failure', () => {
   let test: Test
   beforeAll(async () => {
@@ -67,6 +78,7 @@ describe('on a cluster with templates, a global unit and a failure', () => {
     const names = ['web@2.service', 'gpu.service', 'gone.service']
     expect(await test.read('unitSelection', { q: 'web', names })).toEqual({
       units: ['web@2.service', 'gpu.service'],
+      toRun: ['web@2.service', 'gpu.service'],
       text: '2 units selected, 1 hidden by the filter',
       all: 'mixed',
       groups: [{ name: 'web@.service', state: 'mixed' }],

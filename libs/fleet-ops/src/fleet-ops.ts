@@ -29,6 +29,7 @@ import { readClusterStatus } from './health/status.ts'
 import { readMirror } from './mirror/cluster-mirror.ts'
 import { predict } from './predict/predict.ts'
 import type { Prediction } from './predict/prediction.ts'
+import { resolveQuestionNames } from './predict/question-names.ts'
 import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 import { selectUnitsToRun } from './units/load-only.ts'
 import { findUnitStates } from './units/lookup.ts'
@@ -168,7 +169,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     },
     async whatIf(question, { signal } = {}) {
       const snapshot = await readMirror({ fleet, signal })
-      const plan = planWhatIf(question, snapshot)
+      const plan = planWhatIf(await resolveQuestionNames({ fleet, signal }, question), snapshot)
       if (!plan.ok) throw new FleetOpsError('fleet-ops/refused', whatIfErrorLines(plan.error, () => []).join(' '))
       assert(plan.value.kind === 'changes', 'only lose-sets plans sets of machines')
       return predict(snapshot, plan.value)

@@ -96,6 +96,7 @@ export { planQuestions, type QuestionScenario } from './predict/plan-questions.t
 export { findDataLeftBehind, isDisruptive } from './predict/predict.ts'
 export { findUnitsStillToMove, predictMoves } from './predict/predict-moves.ts'
 export { describeEffect, describePrediction, describeReboots, type Remark } from './predict/prediction-text.ts'
+export { resolveQuestionNames } from './predict/question-names.ts'
 export { parseQuestions, renderQuestions } from './predict/questions.ts'
 export { predictReboots } from './predict/reboots.ts'
 export { runCooperatively } from './predict/run-cooperatively.ts'

@@ -27,20 +27,20 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
   it('containers: is started, updated, moved and destroyed by one command each', async () => {
     await theLab().run('m1', ['cp', '-r', '/opt/cluster/examples/containers/shop', '/tmp/'])
     await inFolder("printf '[X-Fleet]\\nSticky=no\\n' >> data.volume")
-    await fleetctlDone('start /tmp/shop/')
+    await fleetctlDone('start /tmp/shop/', { timeoutMs: 200_000 })
     const place = await theOnePlaceOf('systemd-web')
     expect(await whereRuns('systemd-db')).toEqual([place])
     expect(await pageAt(shopOn(place))).toBe('The shop is open.\n')
 
     await inFolder('echo "The shop is closed." > pages/index.html')
-    await fleetctlDone('start --replace /tmp/shop/')
+    await fleetctlDone('start --replace --yes /tmp/shop/', { timeoutMs: 200_000 })
     await until(() => pageAt(shopOn(place)), {
       what: 'the new page',
       timeoutMs: 60_000,
       is: (page) => page === 'The shop is closed.\n',
     })
 
-    await fleetctlDone(`drain --yes ${idOf(place)}`)
+    await fleetctlDone(`drain --yes ${idOf(place)}`, { timeoutMs: 200_000 })
     const next = await theOnePlaceOf('systemd-web', { not: place })
     expect(await theOnePlaceOf('systemd-db')).toBe(next)
     expect(await pageAt(shopOn(next))).toBe('The shop is closed.\n')
@@ -84,10 +84,10 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
       'index.html': 'first\n'.repeat(2000),
       'own.container': '[Container]\nImage=own.build\nPublishPort=8093:80\nRunInit=yes\n',
     })
-    await fleetctlDone('start /tmp/own/')
+    await fleetctlDone('start /tmp/own/own.container')
     expect(await pageOf('systemd-own', 8093)).toBe('first\n'.repeat(2000))
     await writeOnM1('/tmp/own', { 'index.html': 'second\n' })
-    await fleetctlDone('start --replace /tmp/own/')
+    await fleetctlDone('start --replace /tmp/own/own.container')
     expect(await pageOf('systemd-own', 8093)).toBe('second\n')
     const lost = await theOnePlaceOf('systemd-own')
     await theLab().kill(lost)

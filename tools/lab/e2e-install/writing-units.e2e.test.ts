@@ -54,14 +54,14 @@ const box = '[Container]\nImage=docker.io/library/busybox\nExec=sh -c "trap exit
 it('ships bytes and owners, keeps what a container wrote, and says when both sides changed', async () => {
   await put('notes/notes.container', `${box}User=1000\nVolume=./conf:/conf\n`)
   await put('notes/conf/settings.ini', 'ours\n')
-  await sh(`printf '\\0\\377' > notes/conf/.logo; chown -R 1000 notes/conf; fleetctl start notes/`)
+  await sh(`printf '\\0\\377' > notes/conf/.logo; chown -R 1000 notes/conf; fleetctl start notes/notes.container`)
   const inside = (command: string): Promise<string> => sh(`podman exec systemd-notes sh -c '${command}'`)
   expect(await inside('echo theirs > /conf/settings.ini; od -An -tx1 /conf/.logo')).toContain('00 ff')
-  await sh('fleetctl restart --yes notes/')
+  await sh('fleetctl restart notes/notes.container')
   expect(await inside('cat /conf/settings.ini')).toBe('theirs\n')
-  expect(await sh('echo newer > notes/conf/settings.ini; fleetctl start --replace notes/ 2>&1')).toContain(
-    'conf/settings.ini was changed on this machine and stays',
-  )
+  expect(
+    await sh('echo newer > notes/conf/settings.ini; fleetctl start --replace notes/notes.container 2>&1'),
+  ).toContain('conf/settings.ini was changed on this machine and stays')
   expect(await inside('cat /conf/settings.ini /conf/settings.ini.fleet-new')).toBe('theirs\nnewer\n')
 })
 
@@ -71,7 +71,7 @@ it.each([
   ['variable', `Volume=\${EMPTY}:/data`],
 ])('quotes podman and cites the Quadlet file for a missing %s', async (name, line) => {
   await put(`${name}/${name}.container`, `${box}${line}\n`)
-  const said = await sh(`! fleetctl start ${name}/ 2>&1`)
+  const said = await sh(`! fleetctl start ${name}/${name}.container 2>&1`)
   expect(said).toContain(': podman: ')
   expect(said).toContain(`${name}/${name}.container:4: ${line}\n`)
 })

@@ -1,7 +1,7 @@
 /** `fleetctl events`: what happened to a unit, an application or a machine, and why. Not in the original. */
 import { booleanFlag, exitCodes, type Invocation, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
-import { followEvents, type MachinesById } from '@cluster/fleet-ops'
+import { followEvents, type MachinesById, type ResolvedName } from '@cluster/fleet-ops'
 import {
   compileName,
   findMachine,
@@ -99,9 +99,15 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
     if (flags.output !== 'json') printStderr(context, 'No events.')
     return exitCodes.done
   }
-  const isMachine = findMachine(named.typed, machines).ok
-  const hint = isMachine ? `For the machine: fleetctl events --machine ${given}` : await suggestNames(context, named)
-  return printErrorLines(context, unknownNameText(named), hint)
+  return printErrorLines(context, unknownNameText(named), await suggestSubject(context, named, machines))
+}
+
+/** The name may be that of a machine, or of an application that was destroyed. */
+async function suggestSubject(context: FleetContext, named: ResolvedName, machines: MachinesById) {
+  const { typed } = named
+  if (findMachine(typed, machines).ok) return `For the machine: fleetctl events --machine ${typed}`
+  const { events } = await context.fleet.listEvents({ application: typed }, context.signal)
+  return events.length > 0 ? `For the application: fleetctl events ${typed}/` : await suggestNames(context, named)
 }
 
 /** A machine that was revoked or forgotten still has events, under its full ID. */

@@ -48,6 +48,7 @@ export const command = defineListCommand({
     'Show only this state: inactive, loaded or launched',
   ),
   completionsFrom: unitCompletionArgs,
+  quadlet: 'inspect',
   columns: columnsFor(new Map(), false),
   run: async (context, invocation) => {
     const { io, fleet, signal } = context

@@ -54,6 +54,7 @@ export const command = defineListCommand({
     'Show only this state: active, failed, running, ready, not-ready, ...',
   ),
   completionsFrom: unitCompletionArgs,
+  quadlet: 'inspect',
   columns: columnsFor(new Map(), {}),
   run: async (context, invocation) => {
     const { io, fleet, signal } = context

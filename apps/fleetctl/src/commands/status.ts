@@ -10,7 +10,6 @@ import {
   machineLabel,
   machinesWithUnit,
   readKnownMachines,
-  toUnitSelection,
   unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
@@ -72,19 +71,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
       return printErrorLines(context, 'To find out why: fleetctl doctor')
     })
   }
-  const { names } = await resolveNames(context, args, { includesUnreadable: true })
+  const { names, implied } = await resolveNames(context, args, { includesUnreadable: true })
   const exits: number[] = []
   const printError = (error: unknown) => exits.push(printFailure(context, errorPrefix, error))
-  for (const each of names) {
-    if (!each.exists) printError(await unknownNameError(context, each))
-    else if (each.kind === 'application') {
-      const { printApplicationStatus } = await import('../applications/application-status.ts')
-      exits.push(await printApplicationStatus(context, each.name, flags.output))
-    }
-  }
-  const others = names.filter(({ kind }) => kind !== 'application')
-  const { units, implied } = toUnitSelection(others)
-  if (flags.output === 'json' && others.length > 0) return Math.max(await printStatusJson(context, units), ...exits)
+  const isJson = flags.output === 'json'
   const describeData = createDataDescriber(context)
   let isFirst = true
   const printUnit = async (unit: FleetUnit): Promise<void> => {
@@ -104,7 +94,21 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
       exits.push(await printStatusOn(context, unit, id, flags.sshPort))
     }
   }
-  for (const unit of units) await printUnit(unit).catch(printError)
+  const seen = new Map<string, FleetUnit>()
+  for (const each of names) {
+    if (!each.exists) printError(await unknownNameError(context, each))
+    else if (each.kind === 'application') {
+      const { printApplicationStatus } = await import('../applications/application-status.ts')
+      exits.push(await printApplicationStatus(context, each.name, flags.output))
+      continue
+    }
+    for (const unit of each.units) {
+      if (!isJson && !seen.has(unit.name)) await printUnit(unit).catch(printError)
+      seen.set(unit.name, unit)
+    }
+  }
+  if (isJson && names.some(({ kind }) => kind !== 'application'))
+    exits.push(await printStatusJson(context, [...seen.values()]))
   return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
 }
 

@@ -33,7 +33,7 @@ import {
   parseName,
   pluralize,
   renderWhatIfQuestion,
-  requireNames,
+  resolveQuestionNames,
   runCooperatively,
   searchLosses,
   submissionNoticeText,
@@ -125,11 +125,8 @@ export const command = defineFleetCommand({
 
 /** Resolves the unit arguments of the simulated change: names of stored units, or files and directories. */
 async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
-  if (!('units' in question)) return question
-  if (question.kind === 'remove') {
-    const { units } = await requireNames(context, question.units, { includesTemplates: true })
-    return { kind: 'remove', units: units.map(({ name }) => name) }
-  }
+  if (!('units' in question)) return await resolveQuestionNames(context, question)
+  if (question.kind === 'remove') return await resolveQuestionNames(context, { ...question, kind: 'remove' })
   const isDirectory = (arg: string): boolean => parseName(arg).kind === 'application'
   const texts = await readUnitTexts(context, question.units.filter(isDirectory))
   const paths = await expandFileGlobs(

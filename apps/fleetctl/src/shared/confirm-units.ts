@@ -1,4 +1,7 @@
-/** Confirmation in the commands of fleet 1.0. Its scripts name units and never pass `--yes`, so only an application asks. */
+/**
+ * Confirmation in the commands of fleet 1.0. Its scripts name units and never pass `--yes`, so only an application or a
+ * template asks. Such a script expects `destroy web@` to leave the instances running.
+ */
 import { type ConfirmationFlags, confirm, exitCodes } from '@cluster/cli'
 import type { ResolvedName } from '@cluster/fleet-ops'
 import { unknownNameText } from '@cluster/fleet-ops/internal'
@@ -19,16 +22,17 @@ export async function confirmUnits(
   let hasUnknown = false
   const ended = await confirm(context, flags, async () => {
     const effects: string[] = []
-    const applications: string[] = []
+    const groups: string[] = []
     for (const named of names) {
       const more = named.kind === 'application' ? await describeMore(named) : []
       const own = [...named.units.map(({ name }) => `${verb}s ${name}`), ...more]
       const isUnknown = !named.exists && own.length === 0
       hasUnknown ||= isUnknown
       effects.push(...(isUnknown ? [unknownNameText(named)] : own))
-      if (named.kind === 'application' && own.length > 0) applications.push(`${named.name}/`)
+      if (named.kind === 'template' && own.length > 0) groups.push(named.typed)
+      if (named.kind === 'application' && own.length > 0) groups.push(`${named.name}/`)
     }
-    return { effects, question: `${verb} ${applications.join(', ')}?`, isHarmless: applications.length === 0 }
+    return { effects, question: `${verb} ${groups.join(', ')}?`, isHarmless: groups.length === 0 }
   })
   return ended === exitCodes.done && hasUnknown ? exitCodes.failed : ended
 }

@@ -1,7 +1,6 @@
 /** Shared code of the `list-…` commands: `--fields`, `--watch`, and unit filters. Source: docs/rules/fleet.md §10.3. */
 import {
   type Command,
-  type CommandDeclaration,
   exitCodes,
   type Flag,
   type Flags,
@@ -16,7 +15,7 @@ import { compileName, findMachines, parseName, suggestNames, unknownNameText } f
 import { nearestWords } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
-import { defineFleetCommand } from '../fleet-command.ts'
+import { defineFleetCommand, type FleetCommandDeclaration } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 /** For each column name that `--fields` accepts, the function that formats a row's cell in that column. */
@@ -34,7 +33,7 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
   printError = (context, error) => printFailure(context, 'Error retrieving list of units from repository: ', error),
   run,
   ...declaration
-}: CommandDeclaration<FleetContext, F> & {
+}: FleetCommandDeclaration<F> & {
   readonly columns: ListColumns<never>
   readonly printError?: (context: FleetContext, error: unknown) => number
 }): Command<CommandContext> =>

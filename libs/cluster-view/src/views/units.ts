@@ -1,7 +1,7 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
 import { unitStatusKinds } from '@cluster/fleet-api/browser'
-import { compareNames } from '@cluster/fleet-ops/internal'
+import { compareNames, createLoadOnlyCheck } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
@@ -101,9 +101,14 @@ export const unitSelectionView = computedView(
     const stateOf = (entries: readonly Entry[]): boolean | 'mixed' =>
       entries.some(({ name }) => selected.has(name)) && (entries.every(({ name }) => selected.has(name)) || 'mixed')
     const hidden = units.length - matching.filter(({ name }) => selected.has(name)).length
+    const stored = units.length > 1 ? [...cluster.units.values()] : []
+    const isLoadOnly = createLoadOnlyCheck(stored, cluster.details.applications)
+    const jobs = new Set(stored.flatMap((unit) => (selected.has(unit.name) && isLoadOnly(unit) ? unit.name : [])))
     return {
       /** The selected units that still exist. */
       units,
+      /** The units for Start and Restart. As in fleetctl, a job runs only if it is selected alone. */
+      toRun: units.filter((name) => !jobs.has(name)),
       text: `${countOf(units.length, 'unit')} selected${hidden === 0 ? '' : `, ${formatCount(hidden)} hidden by the filter`}`,
       all: stateOf(withoutTemplates(matching)),
       /** The templates that have a selected instance. */

@@ -10,7 +10,7 @@ import type { UnitFileReader } from '../files/read-unit-files.ts'
 import { baseName, isGlobPattern, isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { findUnits, findUnitsToDestroy } from './lookup.ts'
 
-/** With `files`, the path of a directory names the application that was applied from it. */
+/** `files` is needed for the path of an application's directory, and for a pattern with a path. */
 export type NameContext = OpsContext & { readonly files?: UnitFileReader | undefined }
 
 /** An argument, classified by its spelling. */
@@ -52,7 +52,7 @@ export type ResolveOptions = {
 /** Classifies an argument without asking the cluster. */
 export function parseName(typed: string): ParsedName {
   if (typed.endsWith('/')) return { kind: 'application', typed, name: typed.replace(/\/+$/, '') }
-  if (isGlobPattern(typed)) return { kind: 'pattern', typed, name: baseName(typed) }
+  if (isGlobPattern(typed)) return { kind: 'pattern', typed, name: typed }
   const name = baseName(withDefaultServiceSuffix(typed))
   return { kind: isTemplate(name) ? 'template' : 'unit', typed, name }
 }
@@ -96,6 +96,11 @@ export async function resolveNames(
         units: await select((unit) => own.has(unit)),
       }
     }
+    if (kind === 'pattern' && name.includes('/')) {
+      const local = new Set((await context.files?.glob(name))?.map(baseName))
+      const units = await select((unit) => local.has(unit))
+      return { ...argument, exists: units.length > 0, units }
+    }
     if (kind === 'pattern' || (kind === 'template' && !(includesTemplates && typed.endsWith(name)))) {
       const units = await select(compileName({ ...argument, units: [] }))
       const exists = units.some((unit) => unit.name !== name)
@@ -128,9 +133,9 @@ export function toUnitSelection(names: readonly ResolvedName[]): UnitSelection {
   return { names, units: [...units.values()], implied }
 }
 
-/** Returns a test of whether a name covers a unit. Except for an application, that unit need not be stored any more. */
+/** Returns a test of whether a name covers a unit. Without a slash in the name, the unit need not be stored any more. */
 export function compileName({ kind, name, units }: Omit<ResolvedName, 'exists'>): (unit: string) => boolean {
-  if (kind === 'application') {
+  if (kind === 'application' || name.includes('/')) {
     const own = new Set(units.map((unit) => unit.name))
     return (unit) => own.has(unit)
   }

@@ -2,7 +2,13 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { expandFileGlobs } from '../files/read-unit-files.ts'
-import { isTemplate, parseUnitArguments, siblingPath, type UnitArgument } from '../files/unit-argument.ts'
+import {
+  isTemplate,
+  parseUnitArguments,
+  siblingPath,
+  type UnitArgument,
+  unitAndTemplatePaths,
+} from '../files/unit-argument.ts'
 import { selectUnitsToRun } from './load-only.ts'
 import { isBareName, parseName, resolveName, toUnitSelection } from './resolve-names.ts'
 import type { SubmissionError } from './submission.ts'
@@ -22,7 +28,7 @@ export async function resolveSubmitArguments(
   context: OpsContext,
   options: Options,
 ): Promise<Result<SubmitArguments, SubmissionError>> {
-  const { args, files, replace } = options
+  const { verb, args, files, replace } = options
   const paths: string[] = []
   const implied = new Set<string>()
   const loadOnly = new Set<string>()
@@ -41,8 +47,12 @@ export async function resolveSubmitArguments(
     const chosen = await selectUnitsToRun(context, selection)
     for (const name of selection.implied) implied.add(name)
     for (const { name } of chosen.loadOnly) loadOnly.add(name)
-    paths.push(...[...chosen.loadOnly, ...chosen.toRun].map(({ name }) => siblingPath(typed, name)))
-    paths.push(...local.filter((path) => path !== typed && !isTemplate(path)))
+    // A pattern that matches files replaces only the units of those files.
+    const isMeant = (name: string): boolean =>
+      !replace || local.includes(typed) || unitAndTemplatePaths(name, name).some((path) => local.includes(path))
+    for (const { name } of [...chosen.loadOnly, ...chosen.toRun])
+      if (isMeant(name)) paths.push(siblingPath(typed, name))
+    paths.push(...local.filter((path) => path !== typed && (verb === 'submit' || !isTemplate(path))))
   }
   for (const { name } of args.map(parseName)) {
     implied.delete(name)
@@ -56,6 +66,7 @@ async function namesFiles(typed: string, { verb, files }: Options): Promise<bool
   const { kind, name } = parseName(typed)
   if (kind === 'application') return false
   if (kind === 'unit') return !isBareName(typed) || (await files.exists(name))
+  if (kind === 'pattern') return typed.includes('/')
   // As in fleet 1.0, `web@.service` is the template's own file, which cannot be started.
-  return verb === 'submit' || (kind === 'pattern' ? typed.includes('/') : typed.endsWith(name))
+  return verb === 'submit' || typed.endsWith(name)
 }

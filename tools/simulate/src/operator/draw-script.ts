@@ -52,7 +52,7 @@ function setUp({ files, name, deployment }: Folder, words: Vocabulary): readonly
 const deploy = ({ deployment, folder, launchedFiles }: Vocabulary, startFlag: string): string =>
   deployment === 'apply'
     ? `apply --yes --prune ${folder}`
-    : `start ${startFlag} ${deployment === 'start-folder' ? `--yes ${folder}` : launchedFiles()}`
+    : `start ${startFlag} ${deployment === 'start-folder' ? folder : launchedFiles()}`
 
 const drawCommand = (words: Vocabulary): string =>
   words.weighted(

@@ -101,7 +101,8 @@ function createRun(settings: Settings) {
 
   async function type(step: Omit<CommandStep, 'kind'>, origin: Command['origin']): Promise<Command> {
     const argv = step.argv.map(resolveMachine)
-    const name = argv.slice(0, /^(machine|secret)$/.test(argv[0] ?? '') ? 2 : 1).join(' ')
+    const isApply = argv[0] === 'start' && argv.includes('--replace') && argv.at(-1)?.endsWith('/')
+    const name = isApply ? 'apply' : argv.slice(0, /^(machine|secret)$/.test(argv[0] ?? '') ? 2 : 1).join(' ')
     const command: Command = { name, argv, origin, startMs: clock.nowMs(), files: new Map(files) }
     commands.push(command)
     if (origin !== 'script') log(`  $ fleetctl ${argv.join(' ')}`)

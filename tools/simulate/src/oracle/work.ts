@@ -48,7 +48,8 @@ export function checkWork(observation: Observation, process: Process): void {
   if (isJob) {
     const move = moves.findLast(({ endMs = Infinity }) => endMs >= startMs) ?? (isOverdue ? undefined : moves.at(-1))
     if (move?.argv.includes('--force')) return
-    const update = named(0, ...updates).at(-1)
+    // `start DIR/` applies a directory that the cluster does not have.
+    const update = named(0, ...updates).at(-1) ?? named(0, 'start').find(({ argv }) => argv.at(-1)?.endsWith('/'))
     const byUpdate =
       update === undefined ? 'job-stopped' : isOverdue && update.startMs <= startMs ? 'job-deadline' : 'job-updated'
     observation.report('work', move === undefined ? byUpdate : 'job-moved', detail)

@@ -121,12 +121,15 @@ export function UnitsScreen() {
           )}
           {selection && selection.units.length > 0 && (
             <SelectionBar text={selection.text} onClear={clearSelection}>
-              {selectionActions.map(([kind, title]) => (
-                // Until the worker has answered, these are the units of an earlier selection.
-                <ActionButton key={kind} action={{ kind, units: selection.units }} isDisabled={isSelectionStale}>
-                  {title}
-                </ActionButton>
-              ))}
+              {selectionActions.map(([kind, title]) => {
+                const units = kind === 'start' || kind === 'restart' ? selection.toRun : selection.units
+                return (
+                  // Until the worker has answered, these are the units of an earlier selection.
+                  <ActionButton key={kind} action={{ kind, units }} isDisabled={isSelectionStale || units.length === 0}>
+                    {title}
+                  </ActionButton>
+                )
+              })}
             </SelectionBar>
           )}
         </>
