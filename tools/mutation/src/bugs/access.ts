@@ -295,8 +295,8 @@ export const accessBugs: readonly PlantedBug[] = [
     about: 'A read of the users does not wait for the previous one.',
     promise: ['docs/security.md', '[^login-flood]'],
     file: 'libs/fleet/src/api/access.ts',
-    find: 'previous = next.catch(',
-    replace: 'void next.catch(',
+    find: 'coalesceCalls(() => registry.readAccess())',
+    replace: '() => registry.readAccess()',
     test: ['libs/fleet/test/sessions.test.ts', 'a flood of callers'],
   },
   {
