@@ -1,3 +1,7 @@
+/**
+ * Implements `drain_on_stop`: stops and unloads every unit of this machine when fleetd exits. systemd orders the stops,
+ * as in a shutdown. This is not `fleetctl drain`, where the engine moves units away while the machine keeps running.
+ */
 import { forEachLimited } from '../for-each-limited.ts'
 import type { AgentContext } from './context.ts'
 

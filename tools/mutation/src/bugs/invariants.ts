@@ -218,8 +218,8 @@ export const invariantBugs: readonly PlantedBug[] = [
     about: 'a machine that becomes the leader does not resume an update',
     promise: ['ARCHITECTURE.md', 'An update depends on the client that asked for it, or on the memory of one leader.'],
     file: 'libs/fleet/src/leader/rollout/controller.ts',
-    find: 'createRolloutPlanner(first, options)',
-    replace: 'createRolloutPlanner(first, options); Array.from(planner.agenda.takeDue(first, 0))',
+    find: 'await leader.reconcile(',
+    replace: 'if (first.records.steps.size === 0) await leader.reconcile(',
     test: ['libs/fleet/test/rollout.test.ts', 'goes on under the next leader'],
   },
   {

@@ -41,9 +41,8 @@ export function createEngine(
     held.note(takeChanges())
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
-    // Before the plan, because a task may take a unit off the machine that has to be recorded.
-    await storeDataRecords(leader, planDataRecords(view, held.unitsWithSettings(), clock.nowMs()))
     const absent = absentMachines(leader, view, placed.on, startedMs)
+    // Nothing is awaited before this, because the tracker must not have observed a later view.
     const verdict = brakes.evaluate({
       view,
       nowMs: startedMs,
@@ -56,6 +55,8 @@ export function createEngine(
     logBrake(verdict)
     const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
     lastVerdict = { atMs: startedMs, withheld }
+    // Before the plan, because a task may take a unit off the machine that has to be recorded.
+    await storeDataRecords(leader, planDataRecords(view, held.unitsWithSettings(), clock.nowMs()))
     const tasks = await runYielding(held.plan(withheld))
     const conflicted = new Set<string>()
     for (const task of tasks) {
@@ -70,7 +71,7 @@ export function createEngine(
         if (conflictedBefore.has(what)) continue
         break
       }
-      if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
+      if (task.kind === 'unschedule') brakes.moved(observed.view() ?? view, task.machine, clock.monotonicMs())
       events.engineTask(task)
       onTask(task)
     }
