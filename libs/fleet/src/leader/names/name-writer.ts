@@ -1,3 +1,4 @@
+/** The leader's loop for names. It keeps only indexes and timers: the members so far are in the store. */
 import type { NameRecord } from '@cluster/rollout'
 import { splitName } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'

@@ -1,3 +1,7 @@
+/**
+ * The leader keeps a record of each machine, so that a machine that is down keeps its name. The leader writes it, and
+ * not the machine, because only the leader sees a machine vanish, and because agents then need no key without a TTL.
+ */
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { encodeMachineRecord, type MachineObject, type MachineRecord } from '../../registry/codec.ts'

@@ -1,3 +1,7 @@
+/**
+ * The leader notes the machines that refuse a unit because they have a unit of that name themselves. The engine then
+ * moves the unit on. The note is stored, because the machine's report vanishes when the unit has left.
+ */
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { isRefusedBy } from '../../registry/view-constraints.ts'

@@ -1,3 +1,7 @@
+/**
+ * The leader's loop for applications, steps and reboots: it observes the registry, plans with `@cluster/rollout`, and writes. It
+ * keeps nothing but timers and indexes, so the next leader goes on from the store alone.
+ */
 import type { Write } from '@cluster/rollout'
 import { describeInstanceFailure } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
