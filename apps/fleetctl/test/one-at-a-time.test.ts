@@ -152,6 +152,14 @@ it('start --replace waits while another instance uses up the budget, also with -
   expect(versions()).toEqual(['v2', '', 'v2'])
 })
 
+it('status calls an instance that stops for its replacement work in progress', async () => {
+  const { world } = await threeCopies('web@.service', 'MaxUnavailable=1', 'DrainSec=5')
+  world.files.set('web@.service', version('v2', 'MaxUnavailable=1', 'DrainSec=5'))
+  await run(world, 'start --replace --no-block web@1')
+  await advance(world)
+  expect(await run(world, 'status')).toMatchObject({ exit: 0, stdout: expect.stringMatching(/in progress/i) })
+})
+
 it('a global unit leaves a machine that its new text excludes', async () => {
   const { world, versions } = await threeCopies('edge.service', 'Global=true')
   world.files.set('edge.service', version('v2', 'Global=true', 'MachineMetadata=disk=ssd', 'MinReadySec=0'))

@@ -124,6 +124,11 @@ describe('a machine that loses a label', () => {
     expect(instances.map(world.runsOn)).toEqual([[1], [1], []])
     expect(world.runsOn('db.service')).toEqual([0])
     expect(JSON.stringify(await world.client.why('db.service', {}))).toContain('lacks a label that it requires')
+    await world.machine(0).powerOff()
+    await world.clock.advance(30_000)
+    await world.machine(0).start()
+    await world.clock.advance(5000)
+    expect(world.runsOn('db.service')).toEqual([0])
   })
 
   it('keeps its instances until another fits, also if only their companions require the label', async () => {

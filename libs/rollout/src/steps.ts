@@ -21,7 +21,7 @@ export type Step = {
   /** `move`: further machines that the unit must not go to, because it has failed there. */
   readonly avoid?: readonly string[] | undefined
   readonly cause: StepCause
-  /** `move`, `restart`: when the step took a ready member away, in milliseconds since the Unix epoch. Absent if it was not ready. */
+  /** When the step took a ready member away, in milliseconds since the Unix epoch. Absent if it was not ready, or gets a revision. */
   readonly interruptedAtMs?: number | undefined
 }
 

@@ -78,6 +78,19 @@ it('a removed label moves instances within their budget', () =>
     fleetctl machine label --yes @api pool-
   `))
 
+it('a version that systemd skips reaches one instance, also in a retry', async () => {
+  const { transcript } = await runner.run(
+    scriptLines(`
+    write units/api@.service Port=auto MaxUnavailable=1
+    fleetctl start units/api@1.service units/api@2.service
+    edit units/api@.service ConditionPathExists=/etc/missing
+    fleetctl start --replace units/api@1.service units/api@2.service
+    fleetctl start --replace units/api@1.service units/api@2.service
+  `),
+  )
+  expect(transcript.filter((line) => line.includes('Not replaced: api@2'))).toHaveLength(2)
+})
+
 it('a replacement waits while a lost instance uses up the budget', () =>
   expectNoFailure(`
     write units/api@.service Port=auto MaxUnavailable=1 Conflicts=api@*.service

@@ -41,8 +41,9 @@ export const command = defineUnitsCommand({
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, files } = context
   const timeoutMs = timeoutMsOf(flags)
-  /** The unit restart that is in progress, if any. */
-  let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
+  /** The units that are left alone if the present restart fails. */
+  let remaining: readonly string[] = []
+  const unfinished = new Set<string>()
   try {
     const named = await resolveNames(context, args)
     const given = parseUnitArguments(named.names.flatMap(({ kind, typed }) => (kind === 'unit' ? typed : [])))
@@ -73,9 +74,13 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
     })
     const print = createRestartPrinter(context, results, timeoutMs)
     const isDone = await runWithProgress(context, restart, async (event) => {
-      if (event.kind === 'restart-finished') current = undefined
+      if (event.kind === 'restart-finished') {
+        unfinished.delete(event.unit)
+        remaining = []
+      }
       if (event.kind !== 'restart-begun') return await print(event)
-      current = event
+      unfinished.add(event.unit)
+      remaining = event.remaining
       const { path } = argumentOf(event.unit)
       if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
       const application = await findApplicationOf(context, event.unit)
@@ -89,10 +94,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
     })
     return isDone ? exitCode : exitCodes.failed
   } catch (error) {
-    if (current === undefined) return printFailure(context, 'Error restarting units: ', error)
-    return printAbortedWait(context, `${current.unit} is to be launched; fleet keeps trying`, error)
+    if (unfinished.size === 0) return printFailure(context, 'Error restarting units: ', error)
+    return printAbortedWait(context, `${[...unfinished].join(' ')} is to be launched; fleet keeps trying`, error)
   } finally {
-    if (current?.remaining.length) printStderr(context, `Not restarted: ${current.remaining.join(' ')}.`)
+    if (remaining.length > 0) printStderr(context, `Not restarted: ${remaining.join(' ')}.`)
   }
 }
 

@@ -103,7 +103,9 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     candidates,
   )
   for (const { member, step } of admitted) {
-    const isOrderly = step.kind !== 'update' && member.availability === 'ready' && member.failing === undefined
+    // An application reports the progress of its own update.
+    const isRevision = step.kind === 'update' && step.cause.kind !== 'replace'
+    const isOrderly = !isRevision && member.availability === 'ready' && member.failing === undefined
     going.set(member, isOrderly ? { ...step, interruptedAtMs: round.wallMs } : step)
   }
   const records = new Map(recovery.records)

@@ -52,7 +52,7 @@ export function planRollingRequests(
   const requests = observeRequests(round, group, all)
   if (requests.length === 0) return { candidates: [], writes: [] }
   const active = requests.filter(({ request }) => request.failure === undefined)
-  const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active)
+  const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active, all)
   if (failure !== undefined) return { candidates: [], writes: halt(active, failure) }
 
   const writes = requests.flatMap((each) => advanceRequest(round, each, all, going))
@@ -124,11 +124,22 @@ const halt = (active: readonly Rolling[], failure: UpdateFailure): readonly Writ
     .toSorted((one, other) => Number(one.unit === failure.unit) - Number(other.unit === failure.unit))
     .map(({ unit, request }) => ({ kind: 'request', unit, before: request, after: { ...request, failure } }))
 
-/** A version may fail before all requests for it have arrived. Forced ones wait for no instance, so they halt as well. */
-function inheritedFailure(requests: readonly Rolling[], active: readonly Rolling[]): UpdateFailure | undefined {
-  const forcedTexts = new Set(active.flatMap(({ request }) => (request.isForced ? (request.hash ?? []) : [])))
-  return requests.find(({ unit, request }) => request.failure?.unit === unit && forcedTexts.has(request.hash ?? ''))
-    ?.request.failure
+/**
+ * A request may arrive after its text has failed. It usually waits for the failed instance. It halts instead if it is
+ * forced, and so would not wait, or if systemd has skipped that instance, which then never passes.
+ */
+function inheritedFailure(
+  requests: readonly Rolling[],
+  active: readonly Rolling[],
+  all: readonly Member[],
+): UpdateFailure | undefined {
+  for (const { unit, request } of requests) {
+    const { hash, failure } = request
+    if (hash === undefined || failure?.unit !== unit) continue
+    const isSkipped = all.some((each) => isAbout(failure, each) && each.run?.status === 'skipped')
+    if (active.some((each) => each.request.hash === hash && (each.request.isForced || isSkipped))) return failure
+  }
+  return undefined
 }
 
 function findFailure(round: Round, active: readonly Rolling[], all: readonly Member[]): UpdateFailure | undefined {
