@@ -125,6 +125,19 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
   })
 }
 
+/** Follows the leader's steps for a new text, if it needs any, and then the unit's start. */
+export function replaced(name: string, hash: string): EffectCheck {
+  const checkStart = started(name, { hash })
+  return (cluster, since) => {
+    const { requests = [], groups = [] } = cluster.details.steps ?? {}
+    const request = requests.find(({ kind, unit }) => kind === 'update' && unit === name)
+    if (request === undefined) return checkStart(cluster, since)
+    if (request.failure !== undefined) return failed(...renderUpdateFailure(request.failure).slice(0, 1))
+    const wait = groups.find(({ group }) => group === groupOf(name))?.waitsFor
+    return wait === undefined ? asked() : asked(`${name} waits: ${wait.message}`)
+  }
+}
+
 export const stopped = (before: Cluster, name: string, order: string | undefined): EffectCheck =>
   whileInForce(
     ({ units }) => units.get(name)?.targetState !== 'launched',

@@ -36,6 +36,7 @@ import {
   type Progress,
   rebalanced,
   rebooted,
+  replaced,
   settled,
   started,
   stopped,
@@ -140,7 +141,7 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
         action.baseHash === undefined
           ? !isTemplate(action.unit)
           : cluster.units.get(action.unit)?.targetState === 'launched'
-      return accepted(runs ? started(action.unit, { hash }) : whileInForce(isStored))
+      return accepted(runs ? replaced(action.unit, hash) : whileInForce(isStored))
     }
     default:
       return action satisfies never

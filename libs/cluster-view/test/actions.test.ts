@@ -152,6 +152,22 @@ it('reports a drain as done only when its units have stopped on the machine, and
   expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was called off'] })
 })
 
+it('follows the edit of a global unit from machine to machine, and reports where it halts', async () => {
+  await using test = await openActing()
+  const version = (number: number) => service(`Environment=V=${number}`, '[X-Fleet]', 'Global=true')
+  const edit = (to: number) =>
+    test.act({ kind: 'submit', unit: 'log.service', text: version(to), baseHash: hashOf(version(to - 1)) })
+  await test.start('log.service', version(1))
+  await test.cluster.settle(3000)
+  await edit(2)
+  expect(await test.latest(12_000)).toMatchObject({ word: 'Asked' })
+  expect(await test.latest(8000)).toMatchObject({ word: 'Done' })
+  test.cluster.machine(0).systemd.failNextStart('log.service')
+  await edit(3)
+  expect(await test.latest()).toMatchObject({ word: 'Failed', lines: [expect.stringContaining('on m0')] })
+  expect(test.cluster.runsOn('log.service')).toEqual([1, 2])
+})
+
 it('reports a new global unit as started only when every machine has it', async () => {
   await using test = await openActing({ agentTtlSeconds: 60 })
   const { kv } = test.cluster.machine(2)
