@@ -88,7 +88,9 @@ const finished = ({ name, stored, isGlobal }: RestartingUnit): RestartEvent => (
 
 /** Whether these units of one group have several instances, none of them on an original agent. */
 function needsSteps(units: readonly RestartingUnit[]): boolean {
-  const states = units.flatMap(({ statesBefore }) => statesBefore)
+  const states = units.flatMap(({ statesBefore, isGlobal, stored }) =>
+    statesBefore.filter(({ machineId }) => isGlobal || machineId === stored.machineId),
+  )
   const areSeveral = units.length > 1 || units.some(({ isGlobal, stored }) => isGlobal && isRunning(stored))
   return areSeveral && states.length > 0 && states.every(({ report }) => report !== undefined)
 }

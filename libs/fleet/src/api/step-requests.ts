@@ -26,7 +26,10 @@ export function needsUpdateSteps(
   { options, isRolling, isUpdatePending }: Replacement,
 ): boolean {
   const { global } = unit.requirements
-  const states = [...(stored.states.get(unit.name)?.values() ?? [])]
+  // Any agent can publish a state, so that of another machine must not switch the budget off.
+  const states = [...(stored.states.get(unit.name)?.values() ?? [])].filter(
+    ({ machine }) => global || machine === unit.machine,
+  )
   if (global !== readRequirements(unit.name, options).global) return false
   // An original agent reports no readiness, and knows no text for one machine.
   if (states.some(({ report }) => report === undefined)) return false
