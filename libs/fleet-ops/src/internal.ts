@@ -78,7 +78,7 @@ export {
 export { leaveDataFix } from './explain/why.ts'
 export { quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
-export { isGlobPattern, isTemplate } from './files/unit-argument.ts'
+export { isTemplate } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'
@@ -121,15 +121,8 @@ export {
 } from './units/require-name.ts'
 export { compileName, parseName, resolveName, toUnitSelection, unknownNameText } from './units/resolve-names.ts'
 export { findTriggeringUnits } from './units/stop.ts'
+export { localFileDiffers } from './units/submission.ts'
 export {
-  localFileDiffers,
-  planSubmission,
-  type SubmissionInput,
-  type SubmissionPlan,
-  type SubmissionStep,
-} from './units/submission.ts'
-export {
-  type SubmissionErrorText,
   submissionErrorLines,
   submissionErrorText,
   submissionNoticeText,

@@ -67,7 +67,6 @@ file() {
     [ "$sum" = "$oldsum" ] && [ -z "$ismissing" ] || place "$name"
   elif [ "$sum $mode $owner" = "$oldsum $oldmeta" ]; then :
   elif [ "$found" = "$oldsum" ] || [ "$found" = "$sum" ]; then place "$name"
-  elif [ -z "$oldsum" ] && grep -qszxF -e "$path" "$list"; then mv -fT "$name" "$name.fleet-old"; place "$name"
   elif [ "$sum" != "$oldsum" ]; then place "$name.fleet-new"
   fi
   if [ "$(checksum "$name")" = "$sum" ]; then rm -f "$name.fleet-new"; fi
@@ -107,8 +106,6 @@ function renderScript(place: string, found: ReadonlyMap<string, LocalFile>, scop
     functions,
     `inscope() { case $path in ${["''", ...patterns].join('|')}) ;; *) return 1 ;; esac; }`,
     `umask 022; self=$(id -u):$(id -g); state=${quoted(`${place}.state`)}; new=$state/new; ismissing=`,
-    // Earlier versions kept only this list of names, and wrote every file at every start.
-    `list=${quoted(`${place}.list`)}`,
     'mkdir -p "$state"; chmod 700 "$state"; exec 9> "$state/lock"; flock 9; rm -f "$new"',
     `[ -d ${quoted(place)} ] || rm -f "$state"/*.record`,
     `mkdir -p ${quoted(place)}; cd -P ${quoted(place)}; root=$PWD; echo "${firstLogLine}$root"`,
@@ -118,7 +115,7 @@ function renderScript(place: string, found: ReadonlyMap<string, LocalFile>, scop
       ...(isMountSource(path, found) ? [`mountsource ${quoted(path)}`] : []),
       ...commandsFor(path, file),
     ]),
-    'rm -f "$list" "$new"',
+    'rm -f "$new"',
   ]
   return new TextEncoder().encode(`${script.join('\n')}\n`)
 }

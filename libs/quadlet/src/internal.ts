@@ -17,7 +17,6 @@ export {
   isOneshot,
   isResourceUnit,
   unitsNamedBy,
-  valuesOfKey,
 } from './folder-unit.ts'
 export { impliedSettingLines, needsApply } from './implied-settings.ts'
 export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'

@@ -125,11 +125,3 @@ it('lets units that share a directory seed their own mounts, and remove only the
   seed('web', 'new')
   expect([list('web'), list('db')]).toEqual([['new'], ['init']])
 })
-
-it('replaces a file that an earlier version of the unit wrote, and keeps a copy', () => {
-  fs.mkdirSync(place)
-  write('a', '1')
-  fs.writeFileSync(`${place}.list`, './a\0')
-  ship({ a: '2' })
-  expect([read('a'), read('a.fleet-old')]).toEqual(['2', '1'])
-})

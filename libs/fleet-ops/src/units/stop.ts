@@ -147,7 +147,7 @@ async function* waitForStop(
       ends.set(unit, outcome.kind)
       if (outcome.kind === 'failed')
         return { isDone: true, events: [{ kind: 'stop-failed', unit, states: outcome.states }] }
-      if (expected.isGlobal || outcome.kind === 'unknown') return { isDone: true }
+      if (expected.isGlobal || outcome.kind === 'unknown' || status.unit === undefined) return { isDone: true }
       return { isDone: true, events: [{ kind: 'reached', unit, currentState, machineId }] }
     }
   }
