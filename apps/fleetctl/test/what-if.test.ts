@@ -173,7 +173,7 @@ describe('what-if', () => {
     [['lose', 'nosuch'], 'there is no machine nosuch; these are up: m1'],
     [['lose', '--by', 'az=us-west-1c'], 'There is us-west-1a, us-west-1b.'],
     [['los', '1a'], 'Example: fleetctl what-if lose --any 2'],
-    [['remove', 'd'], 'Unit d.service does not exist.\nDid you mean'],
+    [['remove', 'dbb'], 'Unit dbb.service does not exist.\nDid you mean db.service?'],
     [['add', 'a.service'], 'See "fleetctl what-if edit"'],
     [['edit', 'x.service'], 'See "fleetctl what-if add"'],
   ])('%j says what to do', async (args, words) => expect((await whatIf(...args)).stderr).toContain(words))
