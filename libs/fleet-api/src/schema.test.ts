@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { routes } from './all-routes.ts'
 import { parseEndpoint } from './endpoint.ts'
 import * as schema from './schema.ts'
+import { steps } from './schema.ts'
 import { decodeWarningHeader, encodeWarningHeader } from './warning.ts'
 import { decode, encode } from './wire.ts'
 
@@ -135,4 +136,11 @@ describe('an endpoint', () => {
     ['http://', '"http://" is not a URL'],
     ['unix:', '"unix:" names no path of a socket'],
   ])('%s is refused: %s', (input, message) => expect(() => parseEndpoint(input)).toThrow(message))
+})
+
+it('a wait of a newer daemon is read as unknown, with its message', () => {
+  const groups = [{ group: 'web@.service', steps: [], waitsFor: { kind: 'quota', cores: 2, message: 'no quota' } }]
+  expect(decode(steps, { groups, requests: [] })).toMatchObject({
+    value: { groups: [{ waitsFor: { kind: 'unknown', message: 'no quota' } }] },
+  })
 })

@@ -214,7 +214,7 @@ function failuresOf(cluster: Cluster, statuses: readonly ShownUnit[], lines: rea
         tone,
         text: sentence(cluster, reason.text),
         line: reason.line === undefined ? undefined : locateLine(reason.line, lines),
-        hint: reason.hint && !reason.text.includes(reason.hint) ? cluster.withLabels(reason.hint) : undefined,
+        hint: reason.hint && cluster.withLabels(reason.hint),
         logTail: reason.log ?? [],
         machines: group.slice(0, rowsMax).map(({ machineId }) => machineRef(cluster, machineId)),
         omitted: Math.max(0, group.length - rowsMax),

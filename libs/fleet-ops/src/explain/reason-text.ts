@@ -34,12 +34,12 @@ export function renderFailureReasons(
 
 /** Formats the details of a reason: the unit file's line, the remedy and the last log lines. */
 export function renderFailureDetails(
-  { text, line, hint, log = [] }: UnitFailureReason,
+  { line, hint, log = [] }: UnitFailureReason,
   source: UnitSource | undefined,
 ): readonly string[] {
   return [
     ...(line === undefined ? [] : [locateLine(line, source)]),
-    ...(hint === undefined || text.includes(hint) ? [] : [hint]),
+    ...(hint === undefined ? [] : [hint]),
     ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((words) => `  ${words}`)]),
   ]
 }
