@@ -20,7 +20,7 @@ export { openSession, type Session, type SessionOptions, type ViewUpdate } from 
 export type { StateCount, Status, Tone } from './status.ts'
 export { formatCount, shortUnitName } from './text.ts'
 export type { TextDiff } from './text-diff.ts'
-export type { AttentionRow, Destination } from './views/attention.ts'
+export type { AttentionRow, Destination } from './views/attention-row.ts'
 export type { Draft } from './views/editor.ts'
 export type { EventRow } from './views/event-row.ts'
 export type { MachineUnit, MachineValue } from './views/machine.ts'

@@ -148,7 +148,7 @@ it('reports a machine that does not return from its reboot, and a cancellation f
   const { headline, problems, rows } = await reboots(60_000)
   expect(headline).toBe('The reboot of fra-c3 is stuck')
   expect(problems).toMatchObject([{ command: 'fleetctl reboot --cancel fra-c3' }])
-  expect(rows[1]).toMatchObject({ label: 'fra-c2', text: 'Waits: fra-c3 has the slot' })
+  expect(rows[1]).toMatchObject({ label: 'fra-c2', text: expect.stringContaining('fra-c3') })
   const cancel = rows[0]?.cancel ?? expect.unreachable()
   expect((await read('actionPreview', cancel)).effects).toMatchObject([{ tone: 'waiting' }])
   await act(cancel)

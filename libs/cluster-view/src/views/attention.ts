@@ -1,44 +1,13 @@
-/**
- * The rows at the top of the overview. Every problem of `fleetctl status` is in exactly one row, and problems with the
- * same cause share a row.
- */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
-import { compareNames, countReady, joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
+import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
-import { rebootText } from '../reboot-text.ts'
-import { progressOf, type RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
+import { type AttentionRow, ageOf, namedMax, showReboots } from './attention-row.ts'
 import { groupingKeys, metadataValue } from './machine-map.ts'
-
-/** The screen that a row's button opens. */
-export type Destination =
-  | { readonly screen: 'unit'; readonly name: string; readonly tab?: 'log' | undefined }
-  | { readonly screen: 'application'; readonly name: string }
-  | { readonly screen: 'machine'; readonly id: string }
-  | { readonly screen: 'units' | 'machines'; readonly filter: string }
-  | { readonly screen: 'store' | 'reboots' }
-
-export type AttentionRow = {
-  readonly key: string
-  readonly tone: Tone
-  readonly subject: string
-  /** The list of the row's units, if it has several. */
-  readonly subjectLink?: Destination | undefined
-  readonly text: string
-  /** Reasons, and a remedy that no screen offers. */
-  readonly details: readonly string[]
-  /** Of the oldest problem in the row. */
-  readonly age: string | undefined
-  readonly progress?: RolloutProgress | undefined
-  readonly next: { readonly text: string; readonly to: Destination } | undefined
-  /** A unit of the row that has no machine. The scheduler can tell why, after `lead`. */
-  readonly unplaced?: { readonly unit: string; readonly lead: string } | undefined
-}
+import { workRows } from './work-rows.ts'
 
 type Category = 'unit' | 'machine' | 'application' | 'store' | 'cluster'
 
@@ -76,8 +45,6 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
 }
 
 const toneOrder: readonly Tone[] = ['failed', 'waiting', 'progress', 'idle', 'ok']
-const namedMax = 3
-
 type Problems = readonly [ClusterProblem, ...ClusterProblem[]]
 
 /** The rows, worst first, without the brake. Each is computed at its call, because only the first ones are shown. */
@@ -89,19 +56,10 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
       ? []
       : { tone: toneOf(cluster, first), row: () => problemRow(cluster, key, [first, ...others]) },
   )
-  const work = [
-    ...updatesOf(cluster).map((application) => updateRow(cluster, application)),
-    ...rebootRows(cluster),
-    ...transitionRows(cluster),
-  ]
-  return [...rows, ...work.map((row) => ({ tone: row.tone, row: () => row }))]
+  return [...rows, ...workRows(cluster).map((row) => ({ tone: row.tone, row: () => row }))]
     .sort((one, other) => toneOrder.indexOf(one.tone) - toneOrder.indexOf(other.tone))
     .map(({ row }) => row)
 }
-
-/** The applications with an update that is neither over nor a problem. */
-export const updatesOf = ({ details }: Cluster): readonly ApplicationStatus[] =>
-  details.applications.filter(({ state, isStuck }) => !isStuck && ['rolling', 'paused', 'rolling-back'].includes(state))
 
 /** The state of the machine, if the problem says no more than that. */
 export function plainMachineState({ machines }: Cluster, { code, about = '' }: ClusterProblem) {
@@ -127,17 +85,12 @@ function causeOf(cluster: Cluster, problem: ClusterProblem): string {
   const { code, reason } = problem
   if (code === 'unplaced' && isHeld(cluster, about)) return 'brake'
   // Without a diagnosis, a state says nothing about a common cause.
-  const scope = reason === undefined || reason.kind === 'unknown' ? groupOf(about) : ''
+  const scope = reason === undefined || reason.kind === 'unknown' ? `${code} ${groupOf(about)}` : ''
   return `${scope} ${reason?.text.replaceAll(about, '')}`
 }
 
 const isHeld = ({ details: { brake }, units }: Cluster, unit: string): boolean =>
   brake?.kind === 'held' && brake.lostMachines.includes(units.get(unit)?.machineId ?? '')
-
-function ageOf({ nowMs }: Cluster, times: readonly (number | undefined)[]): string | undefined {
-  const oldest = times.reduce<number>((min, time) => Math.min(min, time ?? min), Number.POSITIVE_INFINITY)
-  return Number.isFinite(oldest) ? formatAge(nowMs - oldest) : undefined
-}
 
 function problemRow(cluster: Cluster, key: string, problems: Problems): AttentionRow {
   const [first] = problems
@@ -232,22 +185,17 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
   const [word, meaning] = state === undefined ? [] : machineStateTexts[state]
   const times = machines.map(({ downSinceMs, cordonedAtMs }) => downSinceMs ?? cordonedAtMs)
   const common = word === undefined ? {} : { details: [], age: ageOf(cluster, times) }
-  const isKnown = cluster.machines.has(id)
+  const next = cluster.machines.has(id) ? ({ text: 'Show', to: { screen: 'machine', id } } as const) : undefined
   if (problems.length === 1) {
     const isCordon = first.code === 'cordoned' || first.code === 'draining'
     const by = isCordon && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
-    return {
-      ...common,
-      ...(word && { text: `${word}${by}: ${meaning}` }),
-      subject: cluster.label(id),
-      next: isKnown ? { text: 'Show', to: { screen: 'machine', id } } : undefined,
-    }
+    return { ...common, ...(word && { text: `${word}${by}: ${meaning}` }), subject: cluster.label(id), next }
   }
   const subject = countOf(problems.length, 'machine')
   if (word === undefined) {
     const others = labels.filter((label) => label !== cluster.label(id))
     const text = `${sentence(cluster, first.message)}. The same for ${joinTruncated(others, namedMax)}`
-    return { subject, text, next: isKnown ? { text: 'Show', to: { screen: 'machine', id } } : undefined }
+    return { subject, text, next }
   }
   const shared = groupingKeys(cluster).flatMap((key) => {
     const [value, ...others] = new Set(machines.map(({ metadata }) => metadataValue(metadata, key)))
@@ -259,78 +207,4 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
     text: `${word}: ${joinTruncated(labels, namedMax)}${shared.length > 0 ? `. All have ${shared.join(', ')}` : ''}`,
     next: { text: 'Show', to: { screen: 'machines', filter: `state:${state}` } },
   }
-}
-
-function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionRow {
-  const { name, state, wanted, newest, groups } = application
-  const progress = progressOf(membersOf(application), application)
-  const counts = `${formatCount(progress.done)} of ${formatCount(countReady(application).size)}`
-  const waitsFor = groups.find((group) => group.waitsFor !== undefined)?.waitsFor
-  const verb = state === 'rolling-back' ? 'Rolling back' : 'Updating'
-  return {
-    key: `update ${name}`,
-    tone: state === 'paused' ? 'waiting' : 'progress',
-    subject: name,
-    text:
-      state === 'paused'
-        ? `The canary of revision ${wanted} runs. Promote it, or roll back`
-        : `${verb} to revision ${wanted}: ${counts} done`,
-    details:
-      state === 'paused' || waitsFor === undefined || progress.progress > 0
-        ? []
-        : [cluster.withLabels(waitsFor.message)],
-    age: ageOf(cluster, [newest.atMs]),
-    progress,
-    next: { text: state === 'paused' ? 'Review' : 'Follow', to: { screen: 'application', name } },
-  }
-}
-
-const rebootHeadlines = {
-  wanted: 'Queued for a reboot',
-  leaving: 'Draining for its reboot',
-  cleared: 'Rebooting',
-  settling: 'Back from its reboot',
-}
-
-const showReboots = { text: 'Show', to: { screen: 'reboots' } } as const
-
-/** One row for the reboot queue, with the reboot that is under way or else the oldest request. */
-function rebootRows(cluster: Cluster): readonly AttentionRow[] {
-  const queue = [...cluster.machines.values()].flatMap(({ id, reboot }) => (reboot ? { id, ...reboot } : []))
-  const [oldest] = queue.sort((one, other) => one.requestedAtMs - other.requestedAtMs)
-  const first = queue.find(({ state }) => state !== 'wanted') ?? oldest
-  if (first === undefined || cluster.status().problems.some(({ kind }) => kind === 'reboot')) return []
-  const others = queue.length > 1 ? `; ${countOf(queue.length, 'machine')} are in the queue` : ''
-  const isQueued = first.state === 'wanted'
-  return [
-    {
-      key: 'reboots',
-      tone: isQueued ? 'idle' : 'progress',
-      subject: cluster.label(first.id),
-      text: `${rebootHeadlines[first.state]}${others}`,
-      details: [rebootText(cluster, first)],
-      age: ageOf(cluster, [first.slotSinceMs ?? first.requestedAtMs]),
-      next: showReboots,
-    },
-  ]
-}
-
-/** One row for the units that are in an orderly move or restart. */
-function transitionRows(cluster: Cluster): readonly AttentionRow[] {
-  const status = cluster.status()
-  const units = status.kind === 'available' ? status.inProgress.filter(({ about }) => !cluster.machines.has(about)) : []
-  return [...groupBy(units, ({ cause }) => cause.message)].map(([cause, found]) => {
-    const names = found.map(({ about }) => about)
-    const [name = ''] = names
-    const text = sentence(cluster, cause)
-    return {
-      key: `transition ${cause}`,
-      tone: 'progress',
-      subject: names.length === 1 ? shortUnitName(name) : countOf(names.length, 'unit'),
-      text: names.length === 1 ? text : `${text}: ${joinTruncated(names.map(shortUnitName), namedMax)}`,
-      details: [],
-      age: undefined,
-      next: { text: 'Show', to: { screen: 'unit', name } },
-    }
-  })
 }

@@ -8,7 +8,9 @@ import { type Guide, guides } from '../guides.ts'
 import { holdsRebootSlot, type Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
-import { type AttentionRow, listAttention, plainMachineState, problemTraits, updatesOf } from './attention.ts'
+import { listAttention, plainMachineState, problemTraits } from './attention.ts'
+import type { AttentionRow } from './attention-row.ts'
+import { updatesOf } from './work-rows.ts'
 
 /** A line of a side panel. */
 export type Fact = { readonly term: string; readonly text: string; readonly tone?: Tone | undefined }
