@@ -82,10 +82,10 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
       fetch: async (url, { method, body, headers } = {}) => {
         const path = String(url).slice(endpoint.replace(/\/+$/, '').length)
         const answer = await ask({ on: machine, method, path, headers, ...(typeof body === 'string' ? { body } : {}) })
-        const { warning } = answer.headers
+        const { warning, 'fleet-error-code': code = '' } = answer.headers
         return new Response(answer.status === 204 ? null : answer.text, {
           status: answer.status,
-          headers: warning === undefined ? {} : { Warning: String(warning) },
+          headers: warning === undefined ? {} : { Warning: String(warning), 'Fleet-Error-Code': String(code) },
         })
       },
     })
