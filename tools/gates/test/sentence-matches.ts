@@ -59,17 +59,11 @@ export function findSentenceMatches(path: string, source: string): readonly { li
     ts.forEachChild(node, visit)
   }
   visit(file)
-  return nodes
-    .filter(
-      createMatchTest(
-        indexOrigins(nodes),
-        parsers.some((each) => each.test(path)),
-      ),
-    )
-    .map((node) => ({
-      line: file.getLineAndCharacterOfPosition(node.getStart()).line + 1,
-      code: node.getText().replaceAll(/\s+/g, ' '),
-    }))
+  const isParser = parsers.some((each) => each.test(path))
+  return nodes.filter(createMatchTest(indexOrigins(nodes), isParser)).map((node) => ({
+    line: file.getLineAndCharacterOfPosition(node.getStart()).line + 1,
+    code: node.getText().replaceAll(/\s+/g, ' '),
+  }))
 }
 
 function createMatchTest(
@@ -94,13 +88,14 @@ function createMatchTest(
   const isProse = (node: Ts.Node | undefined) =>
     literalsOf(node).some((text) => prose.test(text.replaceAll(/\\s[+*]?/g, ' ').replaceAll(/\\b|^\/|[()]/g, '')))
 
-  const isConstant = (node: Ts.Node) => trace(node).slice(0, 2).flatMap(literalOf).length > 0
+  const isConstant = (node: Ts.Node) => trace(node).slice(0, 2).flatMap(literalOf).some(Boolean)
   const isNeverCode = (node: Ts.Node | undefined) => trace(node).some(namesMessage)
 
   function isSearch(subject: Ts.Node | undefined, pattern: Ts.Node | undefined): boolean {
     if (pattern === undefined || literalOf(pattern).some((text) => layout.test(text))) return false
     if (literalOf(pattern).some((text) => setting.test(text))) return isNamedSentence(subject)
-    return isSentence(subject) || (!isParser && !codeName.test(nameOf(subject ?? '')) && isProse(pattern))
+    const isCode = [subject ?? '', pattern].some((each) => codeName.test(nameOf(each)))
+    return isSentence(subject) || (!isParser && !isCode && isProse(pattern))
   }
 
   /** Replacing a value, such as an ID by a name, works with any wording. An imported constant may be words. */
@@ -117,9 +112,10 @@ function createMatchTest(
   function isComparison(subject: Ts.Node, other: Ts.Node): boolean {
     if ([subject, other].some((node) => /^(undefined|null|false|''|"")$/.test(node.getText()))) return false
     if (codeName.test(nameOf(subject)) || literalOf(subject).length > 0) return false
-    if (literalOf(other).length === 0 && isSentence(other) && isSentence(subject)) return false
+    const isFixed = isConstant(other) || trace(other)[1] === imported
+    if (!isFixed && isSentence(other) && isSentence(subject)) return false
     if (isProse(other)) return isSentence(subject) || (isConstant(other) && !isProse(subject))
-    return isNeverCode(subject) && (isConstant(other) || trace(other).includes(imported))
+    return isNeverCode(subject) && isFixed
   }
 
   function isPattern(node: Ts.Node): boolean {
