@@ -19,14 +19,14 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     await connectionIs(page, 'store-away')
     expect(await confirmButton.isDisabled()).toBe(true)
     await page.keyboard.press('Escape')
-    await page.getByText(/The store is away\. This picture is \d+ (s|min) old/).waitFor()
+    await page.getByText(/The store is unavailable\. The data is \d+ (s|min) old/).waitFor()
     await headline(page, /^redis runs on/)
     const stop = page.getByRole('button', { name: 'Stop', exact: true })
     expect(await stop.isDisabled()).toBe(true)
 
     await control(page, { kind: 'start-store' })
     await connectionIs(page, 'live')
-    expect([await stop.isDisabled(), await page.getByText('This picture is').count()]).toEqual([false, 0])
+    expect([await stop.isDisabled(), await page.getByText('The data is').count()]).toEqual([false, 0])
   })
 
   it('a hidden tab is not live, and catches up when it is shown again', async () => {

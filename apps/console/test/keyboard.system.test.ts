@@ -158,7 +158,7 @@ const flows: Readonly<Record<Action['kind'], () => Promise<void>>> = {
     await headline(page, 'fra-a2 is rebooting')
     await titleBarHasFocus(page)
     await visit(page, '/reboots')
-    await headline(page, 'No machine wants a reboot')
+    await headline(page, 'The reboot queue is empty')
     await visit(page, '/machines/fra-a2')
     await page.locator('.headline .tag').getByText('Up').waitFor()
   },

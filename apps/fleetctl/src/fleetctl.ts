@@ -116,7 +116,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
     ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],
     ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
-    ['cat', 'Print the text of a unit as the cluster has it', () => import('./commands/cat.ts')],
+    ['cat', 'Print a unit file as the cluster has it', () => import('./commands/cat.ts')],
     ['console', 'Open the cluster in a browser', () => import('./commands/console.ts')],
     ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
   ]),

@@ -22,7 +22,7 @@ it('auth gives roles, takes them, and explains what they allow', async () => {
   expect(await run('can-i', 'deploy', 'stop', 'web@1')).toEqual({ exit: 0, said: 'yes: role operator:web@* may run\n' })
   expect((await run('whoami')).said).toBe('local\tadmin\n')
   expect((await run('can-i', 'deploy', 'fly')).exit).toBe(2)
-  expect((await run('list')).said).toBe('deploy\toperator:web@*, viewer\nRoles hold.\n')
+  expect((await run('list')).said).toBe('deploy\toperator:web@*, viewer\nRoles are enforced.\n')
   expect((await run('can-i', 'deploy', 'destroy', 'web@1')).exit).toBe(1)
   const options = [{ section: 'Service', name: 'ExecStart', value: '/bin/true' }]
   await world.cluster.client.putUnit('web@.service', { options, targetState: 'inactive' })

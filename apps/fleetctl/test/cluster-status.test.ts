@@ -136,7 +136,7 @@ it('status accepts a store of one member, and says that none may fail', async ()
   const world = await readOnlyRunningWorld()
   world.api.overrides.store = async () => ({ mayFail: 0, members: members(0) })
   const { exit, stdout } = await fleetctlIn(world, ['status'])
-  expect([exit, stdout]).toEqual([0, expect.stringContaining('1 store member: none may fail')])
+  expect([exit, stdout]).toEqual([0, expect.stringContaining('1 store member: failure tolerance 0')])
 })
 
 it.each(['store', 'engine', 'brake', 'anomalies', 'certificates'])(

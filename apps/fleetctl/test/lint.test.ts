@@ -275,7 +275,7 @@ describe('lint of a file with very many findings', () => {
     expect(exit).toBe(1)
     expect(stdout.match(/x\.service:\d+:/g)).toHaveLength(5)
     expect(stdout).toContain('UF025')
-    expect(stdout).toContain('x.service: 296 more findings are not shown: 296 warnings (--max-findings 0 tells all)\n')
+    expect(stdout).toContain('x.service: 296 more findings are not shown: 296 warnings (--max-findings 0 shows all)\n')
     expect(stderr).toContain('1 error, 300 warnings in 1 file')
   })
 

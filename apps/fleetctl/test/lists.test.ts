@@ -92,7 +92,7 @@ describe('list-units shows what is asked for', () => {
     [
       ['--state', 'faild'],
       2,
-      'Error: --state is "faild": no unit is ever in it\nDid you mean failed? See "fleetctl list-units --help"\n',
+      'Error: --state is "faild": not a unit state\nDid you mean failed? See "fleetctl list-units --help"\n',
     ],
   ])('and says of %j what is wrong', async (argv, exit, stderr) =>
     expect(await list(await readOnlyMixedWorld(), 'list-units', 'unit', ...argv)).toMatchObject({ exit, stderr }),

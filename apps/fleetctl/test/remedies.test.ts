@@ -206,7 +206,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       when: 'the store has two members',
       cause: async ({ members }) => members.pop(),
       says: /no failure tolerance: 2 of 2/,
-      result: /With 1 more, any one machine may fail/,
+      result: /With 1 more, it tolerates one/,
     },
   ],
   unanswered: [

@@ -68,7 +68,7 @@ describe('store status', () => {
     const { exit, stdout } = await store()
     expect([exit, stdout]).toEqual([
       0,
-      expect.stringContaining('With 2 more, any one machine may fail: fleetctl store add MACHINE'),
+      expect.stringContaining('With 2 more, it tolerates one: fleetctl store add MACHINE'),
     ])
   })
 })
@@ -91,7 +91,7 @@ describe('store add', () => {
         '',
         'https://10.77.0.13:2380 may join the store. Waiting for its fleetd.\n' +
           'It runs, and gets the data.\n' +
-          'Any one machine may fail without harm to the store.\n',
+          'The store tolerates 1 member failure.\n',
       ])
       expect(changes()).toEqual(['ADD https://10.77.0.13:2380'])
     },
@@ -139,8 +139,8 @@ describe('store remove', () => {
         0,
         'https://10.77.0.13:2380 is no longer a member of the store.\n' +
           'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n' +
-          'No machine may fail without harm to the store.\n' +
-          'With 1 more, any one machine may fail: fleetctl store add MACHINE\n',
+          'The store tolerates no member failure.\n' +
+          'With 1 more, it tolerates one: fleetctl store add MACHINE\n',
       ])
       expect(changes()).toEqual(['REMOVE 33'])
     },
@@ -184,7 +184,7 @@ describe('store remove', () => {
     const stranger = await store('remove', '--yes', '10.0.0.9')
     expect([stranger.exit, stranger.stderr]).toEqual([
       1,
-      expect.stringContaining('10.0.0.9 keeps no store; these do: https://'),
+      expect.stringContaining('10.0.0.9 is not a store member; these are: https://'),
     ])
   })
 })

@@ -44,7 +44,7 @@ type Since = { readonly elapsedMs: number; readonly hasCaughtUp: boolean }
 /** Looks for the effect of an action in the cluster. It is called again until its result is final. */
 export type EffectCheck = (cluster: Cluster, since: Since) => Progress
 
-export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Asked', lines })
+export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Requested', lines })
 export const failed = (...lines: readonly string[]): Progress => ({ tone: 'failed', word: 'Failed', lines })
 const waiting = (...lines: readonly string[]): Progress => ({ tone: 'waiting', word: 'Waiting', lines })
 export const done: Progress = { tone: 'ok', word: 'Done', lines: [], isFinal: true }
@@ -202,7 +202,7 @@ export function drained(before: ClusterMirror, machineIds: readonly string[]): E
   return onceSeen(hasBegun, ({ snapshot }, { elapsedMs }) => {
     const result = check(snapshot(), elapsedMs)
     if (result.isDone) return done
-    if (result.isCalledOff) return cancelled('The drain was called off')
+    if (result.isCalledOff) return cancelled('The drain was cancelled')
     if (!result.isOver && !result.isBlocked) return waitsFor(result.waitsFor)
     if (result.failed.length > 0) return arrived(result.failed)
     return waiting(

@@ -64,7 +64,7 @@ export function createActivity(
   return {
     async run(action, cluster, isLive) {
       if (cluster === undefined) return notLive
-      const asked = { tone: 'progress', word: 'Asked', lines: [], needsSession: true } as const
+      const asked = { tone: 'progress', word: 'Requested', lines: [], needsSession: true } as const
       const status = { ...describeAction(cluster, action), ...asked, id: ++lastId, action }
       const entry: Entry = { status, askedAtMs: clock.monotonicMs() }
       entries = [...entries.slice(1 - entriesMax), entry]

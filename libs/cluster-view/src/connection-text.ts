@@ -8,7 +8,7 @@ export const connectionWords: Readonly<Record<Connection['kind'], string>> = {
   live: 'Live',
   paused: 'Catching up',
   unsupported: 'Unsupported fleetd',
-  'store-away': 'The store is away',
+  'store-away': 'The store is unavailable',
   disconnected: 'No connection',
   refused: 'Not signed in',
 }
@@ -21,7 +21,7 @@ export function describeConnectionProblem(connection: Extract<Connection, { line
     staleness:
       lastLiveAtMs === undefined
         ? undefined
-        : `This picture is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are off.`,
+        : `The data is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are disabled.`,
     detail: lines
       .flatMap((text) => text.split('\n'))
       .filter(Boolean)

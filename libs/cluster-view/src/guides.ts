@@ -57,12 +57,12 @@ export const guides = {
   },
   noRevisions: {
     title: 'This unit is not part of an application',
-    text: 'The cluster keeps only its current text. Units that are applied from a directory have revisions, and can be rolled back.',
+    text: 'The cluster keeps only its current unit file. Units that are applied from a directory have revisions, and can be rolled back.',
     command: 'fleetctl apply DIRECTORY',
   },
   noInstances: {
     title: 'No instances yet',
-    text: 'A template does not run. Each instance gets its text, with its own name for %i.',
+    text: 'A template does not run. Each instance gets its unit file, with its own name for %i.',
   },
   unknownUnit: {
     title: 'It was destroyed, or never submitted',

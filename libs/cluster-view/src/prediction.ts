@@ -115,7 +115,7 @@ function countClauses({ moves, held, unplaced, removed, effects }: Prediction, s
   const moving = moves.length - placed
   const clauses: readonly (readonly [count: number, tone: Tone, text: string])[] = [
     [braked, 'waiting', `the brake would hold ${countOf(braked, 'unit')}`],
-    [waiting, 'waiting', unitsThat(waiting, 'has no place', 'have no place')],
+    [waiting, 'waiting', unitsThat(waiting, 'has no machine', 'have no machine')],
     [staying, 'waiting', unitsThat(staying, 'cannot leave, and stays', 'cannot leave, and stay')],
     [blocked, 'waiting', unitsThat(blocked, 'has to wait for its budget', 'have to wait for their budgets')],
     [stopping, 'idle', unitsThat(stopping, 'stops', 'stop')],
@@ -135,7 +135,7 @@ function listUnplaced(cluster: Cluster, all: readonly UnplacedUnit[]) {
     const own = reasonsOf(cluster, each)
     const line = own[0]?.line
     const follows = peer !== undefined && each.home === undefined
-    const reasons = follows ? [{ text: `Follows ${shortUnitName(peer)}, which has no place`, line }] : own
+    const reasons = follows ? [{ text: `Follows ${shortUnitName(peer)}, which has no machine`, line }] : own
     const wait: PredictedWait = { unit, stays, reasons }
     return { wait, rank: own.length === 0 ? 2 : Number(follows) }
   })

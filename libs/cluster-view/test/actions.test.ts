@@ -37,14 +37,14 @@ it('says "Asked" while only the old run is active, until a state has the hash or
     text: `${text}[Unit]\nDescription=new\n`,
     baseHash: hashOf(text),
   })
-  expect(await test.latest()).toMatchObject({ title: 'Replace web', word: 'Asked' })
+  expect(await test.latest()).toMatchObject({ title: 'Replace web', word: 'Requested' })
   expect(await test.cluster.client.getState('web.service')).toMatchObject({ activeState: 'active' })
   systemd.reconnect()
   expect(await test.latest(5000)).toMatchObject({ word: 'Done' })
 
   systemd.disconnect()
   expect(await test.act({ kind: 'restart', units: ['web.service'] })).toEqual({ kind: 'accepted' })
-  expect(await test.latest()).toMatchObject({ title: 'Restart web', word: 'Asked', needsSession: true })
+  expect(await test.latest()).toMatchObject({ title: 'Restart web', word: 'Requested', needsSession: true })
   systemd.reconnect()
   expect(await test.latest(5000)).toMatchObject({ word: 'Done', needsSession: false })
 
@@ -53,13 +53,13 @@ it('says "Asked" while only the old run is active, until a state has the hash or
   await test.cluster.settle(3000)
   systemd.disconnect()
   await test.act({ kind: 'start', units: ['web.service'] })
-  expect(await test.latest()).toMatchObject({ title: 'Start web', word: 'Asked' })
+  expect(await test.latest()).toMatchObject({ title: 'Start web', word: 'Requested' })
   systemd.reconnect()
   expect(await test.latest(5000)).toMatchObject({ word: 'Done' })
 
   systemd.slowStop('web.service')
   await test.act({ kind: 'stop', units: ['web.service'] })
-  expect(await test.latest()).toMatchObject({ title: 'Stop web', word: 'Asked' })
+  expect(await test.latest()).toMatchObject({ title: 'Stop web', word: 'Requested' })
   systemd.finishStop('web.service')
   expect(await test.latest()).toMatchObject({ word: 'Done' })
 
@@ -142,14 +142,14 @@ it('reports a drain as done only when its units have stopped on the machine, and
     const [from = 0] = test.cluster.runsOn('web.service')
     test.cluster.machine(from).systemd.slowStop('web.service')
     await test.act({ kind: 'drain', machines: [test.idOf(from)] })
-    expect(await test.latest()).toMatchObject({ word: 'Asked' })
+    expect(await test.latest()).toMatchObject({ word: 'Requested' })
     return from
   }
   test.cluster.machine(await drain()).systemd.finishStop('web.service')
   expect(await test.latest()).toMatchObject({ word: 'Done' })
 
   await test.cluster.client.uncordon(test.idOf(await drain()))
-  expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was called off'] })
+  expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was cancelled'] })
 })
 
 it('follows the edit of a global unit from machine to machine, and reports where it halts', async () => {
@@ -178,7 +178,7 @@ it('reports a new global unit as started only when every machine has it', async 
     text: service('[X-Fleet]', 'Global=true'),
     baseHash: undefined,
   })
-  expect(await test.latest(2000)).toMatchObject({ word: 'Asked' })
+  expect(await test.latest(2000)).toMatchObject({ word: 'Requested' })
   expect(test.cluster.runsOn('log.service')).toEqual([0, 1])
   kv.setUnavailable(false)
   expect(await test.latest(5000)).toMatchObject({ word: 'Done' })

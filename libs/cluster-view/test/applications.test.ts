@@ -50,7 +50,7 @@ describe('applications', () => {
     })
     expect((await test.read('history', { application: 'shop' })).rollback?.title).toBe('Stay with revision 1')
     const window = { start: 0, end: 10, isHeld: false }
-    expect(await test.read('applications', { window })).toMatchObject({ headline: 'shop needs you' })
+    expect(await test.read('applications', { window })).toMatchObject({ headline: 'shop needs attention' })
 
     await apply(test, web('v3', 'Canary=1'))
     expect(await read(20_000)).toMatchObject({ status: { word: 'Paused' }, mayPromote: true, failures: [] })

@@ -35,7 +35,7 @@ describe('on a running cluster', () => {
     for (const name of ['web@2.service', 'web@3.service']) await test.start(name, service('', '/nonexistent/web'))
     await settle(3000)
     const { headline, rows } = await read()
-    expect(headline).toBe('Three units need you')
+    expect(headline).toBe('Three units need attention')
     expect(rows).toMatchObject([
       {
         subject: 'web@',
@@ -61,7 +61,9 @@ describe('on a running cluster', () => {
     const after = await test.read('machineMap', {})
     expect(placesOf(after)).toEqual(placesOf(before))
     expect(cardsOf(after).map(({ mark }) => mark)).toEqual(['ok', 'ok', 'lost'])
-    expect((await test.read('overview', { limit: 5 })).headline).toBe('One machine is lost, and one unit needs you')
+    expect((await test.read('overview', { limit: 5 })).headline).toBe(
+      'One machine is lost, and one unit needs attention',
+    )
 
     const window = { start: 0, end: 10, isHeld: false }
     const selected = [testMachineId(0), testMachineId(2)]

@@ -117,7 +117,7 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
   ]
   await act(actions.reboot)
   const stages = new Set<string | undefined>()
-  while ((await activity(500)).at(-1)?.word === 'Asked') {
+  while ((await activity(500)).at(-1)?.word === 'Requested') {
     const [row] = (await reboots(0)).rows
     stages.add(row?.status.word)
     if (row?.status.word !== 'Rebooting') continue
@@ -129,7 +129,7 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
   }
   expect([...stages]).toEqual(expect.arrayContaining(['Rebooting', 'Settling']))
   expect((await activity(0)).at(-1)).toMatchObject({ title: 'Reboot fra-b1', word: 'Done' })
-  expect((await reboots(1000)).headline).toBe('No machine wants a reboot')
+  expect((await reboots(1000)).headline).toBe('The reboot queue is empty')
 })
 
 it('reports a machine that does not return from its reboot, and a cancellation frees the slot', async () => {
@@ -168,7 +168,7 @@ it('previews a rebalance with the loads that the machines have after it', async 
     headline: expect.stringMatching(/under way/),
     action: { kind: 'cancel-rebalance' },
   })
-  while ((await activity(2000)).at(-1)?.word === 'Asked');
+  while ((await activity(2000)).at(-1)?.word === 'Requested');
   expect((await activity(0)).at(-1)).toMatchObject({ word: 'Done' })
   await control({ kind: 'wait', ms: 30_000 })
   const { list } = await read('machines', { window: { start: 0, end: 10, isHeld: false } })

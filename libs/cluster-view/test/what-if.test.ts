@@ -27,10 +27,10 @@ it('explains a unit that would have no place, offers remedies that work, and pre
   await test.cluster.settle(3000)
 
   const answer = await test.ask('lose m3')
-  expect(answer).toMatchObject({ headline: 'Without m3, 2 units have no place', command: 'fleetctl what-if lose m3' })
+  expect(answer).toMatchObject({ headline: 'Without m3, 2 units have no machine', command: 'fleetctl what-if lose m3' })
   expect(answer.unplaced.items).toMatchObject([
     { unit: 'db@1.service', reasons: [{ text: '3 machines lack the metadata', line: 'MachineMetadata=role=db' }] },
-    { unit: 'agent@1.service', reasons: [{ text: 'Follows db@1, which has no place' }] },
+    { unit: 'agent@1.service', reasons: [{ text: 'Follows db@1, which has no machine' }] },
   ])
   expect(answer.remedies.map(({ q }) => q)).toEqual([
     expect.stringMatching(/^lose m3; relabel m\d role=db$/),

@@ -27,7 +27,7 @@ const sentences: { readonly [Kind in EventFact['kind']]: (fact: EventFact & { re
   destroyed: () => [' was ', 'destroyed'],
   moved: ({ from, to, cause }) => [' ', `moved from ${from} to ${to}`, cause && describeMoveCause(cause, from)],
   unplaced: (fact) => [' ', 'waits', describeUnplaced(fact)],
-  replaced: ({ hash }) => [' ', 'has a new text', `hash ${hash}`],
+  replaced: ({ hash }) => [' ', 'has a new unit file', `hash ${hash}`],
   restored: ({ application }) => [': ', 'text put back', `it was changed outside of ${application}/`],
   step: ({ action, cause }) => [' begins its ', action, describeCause(cause)],
   'step-waits': ({ waitsFor }) => [': ', 'its next step waits', describeWait(waitsFor)],

@@ -201,7 +201,7 @@ export const describeFailures = (failures: readonly FleetApiError[]): readonly s
 /** A health check is shared by all requests, so one that is aborted only stops waiting for it. */
 function unlessAborted<Value>(work: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(new FleetApiError('fleet-api/aborted', 'the request was given up'))
+    const onAbort = (): void => reject(new FleetApiError('fleet-api/aborted', 'the request was aborted'))
     if (signal?.aborted === true) onAbort()
     signal?.addEventListener('abort', onAbort, { once: true })
     work.then(resolve, reject).finally(() => signal?.removeEventListener('abort', onAbort))

@@ -13,7 +13,7 @@ beforeAll(async () => {
   await guideLab.sh(laptop, 'for user in ann bob; do useradd --create-home --shell /bin/bash $user; done')
   await until(() => guideLab.sh('m1', 'fleetctl store'), {
     what: 'three voters',
-    is: (text) => text.includes('Any one machine may fail'),
+    is: (text) => text.includes('The store tolerates 1 member failure'),
   })
 }, 600_000)
 afterAll(() => guideLab?.[Symbol.asyncDispose]())
@@ -90,7 +90,7 @@ it('journal -f goes on while the member in use is frozen, and repeats no line', 
   }
   await until(() => runAs('ann', 'fleetctl store'), {
     what: 'three voters',
-    is: (text) => text.includes('Any one machine may fail'),
+    is: (text) => text.includes('The store tolerates 1 member failure'),
   })
 })
 

@@ -26,7 +26,7 @@ it('finished oneshots, waiting timers and unmet conditions are well, on a member
   await submit('optional.service', '[Unit]\\nConditionPathExists=/none\\n[Service]\\nExecStart=/bin/true\\n')
   await untilWell('m4')
   const printed = await cluster.type('m2', 'status:look', operating)
-  expect(printed).toContain('3 store members: 1 may fail')
+  expect(printed).toContain('3 store members: failure tolerance 1')
   expect(printed).toContain('5 units: 2 running, 0 waiting, 0 failed, 1 finished, 1 skipped, 1 loaded')
 })
 

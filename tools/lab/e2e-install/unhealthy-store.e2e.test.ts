@@ -56,7 +56,7 @@ beforeAll(async () => {
   )
   const line = lastLine(await type('m1', 'first:init'))
   for (const machine of ['m2', 'm3']) await sh(machine, line)
-  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  await eventually('m1', 'fleetctl store', /The store tolerates 1 member failure/)
   await sh(
     'm1',
     `printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nConflicts=plain@*\\n' > plain@.service
@@ -99,7 +99,7 @@ it('a member that cannot connect to the peer ports knows that the others have a 
   await expect(cluster.sh('m1', 'fleetctl cluster recover --yes')).rejects.toThrow('the store has its quorum')
   await cluster.sh('m1', 'nft delete table inet test')
   await routeBecomes("this machine's store again")
-  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  await eventually('m1', 'fleetctl store', /The store tolerates 1 member failure/)
   expect(await readLives()).toEqual(lives)
 })
 
@@ -125,7 +125,7 @@ it('fleetd starts on a full disk, and opens its store when there is room', async
   await eventually('m1', 'fleetctl status', /space|full/)
   await cluster.sh('m1', 'rm /var/lib/fleet/fill')
   await routeBecomes("this machine's store again")
-  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  await eventually('m1', 'fleetctl store', /The store tolerates 1 member failure/)
   expect(await readLives()).toEqual(lives)
 })
 
@@ -139,7 +139,7 @@ it('a member with a corrupt log keeps its units, and is repaired by the remedy t
   await eventually('m1', 'fleetctl status', /damaged.*fleetctl cluster rejoin/)
   await outlastsTtls()
   await cluster.sh('m1', 'fleetctl cluster rejoin --yes')
-  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  await eventually('m1', 'fleetctl store', /The store tolerates 1 member failure/)
   expect(await readLives()).toEqual(lives)
 })
 

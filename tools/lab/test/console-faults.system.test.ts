@@ -113,7 +113,7 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await headline(page, /^hello runs on/)
     {
       using _frozen = freeze()
-      await page.getByText(/No connection\. This picture is .* old/).waitFor({ timeout: 120_000 })
+      await page.getByText(/No connection\. The data is .* old/).waitFor({ timeout: 120_000 })
       expect(await stopButton(page).isDisabled()).toBe(true)
     }
     await connectionIs(page, 'Live')
@@ -125,7 +125,7 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await headline(page, /^hello runs on/)
     await killMachine(live.node1)
     await connectionIs(page, 'No connection')
-    await page.getByText(/This picture is .* old/).waitFor()
+    await page.getByText(/The data is .* old/).waitFor()
     await headline(page, /^hello runs on/)
     expect(await stopButton(page).isDisabled()).toBe(true)
     await live.fleetctl(`--endpoint unix://${live.node2.socket} destroy --no-block hello.service`)

@@ -95,12 +95,12 @@ it('a machine that lost its disk is replaced while the others go on', async () =
   // As the first machine of a cluster, which has never been told of the others.
   returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
   await expect.poll(() => logOf(third)).toContain('its data directory is empty')
-  await eventually(first, 'fleetctl store').toMatch(/leads.*No machine may fail/s)
+  await eventually(first, 'fleetctl store').toMatch(/leads.*The store tolerates no member failure/s)
   await eventually(first, 'fleetctl store remove --yes "$MACHINE"', second).toContain(
     `because ${peerUrlOf(third)} is away`,
   )
   await follow('remove', first, third)
-  expect(await follow('add', first, third)).toContain('Any one machine may fail')
+  expect(await follow('add', first, third)).toContain('The store tolerates 1 member failure')
   await eventually(third, listUnits).toBe('early.service\nexit 0\n')
 })
 
@@ -121,7 +121,7 @@ it('a backup is restored on one machine, which becomes three', async () => {
   await follow('alone', third)
   await eventually(third, 'fleetctl store').toContain('With 2 more')
   await follow('add', third, first)
-  expect(await follow('add', third, second)).toContain('Any one machine may fail')
+  expect(await follow('add', third, second)).toContain('The store tolerates 1 member failure')
   await eventually(second, listUnits).toBe('early.service\nexit 0\n')
 })
 

@@ -61,7 +61,7 @@ export function ActionButton({
         {isPending ? (
           <>
             <Icon name="progress" />
-            Asked
+            Requested
           </>
         ) : (
           children

@@ -47,7 +47,7 @@ export function ActionsProvider({ children }: { readonly children: ReactNode }) 
   const actions = useMemo((): Actions => {
     const asked: readonly string[] = JSON.parse(askedKey)
     const denialOf = (action: Action) =>
-      isLive ? identity && findDenial(identity, action) : 'Actions are off until the data is live'
+      isLive ? identity && findDenial(identity, action) : 'Actions are disabled until the data is live'
     return {
       identity,
       denialOf,

@@ -41,7 +41,7 @@ export const Unplaced = ({ unplaced, hasLinks, remediesOf }: UnplacedProps) =>
   unplaced.count > 0 && (
     <>
       <SectionHead
-        title={unplaced.items.every(({ stays }) => stays) ? 'No other place' : 'No place'}
+        title={unplaced.items.every(({ stays }) => stays) ? 'No other machine' : 'No machine'}
         detail={formatCount(unplaced.count)}
       />
       <ul className="list unplaced">

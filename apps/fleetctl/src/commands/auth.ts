@@ -187,7 +187,7 @@ export const command: CommandGroup<CommandContext> = {
     { name: 'end', summary: 'End one login, login line, token or password', ...end },
     subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, report }) => {
       await fleet.switchAccess(true, signal)
-      return report('Roles hold from now on.')
+      return report('Roles are enforced from now on.')
     }),
     subcommand(
       'off',
@@ -296,7 +296,7 @@ async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promis
       const logins = sessionCount === 0 ? '' : `\thas ${pluralize(sessionCount, 'login')}`
       io.stdout.write(`${escapeInvisibleChars(name)}\t${rights}${has}${logins}\n`)
     }
-    printStderr({ io }, isOn ? 'Roles hold.' : rolesOffText)
+    printStderr({ io }, isOn ? 'Roles are enforced.' : rolesOffText)
   }
   return exitCodes.done
 }

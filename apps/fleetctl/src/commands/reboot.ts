@@ -70,7 +70,7 @@ export const command = defineFleetCommand({
     'Asks to confirm. The reboots continue after Ctrl-C. Without machines, shows the queue.',
   examples: [
     { line: 'fleetctl reboot --all', about: 'After a kernel update' },
-    { line: 'fleetctl reboot', about: 'Which machines want a reboot, and why do they wait?' },
+    { line: 'fleetctl reboot', about: 'Which machines are queued, and why do they wait?' },
     { line: 'fleetctl reboot --cancel m2', about: 'Let the others continue, although m2 has not come back' },
   ],
   flags: rebootFlags,
@@ -138,7 +138,7 @@ function printQueue(call: Call, queue: readonly FleetReboot[]): number {
     json: queue,
   })
   const [hint] = queue.flatMap((entry) => forceHint(call, entry) ?? [])
-  printHint(context, queue.length === 0 ? 'No machine wants a reboot' : hint)
+  printHint(context, queue.length === 0 ? 'The reboot queue is empty' : hint)
   return exitCodes.done
 }
 
@@ -169,7 +169,7 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
   if (flags.output === 'json') printJson(context.io, { cancelled })
   const others = ids.filter((id) => queued.every(({ machineId }) => machineId !== id))
   if (others.length > 0) printStderr(context, `Not in the reboot queue: ${labelsOf(call, others)}`)
-  if (ids.length === 0) printStderr(context, 'No machine wants a reboot')
+  if (ids.length === 0) printStderr(context, 'The reboot queue is empty')
   return refusals.length > 0 ? printErrorLines(context, ...refusals) : exitCodes.done
 }
 

@@ -77,7 +77,7 @@ export const command: CommandGroup<CommandContext> = {
   subcommands: [
     {
       name: 'status',
-      summary: 'Show the members, and how many may fail now',
+      summary: 'Show the members, and the failure tolerance',
       ...defineFleetCommand({
         flags: { output: outputFlag },
         argsMax: 0,
@@ -201,7 +201,8 @@ async function remove(
   const [member, ...more] = findStoreMembers(wanted, store, machines)
   if (member === undefined || more.length > 0) {
     const places = (more.length > 0 && member ? [member, ...more] : store.members).map(storeMemberAddress).join(', ')
-    const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
+    const why =
+      more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} is not a store member; these are: ${places}`
     return printErrorLines(context, `Nothing done: ${why}`)
   }
   const remaining = store.members.filter((other) => other !== member && other.votes)

@@ -64,7 +64,7 @@ export function createStoreBackedClient(
     const answer = await send(request)
     // Report the store's own error instead of an HTTP 5xx, since no fleetd is involved.
     if (answer.status < 500 || !isClusterError(failure)) return answer
-    if (failure.code === 'kv/aborted') throw new FleetApiError('fleet-api/aborted', 'the request was given up')
+    if (failure.code === 'kv/aborted') throw new FleetApiError('fleet-api/aborted', 'the request was aborted')
     throw new FleetApiError('fleet-api/unreachable', 'the store cannot do it now', { cause: failure, hint })
   })
 }

@@ -78,7 +78,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
     store && storeLine(store),
-    expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
+    expiry && `${pluralize(certificates.length, 'certificate')}: valid until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
     work.length > 0 ? labelled(`in progress: ${joinTruncated(work, shownPerKindMax)}`) : undefined,
@@ -87,7 +87,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
 }
 
 function storeLine({ mayFail, members }: FleetStoreMembership): string {
-  const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `${mayFail || 'none'} may fail`
+  const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `failure tolerance ${mayFail}`
   return `${pluralize(members.length, 'store member')}: ${state}`
 }
 

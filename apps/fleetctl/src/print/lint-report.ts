@@ -22,7 +22,7 @@ export function renderLintReport({ files, shown, shownOmissions }: LintReport, p
   const lines = new Map(files.map((file) => [file.path, linesOf(file)]))
   const findings = shown.map((finding) => renderFinding(finding, lines.get(finding.path) ?? [], paint))
   const omissions = shownOmissions.map((omission) => {
-    const remedy = omission.why === undefined ? ' (--max-findings 0 tells all)' : ''
+    const remedy = omission.why === undefined ? ' (--max-findings 0 shows all)' : ''
     return `${paint.bold(`${omission.path}:`)} ${describeOmittedFindings(omission)}${remedy}\n`
   })
   return [...findings, ...omissions].join('')
@@ -91,7 +91,7 @@ export const omittedFindingsToJson = (omission: OmittedFindings): unknown => ({
   endLine: 1,
   endColumn: 1,
   message: describeOmittedFindings(omission),
-  remedy: omission.why === undefined ? '--max-findings 0 tells all' : 'check that it is the right file',
+  remedy: omission.why === undefined ? '--max-findings 0 shows all' : 'check that it is the right file',
   fix: null,
 })
 

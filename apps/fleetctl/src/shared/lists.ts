@@ -89,7 +89,7 @@ export async function filterUnitRows<Row extends { readonly name: string; readon
   const seen = new Set([...all.flatMap(statesOf), ...knownStates])
   const unknown = flags.state.find((state) => !seen.has(state))
   if (unknown !== undefined) {
-    const [message, suggestions] = [`--state is "${unknown}": no unit is ever in it`, nearestWords(unknown, seen)]
+    const [message, suggestions] = [`--state is "${unknown}": not a unit state`, nearestWords(unknown, seen)]
     return { exitCode: printUsageError(context.io, { message, suggestions }, `fleetctl ${command} --help`) }
   }
   const ids = new Set(unwrapOrThrow('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))

@@ -159,15 +159,17 @@ function remarksOn(
     case 'rollback': {
       const newest = details.applications.find(({ name }) => name === action.application)?.newest.number
       const to = action.to === undefined ? 'the last good revision' : `revision ${action.to}`
-      const text = `This makes a new revision after ${newest}. Members whose text or files differ restart within their budgets. Data is not rolled back.`
-      return { headline: `Members restart with the texts of ${to}`, notes: [note(text)] }
+      const text = `This makes a new revision after ${newest}. Members whose unit file or other files differ restart within their budgets. Data is not rolled back.`
+      return { headline: `Members restart with the unit files of ${to}`, notes: [note(text)] }
     }
     case 'scale':
       return { notes: [note('No other instance restarts. The count applies until a revision changes Replicas=.')] }
     case 'submit': {
       const runs = units.get(action.unit)?.targetState === 'launched'
       return {
-        notes: runs ? [note(`${subjectOf([action.unit], 'restart')} with the new text, unless it has to move.`)] : [],
+        notes: runs
+          ? [note(`${subjectOf([action.unit], 'restart')} with the new unit file, unless it has to move.`)]
+          : [],
       }
     }
     default:

@@ -29,7 +29,7 @@ export const applicationsView = listView((cluster, _query: object) => {
   const sum = (key: 'ready' | 'size'): string => formatCount(members.reduce((total, each) => total + each[key], 0))
   const headline = (): string => {
     if (all.size === 0) return 'There are no applications'
-    if (troubled.length > 0) return subject(troubled, 'needs you', 'need you')
+    if (troubled.length > 0) return subject(troubled, 'needs attention', 'need attention')
     if (busy.length > 0) return subject(busy, 'is being updated', 'are being updated')
     return `${all.size > 1 ? 'All ' : ''}${subject(statuses, 'is up to date', 'are up to date')}`
   }
@@ -195,7 +195,7 @@ const states: Readonly<Record<ApplicationStatus['state'], Status>> = {
 
 const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): string =>
   ({
-    rolling: isStuck ? `cannot go on to revision ${wanted}` : `is rolling out revision ${wanted}`,
+    rolling: isStuck ? `cannot proceed to revision ${wanted}` : `is rolling out revision ${wanted}`,
     paused: `has a canary of revision ${wanted}`,
     'rolling-back': `is rolling back to revision ${wanted}`,
     done: `runs revision ${wanted}`,

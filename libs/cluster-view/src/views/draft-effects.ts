@@ -50,8 +50,10 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   if (parseFleetName(unit)?.isTemplate === true) {
     const instances = [...cluster.units.keys()].filter((each) => each !== unit && groupOf(each) === unit)
     const details =
-      instances.length === 0 ? [] : [`These keep their text until each is replaced: ${joinTruncated(instances, 5)}`]
-    return [{ tone: 'idle', text: 'A template does not run. New instances get this text', details }]
+      instances.length === 0
+        ? []
+        : [`These keep their unit file until each is replaced: ${joinTruncated(instances, 5)}`]
+    return [{ tone: 'idle', text: 'A template does not run. New instances get this unit file', details }]
   }
   if (stored?.targetState === 'inactive')
     return [{ tone: 'idle', text: 'It is inactive, and stays so until it is started' }]

@@ -112,7 +112,7 @@ async function sourceSubject(context: ViewContext, unit: string, { application, 
       .findLast((source) => source.path === path)?.after
     const text = hash && (await readSourceChange(context, { path, after: hash })).texts?.[1]
     if (!hash || text === undefined) {
-      const nameProblem = `Revision ${wanted} of ${name} has no text of ${path}`
+      const nameProblem = `Revision ${wanted} of ${name} has no unit file of ${path}`
       return { unit, path, application: name, stored: undefined, nameProblem }
     }
     sources.set(fleet, { key, stored: { hash, text } })

@@ -52,7 +52,7 @@ export const lossesView = slicedView(function* (cluster, query: { readonly limit
 
 /** What can make a loss unsafe, as a status and as a clause. */
 const harms = {
-  unplaced: { tone: 'waiting', word: 'wait', clause: 'some unit would have no place' },
+  unplaced: { tone: 'waiting', word: 'wait', clause: 'some unit would have no machine' },
   brake: { tone: 'waiting', word: 'brake', clause: 'the brake would hold' },
   'no-quorum': { tone: 'failed', word: 'no quorum', clause: 'the store would have no quorum' },
   'no-engine': { tone: 'failed', word: 'no engine', clause: 'no engine would be left' },

@@ -138,7 +138,7 @@ export function drawMachineMap(
     const unitsMax = Math.min(unitsOnCardMax, Math.floor(unitsOnAllCardsMax / entries.length))
     return { ...common, kind: 'cards', groups: groups((entry) => toCard(cluster, entry, key, unitsMax)) }
   }
-  const words = overlay === undefined ? markWords : { ...markWords, ok: 'unchanged', waiting: 'a unit has no place' }
+  const words = overlay === undefined ? markWords : { ...markWords, ok: 'unchanged', waiting: 'a unit has no machine' }
   const marks = new Set(entries.map(({ mark }) => mark))
   const legend = [...marks].map((mark) => ({ mark, word: words[mark] }))
   const order = Object.keys(markWords)
@@ -204,7 +204,7 @@ function listEntries(cluster: Cluster, overlay: MapOverlay | undefined): readonl
     }
     const to = destinations.get(name) ?? machineId
     if (to !== machineId) return { name, text, tone: 'ok', word: 'Would move', change: 'leaves', to: labelOf(to) }
-    if (unplaced.has(name)) return { name, text, tone: 'waiting', word: 'Would have no place', change: 'unplaced' }
+    if (unplaced.has(name)) return { name, text, tone: 'waiting', word: 'Would have no machine', change: 'unplaced' }
     if (removed.has(name)) return { name, text, tone: 'ok', word: 'Would stop', change: 'removed' }
     return { name, text, tone: 'ok', word: 'Stays' }
   }

@@ -125,7 +125,9 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
       machine.reboot === undefined
         ? stateDetail(machine, placed.length)
         : `${holdsRebootSlot(machine) ? '' : 'It is queued for a reboot. '}${rebootText(cluster, machine.reboot)}.`,
-      troubled > 0 && isMachineUp(machine) && `${countOf(troubled, 'unit')} ${troubled === 1 ? 'needs' : 'need'} you.`,
+      troubled > 0 &&
+        isMachineUp(machine) &&
+        `${countOf(troubled, 'unit')} ${troubled === 1 ? 'needs' : 'need'} attention.`,
     ]
       .filter(Boolean)
       .join(' '),
@@ -152,7 +154,7 @@ const capacityNote = (machine: FleetKnownMachine): string =>
       : 'Unknown while it is down.'
 
 function stateDetail({ state, cordonedBy }: FleetKnownMachine, units: number): string {
-  const by = cordonedBy === undefined ? '' : ` Asked for by ${cordonedBy}.`
+  const by = cordonedBy === undefined ? '' : ` Requested by ${cordonedBy}.`
   const stranded =
     units === 0
       ? 'No unit waits for it.'

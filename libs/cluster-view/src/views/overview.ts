@@ -107,8 +107,8 @@ function headlineOf(cluster: Cluster): string {
     ...when('store-quorum', 'the store has no quorum'),
     ...when('brake', 'the brake holds'),
     ...clause(count('lost'), 'machine', 'is lost', 'are lost'),
-    ...clause(updates, 'update', 'needs you', 'need you'),
-    ...clause(count('unit'), 'unit', 'needs you', 'need you'),
+    ...clause(updates, 'update', 'needs attention', 'need attention'),
+    ...clause(count('unit'), 'unit', 'needs attention', 'need attention'),
     ...when('store', 'the store is at risk'),
     ...clause(count('machine'), 'machine', 'has a problem', 'have problems'),
     ...when('cluster', 'the cluster has a problem'),
@@ -125,7 +125,7 @@ function headlineOf(cluster: Cluster): string {
   ]
   const isOutage = count('store-quorum') + count('brake') + count('lost') > 0
   if (!isOutage && updates > 0 && count('unit') > 0)
-    return `${counted(updates, 'update')} and ${counted(count('unit'), 'unit')} need you`
+    return `${counted(updates, 'update')} and ${counted(count('unit'), 'unit')} need attention`
   const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
   if (clauses.length > 0) return clauses.join(', and ')
   if (subjects.size > 0) return 'the cluster has a problem'
@@ -171,8 +171,8 @@ function storeFact({ details: { store, unanswered } }: Cluster): Fact {
   if (store === undefined) return { term, text: unanswered.length > 0 ? 'unknown' : 'no replicas' }
   const voters = store.members.filter(({ votes }) => votes).length
   if (store.mayFail < 0) return { term, text: 'no quorum', tone: 'failed' }
-  if (store.mayFail > 0) return { term, text: `${store.mayFail} of ${voters} may fail` }
-  return voters === 1 ? { term, text: 'no replicas' } : { term, text: `none of ${voters} may fail`, tone: 'waiting' }
+  if (store.mayFail > 0) return { term, text: `tolerates ${countOf(store.mayFail, 'failure')}` }
+  return voters === 1 ? { term, text: 'no replicas' } : { term, text: 'tolerates no failure', tone: 'waiting' }
 }
 
 function certificateFacts({ details, upMachines, nowMs }: Cluster): readonly Fact[] {

@@ -77,7 +77,7 @@ function headlineOf({ label }: Cluster, queue: readonly FleetReboot[], stuck: re
   const waiting = queue.length - holders.length
   const subject = ([first, ...others]: readonly FleetReboot[]): string =>
     others.length === 0 ? `${label(first?.machineId ?? '')} is` : `${countOf(others.length + 1, 'machine')} are`
-  if (holders.length === 0) return waiting === 0 ? 'No machine wants a reboot' : `${subject(queue)} queued for a reboot`
+  if (holders.length === 0) return waiting === 0 ? 'The reboot queue is empty' : `${subject(queue)} queued for a reboot`
   const rest = waiting === 0 ? '' : `, and ${formatCount(waiting)} more ${waiting === 1 ? 'is' : 'are'} queued`
   return `${subject(holders)} rebooting${rest}`
 }

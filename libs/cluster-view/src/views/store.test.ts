@@ -13,7 +13,7 @@ const member = (name: string, behind?: number) => ({
 it('names the member that does not answer, and the command that removes it', () => {
   const members = [{ ...member('a', 0), leads: true }, member('b', 3), member('c')]
   expect(describeStore({ mayFail: 0, members }, undefined)).toMatchObject({
-    headline: 'No machine may fail without harm to the store',
+    headline: 'The store tolerates no member failure',
     detail: '2 of 3 voting members can commit, and a change needs 2.',
     advice: [{ text: 'If https://c:2380 does not come back', command: 'fleetctl store remove https://c:2380' }],
     members: [

@@ -88,7 +88,7 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
         ? []
         : [
             { text: 'Add a member to the store', command: 'fleetctl store add MACHINE' },
-            { text: 'Remove a member for good', command: 'fleetctl store remove MACHINE' },
+            { text: 'Remove a member permanently', command: 'fleetctl store remove MACHINE' },
           ]),
       { text: 'Make a backup now', command: 'fleetctl backup cluster.backup' },
       { text: 'Save the key that decrypts backups', command: 'fleetctl backup key > backup.key' },

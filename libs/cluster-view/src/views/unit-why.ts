@@ -161,7 +161,7 @@ function groupMachines(cluster: Cluster, { unit, machines }: Explanation, lineOf
   return groups
 }
 
-const fits = { key: 'fits', title: 'Nothing is in the way' }
+const fits = { key: 'fits', title: 'No rule prevents it' }
 const rebooting = { key: 'rebooting', title: 'The machine is rebooting' }
 const draining = { key: 'draining', title: 'The machine is draining' }
 

@@ -107,7 +107,7 @@ const predicates: Readonly<Record<UnitStatusKind, string>> = {
   'not-ready': 'is not ready',
   stopped: 'does not run',
   stray: 'should not run, and still does',
-  outdated: 'has an old text',
+  outdated: 'has an outdated unit file',
   'not-loaded': 'is not loaded yet',
   unknown: 'has no current report',
   stopping: 'is stopping',

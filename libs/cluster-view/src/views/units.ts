@@ -239,7 +239,7 @@ function summarize(all: readonly Entry[], matching: readonly Entry[] | undefined
     if (matching?.length === 0) return 'No unit matches the filter'
     if (matching !== undefined) return share(matching.length, 'matches', 'match')
     if (count('failed', 'waiting') > 0) return share(count('failed', 'waiting'), 'needs attention', 'need attention')
-    if (count('progress') > 0) return share(count('progress'), 'is on its way', 'are on their way')
+    if (count('progress') > 0) return share(count('progress'), 'is in progress', 'are in progress')
     return `${countOf(all.length, 'unit')}, and none needs attention`
   }
   return {

@@ -70,7 +70,7 @@ export const whatIfView = slicedView(function* (
   const questions = parseQuestions(q)
   if (!questions.ok) return yield invalid(questions.error)
   if (questions.value.length === 0) {
-    const detail = 'Name a machine or a label above, and see which units would move, and which would have no place.'
+    const detail = 'Name a machine or a label above, and see which units would move, and which would have no machine.'
     return yield { ...unanswered('What if a machine is lost, drained or changed?', detail), kind: 'empty' }
   }
   const scenario = planQuestions(questions.value, cluster.snapshot())

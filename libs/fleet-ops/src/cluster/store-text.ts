@@ -30,10 +30,10 @@ export function describeFaultTolerance({ isExternal, mayFail, members }: FleetSt
     if (member.name === '') return [{ text: `${place} joins as soon as its fleetd runs.` }]
     return [{ text: `If ${place} does not come back`, command: `fleetctl store remove ${place}` }]
   })
-  const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
+  const tolerated = mayFail === 0 ? 'no member failure' : pluralize(mayFail, 'member failure')
   if (mayFail === 0 && voters < 3 && advice.length === 0) {
-    const text = `With ${3 - voters} more, any one machine may fail`
+    const text = `With ${3 - voters} more, it tolerates one`
     advice.push(isExternal ? { text: `${text}.` } : { text, command: 'fleetctl store add MACHINE' })
   }
-  return [`${may} may fail without harm to the store`, ...advice]
+  return [`The store tolerates ${tolerated}`, ...advice]
 }

@@ -16,8 +16,12 @@ export function describeEffect(effect: PredictedEffect): Remark {
   switch (effect.kind) {
     case 'store': {
       const left = `${effect.working} of ${pluralize(effect.voters, 'member')}`
-      if (effect.mayFail > 0) return info(`The store goes on with ${left}, and may lose ${effect.mayFail} more.`)
-      if (effect.mayFail === 0) return warning(`The store goes on with ${left}, and may lose no more.`)
+      if (effect.mayFail > 0)
+        return info(
+          `The store keeps its quorum with ${left}, and tolerates ${pluralize(effect.mayFail, 'further failure')}.`,
+        )
+      if (effect.mayFail === 0)
+        return warning(`The store keeps its quorum with ${left}, and tolerates no further failure.`)
       return error(
         `The store would have ${left}, and no quorum. Units on other machines keep running, but nothing can move or be changed.`,
       )

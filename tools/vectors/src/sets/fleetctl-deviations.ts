@@ -20,7 +20,7 @@ const byReason: ByReason = {
   'status without a unit shows the whole cluster, where fleet says nothing': {
     'no-units-given 8': {
       stdout:
-        '3 machines; 1abcdef0.../10.0.0.1 places units\n3 store members: 1 may fail\n1 certificate: good until 2030-01-01 00:00 UTC or longer\n0 units: 0 running, 0 waiting, 0 failed\nEverything is well.\n',
+        '3 machines; 1abcdef0.../10.0.0.1 places units\n3 store members: failure tolerance 1\n1 certificate: valid until 2030-01-01 00:00 UTC or longer\n0 units: 0 running, 0 waiting, 0 failed\nEverything is well.\n',
     },
   },
   'what was not done is no success: nothing is on stdout, the mistake is seen at once, and the exit code is 2 (trap 20)':

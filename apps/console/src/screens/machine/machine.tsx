@@ -108,7 +108,7 @@ function Loss({ question }: { readonly question: string }) {
   const answer = value?.kind === 'answer' ? value : undefined
   return (
     <>
-      <SectionHead title="If it dies">
+      <SectionHead title="If it fails">
         <Link to="/what-if" search={{ q: question }} className="link">
           Show on the map
         </Link>

@@ -65,7 +65,7 @@ export function OverviewScreen() {
 
 const Aside = ({ facts, hasPainted }: Pick<Overview, 'facts'> & { readonly hasPainted: boolean }) => (
   <>
-    <SectionHead title="If something dies">
+    <SectionHead title="If a machine fails">
       <Link to="/what-if" className="link">
         What if
       </Link>

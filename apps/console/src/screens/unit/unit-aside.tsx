@@ -25,7 +25,7 @@ export function UnitAside({ unit, why }: { readonly unit: Unit; readonly why: Va
         {text && (why || unit.kind === 'template') && <LintSummary name={name} />}
       </SectionHead>
       {text === undefined ? (
-        <p className="faint">The cluster has no text of this name.</p>
+        <p className="faint">The cluster has no unit file of this name.</p>
       ) : (
         <ol className="unit-text">
           {text.lines.map((line, at) => {

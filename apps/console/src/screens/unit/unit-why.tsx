@@ -137,7 +137,7 @@ function Reasons({ name, why: { heading, groups, isBlocked, machineCount }, onPa
                     </Link>
                   </span>
                 ) : (
-                  isOnlyObstacle && <span className="faint">nothing else is in the way</span>
+                  isOnlyObstacle && <span className="faint">no other rule fails</span>
                 )}
               </div>
               <div className="chips">
@@ -205,7 +205,7 @@ function Trials({ name, isBlocked }: { readonly name: string; readonly isBlocked
           title="No single change would help"
           text={
             <>
-              Several things are in the way on every machine.{' '}
+              Several rules fail on every machine.{' '}
               <Link className="link" to="/what-if">
                 Try changes together in What if.
               </Link>

@@ -173,7 +173,7 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
           {word}
           {share && `: ${share}`}
         </span>
-        {asked.has(name) && <StatusTag tone="progress" word="Asked" />}
+        {asked.has(name) && <StatusTag tone="progress" word="Requested" />}
         <span className="units-note truncate" title={reason}>
           {reason}
         </span>
