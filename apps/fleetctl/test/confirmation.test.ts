@@ -1,5 +1,7 @@
 /** Every command either follows the rule for confirmation, or is listed here with the reason why it need not. */
+
 import { confirmationFlags, loadAllCommands } from '@cluster/cli'
+import { routes } from '@cluster/fleet-api/internal'
 import { expect, it } from 'vitest'
 import { fleetctl } from '../src/fleetctl.ts'
 import type { FleetctlOptions } from './run-fleetctl.ts'
@@ -105,10 +107,12 @@ const deployedWorld = readOnlyWorld(async () => {
   return world
 })
 
+const readRoutes = Object.entries(routes).flatMap(([name, { method, right }]) =>
+  method === 'GET' || right === 'read' ? name : [],
+)
+
 const isWrite = (request: string): boolean =>
-  !/^(LIST|STATES|GET|PREVIEW|list|get|plan|find|whatIf|applicationHistory|(brake|store|engine|authority|certificates|accessRules)$)/.test(
-    request,
-  )
+  !readRoutes.includes(request) && !/^(LIST|STATES|GET|PREVIEW) /.test(request)
 
 /** A world that refuses every write, and has one of each thing that a test cluster lacks. */
 async function openWorld() {
