@@ -118,12 +118,19 @@ it('no command counts an instance as ready between two crashes', async () => {
   expect(await json('status', 'web@1')).toMatchObject([{ kind: 'restarting', isReady: false, isServing: true }])
 })
 
-it('apply prints each state of a crash loop once, and no unit that waits for itself', async () => {
+it('apply prints each state of a crash loop once', async () => {
   const text = '[Service]\nExecStart=/bin/dies\nRestart=always\nRestartSec=5\n'
   const world = await worldWith({ 'shop/web.service': text })
   const { stdout } = await fleetctlIn(world, ['apply', '--yes', 'shop/'])
   const lines = stdout.split('\n').filter((line) => line.startsWith('web.service on'))
   expect(lines.filter((line) => line.includes('keeps restarting'))).toHaveLength(1)
   expect(lines).toEqual([...new Set(lines)])
+})
+
+it('apply does not say that a unit waits for itself', async () => {
+  const world = await worldWith({ 'shop/web.service': files['web@.service'] })
+  failCheck(world, 'web.service', 'GET /healthz: 500')
+  const { stdout } = await fleetctlIn(world, ['apply', '--yes', 'shop/'])
+  expect(stdout).toContain('not ready: GET /healthz: 500')
   expect(stdout).not.toContain('web.service waits')
 })

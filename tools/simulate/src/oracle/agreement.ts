@@ -65,11 +65,15 @@ function servesOn(observation: Observation, unit: string, machine: ObservedMachi
 /** Like `servesOn`, but a server is not ready while `status` reports its restart loop, also between two crashes. */
 function isReadyOn(
   observation: Observation,
-  status: Reports['status'],
+  { status, units }: Pick<Reports, 'status' | 'units'>,
   unit: string,
   machine: ObservedMachine | undefined,
 ) {
   const serves = servesOn(observation, unit, machine)
+  // While the unit file or the machine changes, `status` reports that instead of a restart loop.
+  const kind = units.find((each) => each.unit === unit && each.machine === machine?.id)?.status ?? ''
+  const hasCrashed = (machine?.systemd.runtimeOf(unit)?.restarts ?? 0) >= 2
+  if (serves && hasCrashed && ['outdated', 'pulling', 'waiting', 'stray'].includes(kind)) return undefined
   if (!serves || !status.troubles.some(({ kind, about }) => kind === 'restarting' && about === unit)) return serves
   return isGlobal(machine?.systemd.textOf(unit) ?? '') ? undefined : false
 }
@@ -121,7 +125,7 @@ function checkUnitList(observation: Observation, { status, units }: Reports): vo
   for (const machine of observation.machines) {
     for (const unit of new Set([...units, ...observation.processes].map((each) => each.unit))) {
       const isListedReady = units.some((each) => each.unit === unit && each.machine === machine.id && each.ready)
-      if (isReadyOn(observation, status, unit, machine) === !isListedReady)
+      if (isReadyOn(observation, { status, units }, unit, machine) === !isListedReady)
         observation.report(
           'agreement',
           'list-units',
@@ -131,7 +135,7 @@ function checkUnitList(observation: Observation, { status, units }: Reports): vo
   }
 }
 
-function checkApplications(observation: Observation, { status, listed, applications }: Reports): void {
+function checkApplications(observation: Observation, { status, units, listed, applications }: Reports): void {
   const { report } = observation
   for (const { name, state, exit, groups } of applications) {
     const members = groups.flatMap((group) => group.members).filter(({ role }) => role === 'member')
@@ -157,7 +161,7 @@ function checkApplications(observation: Observation, { status, listed, applicati
           `status ${name}/ exits with 0, but status says: ${trouble.message}`,
         )
       if (
-        isReadyOn(observation, status, unit, machine) !== !isReady ||
+        isReadyOn(observation, { status, units }, unit, machine) !== !isReady ||
         (kind === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? ''))
       )
         continue

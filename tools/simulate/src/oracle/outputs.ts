@@ -18,7 +18,12 @@ export type Outputs = {
     readonly unitsByState: Readonly<Record<string, number>>
   }
   readonly 'list-apps': readonly (ApplicationStatus & { readonly ready: number; readonly size: number })[]
-  readonly 'list-units': readonly { readonly unit: string; readonly machine: string; readonly ready: boolean | null }[]
+  readonly 'list-units': readonly {
+    readonly unit: string
+    readonly machine: string
+    readonly status: string
+    readonly ready: boolean | null
+  }[]
   readonly 'list-unit-files': readonly {
     readonly unit: string
     readonly targetState: string
