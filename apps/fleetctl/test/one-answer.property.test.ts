@@ -30,6 +30,7 @@ async function deploy(clients: FourClients, { web, hasSidecar, hasCrashLoop, pla
   await pass(hasCrashLoop ? 14 : 4)
 }
 
+const indexOf = (name: string): number => Number(name.slice(1))
 const isSpare = (unit: string): boolean => /@[4-9]/.test(unit)
 
 type Answer = {
@@ -69,7 +70,6 @@ async function askWhatIf({ api, sdk, fleetctl, view }: FourClients, question: Qu
 async function carryOut({ api, powerOff, powerOn, pass }: FourClients, { kind, args }: Question): Promise<void> {
   const [first = '', setting = ''] = args
   const [key = '', value = ''] = setting.split(/=(.*)/)
-  const indexOf = (name: string): number => Number(name.slice(1))
   const machineId = testMachineId(indexOf(first))
   if (kind === 'lose') await powerOff(args.map(indexOf))
   else if (kind === 'recover') await powerOn(indexOf(first))
@@ -101,6 +101,7 @@ async function checkWhatIf(clients: FourClients, kind: Question['kind'], ...args
   ]
   for (const unit of stopped) expected.delete(unit)
   if (kind === 'remove') expected.delete(`${args[0]}.service`)
+  if (kind === 'recover') for (const unit of answer.placed) expected.set(unit, testMachineId(indexOf(args[0] ?? '')))
   for (const { unit, from, to, dependsOn } of answer.moves) {
     const place = actual.get(unit)
     expected.set(unit, dependsOn !== undefined && place !== undefined && place !== from ? place : to)
@@ -225,6 +226,15 @@ it.each([
   const { moves, held } = await checkWhatIf(clients, 'lose', 'm0', 'm2')
   expect(moves).toEqual([])
   expect(held[0]?.by).toEqual({ kind })
+})
+
+it('a drain that another client calls off ends the wait of the SDK', async () => {
+  await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
+  const { cluster, api, sdk } = clients
+  await deploy(clients, { ...plainWorkload, web: ['MaxUnavailable=0', 'MaxSurge=1'], plain: [] })
+  const id = testMachineId(0)
+  const draining = sdk.drain([id], { onEvent: ({ kind }) => kind === 'draining' && void api.uncordon(id) })
+  await expect(cluster.wait(draining)).rejects.toMatchObject({ code: 'fleet-ops/refused' })
 })
 
 it('all clients know that a crash loop holds up a drain, and that its spare goes with a lost machine', async () => {

@@ -39,7 +39,7 @@ export {
 } from './cluster/machine-label.ts'
 export { resolveSshTarget, type SshTarget, type SshTargetError } from './cluster/machine-target.ts'
 export { readKnownMachines, readKnownMachinesOrNone, readMachines } from './cluster/read-snapshot.ts'
-export { defaultRebalanceMoves, followRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
+export { defaultRebalanceMoves, followRebalance } from './cluster/rebalance.ts'
 export { stepWaitsOf } from './cluster/step-progress.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'

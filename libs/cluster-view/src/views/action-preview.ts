@@ -14,7 +14,7 @@ import { describeAction } from '../describe-action.ts'
 import { type Effect, note, type PredictionView, viewPrediction } from '../prediction.ts'
 import { findRebootRefusal, remarksOnReboot, remarksOnRebootCancellation } from '../reboot-preview.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
-import { computedView, type View } from '../view.ts'
+import type { View } from '../view.ts'
 
 type ActionPreview = {
   readonly cluster: string
@@ -41,8 +41,17 @@ const listedMax = 8
 const exactUpToMachines = 60
 
 export const actionPreviewView: View<Action, ActionPreview> = async function* (context, action) {
-  const refusal = action.kind === 'reboot' ? await findRebootRefusal(context, action.machines) : undefined
-  yield* computedView((cluster) => previewAction(cluster, action, refusal))(context, action)
+  let refusal: string | undefined
+  let askedAbout: string | undefined
+  for await (const cluster of context.clusters()) {
+    if (action.kind === 'reboot') {
+      // fleetd is asked again when a machine has gone, returned or been upgraded.
+      const about = JSON.stringify(action.machines.map((id) => cluster.upMachines().get(id)?.version))
+      if (about !== askedAbout) refusal = await findRebootRefusal(context, action.machines)
+      askedAbout = about
+    }
+    yield previewAction(cluster, action, refusal)
+  }
 }
 
 function previewAction(cluster: Cluster, action: Action, refusal: string | undefined): ActionPreview {

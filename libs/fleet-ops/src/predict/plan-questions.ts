@@ -100,7 +100,7 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
       if (!found.ok && !/^[\da-f]{32}$/.test(first)) return found.error
       const { id, metadata } = found.ok ? found.value : { id: first, metadata: {} }
       lost.delete(id)
-      return label(draft, machines.get(id) ?? { id, metadata }, rest)
+      return label(draft, machines.get(id) ?? { id, metadata, isCordoned: known.get(id)?.cordon !== undefined }, rest)
     }
     case 'relabel':
       return eachMachine(draft, [first], (machine) => label(draft, machine, rest))

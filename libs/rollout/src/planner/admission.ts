@@ -62,11 +62,11 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const { inStep, size, passedSpares } = ledger
     const serving = hit.filter((member) => !isDown(member))
     const { maxUnavailable } = serving[0]?.settings ?? {}
-    if (maxUnavailable === undefined || (isForced && inStep.size === 0)) return undefined
-    // A healthy instance does not move on the strength of one that is up between two crashes.
-    const countsLoops =
-      step.kind === 'move' && ledger.restarting.length > 0 && serving.some(({ run }) => !run?.isRestarting)
-    const away = countsLoops ? new Set([...ledger.away, ...ledger.restarting]) : ledger.away
+    // A move does not rely on an instance that is up between two crashes. Such instances move one at a time.
+    const restarting = step.kind === 'move' ? ledger.restarting : []
+    const needsNoBudget = isForced || serving.every(({ key }) => restarting.includes(key))
+    if (maxUnavailable === undefined || (needsNoBudget && inStep.size === 0)) return undefined
+    const away = restarting.length === 0 ? ledger.away : new Set([...ledger.away, ...restarting])
     const added = serving.filter(({ key }) => !away.has(key)).length
     if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
     const [first] = away
