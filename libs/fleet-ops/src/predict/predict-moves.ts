@@ -77,6 +77,9 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     if (by === undefined) moves.push(move)
     else held.push({ ...move, by })
   }
+  const dependent = findMovesBehindHeldSteps(cluster, { changes: run.changes, moves, held })
+  held.push(...dependent.values())
+  const made = moves.filter(({ unit }) => !dependent.has(unit))
 
   // A step that waits already is not the scenario's doing.
   const waitsAlready = ({ unit, from = '', by }: HeldMove): boolean =>
@@ -85,7 +88,7 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     (ongoing.includes(from) || pending.some((move) => move.unit === unit))
   const isSafe = !outage && store?.kind !== 'store-unknown' && unplaced.length === 0 && held.every(waitsAlready)
   const effects = [store, brake, engine].filter((effect) => effect !== undefined)
-  return { isSafe, moves, held, unplaced, removed, effects, changes: run.changes, attempt: run.attempt }
+  return { isSafe, moves: made, held, unplaced, removed, effects, changes: run.changes, attempt: run.attempt }
 }
 
 /** Those of these units that have yet to leave their machine, or to get one: by the engine's next plan, or by a step. */
@@ -97,6 +100,30 @@ export function findUnitsStillToMove(cluster: ClusterMirror, units: readonly str
 }
 
 const putUnit = (unit: Unit): ClusterChange => ({ kind: 'put-unit', unit })
+
+/** The moves, by unit, that need the room which a held step would free. They wait for the same budget. */
+function findMovesBehindHeldSteps(
+  cluster: ClusterMirror,
+  { changes, moves, held }: Pick<PredictedMoves, 'changes' | 'moves' | 'held'>,
+): ReadonlyMap<string, HeldMove> {
+  const steps = held.filter(({ by }) => by.kind === 'budget')
+  const holdOn = new Map(steps.map(({ from, by }) => [from, by]))
+  if (!moves.some(({ to }) => holdOn.has(to))) return new Map()
+  const names = new Set(steps.map(({ unit }) => unit))
+  const pins = cluster.state.units
+    .filter(({ name }) => names.has(name))
+    .map((unit) => putUnit({ ...unit, requirements: { ...unit.requirements, machineId: unit.machine } }))
+  const planner = cluster.planner()
+  return planner.inspect([...changes, ...pins], () => {
+    const dependent = new Map<string, HeldMove>()
+    for (const move of moves) {
+      const by = holdOn.get(move.to)
+      if (by !== undefined && (planner.placeOf(move.unit) ?? move.from) === move.from)
+        dependent.set(move.unit, { ...move, by })
+    }
+    return dependent
+  })
+}
 
 /** The check of budgets for the time when all that needs no step has happened. */
 function checkBudgets(

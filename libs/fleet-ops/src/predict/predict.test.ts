@@ -92,6 +92,21 @@ it('an instance without a machine uses up the budget of a drain, unless that is 
   expect(predict(cluster, { ...scenario, isForced: true }).held).toEqual([])
 })
 
+it('a move that needs the room of a held step is held too', () => {
+  const web = ['MaxUnavailable=0', 'MachineMetadata=disk=ssd']
+  const units = [unitOn('m1', 'web@1', ...web), unitOn('m2', 'web@2', ...web), unitOn('m3', 'a', 'Conflicts=web@*')]
+  const cluster = mirrorOf(
+    units,
+    ['m1', 'm2', 'm3'].map((id) => ({ id, metadata: { disk: 'ssd' } })),
+  )
+  const { moves, held } = predict(cluster, {
+    changes: [{ kind: 'put-machine', machine: { id: 'm1', metadata: {} } }],
+    drained: ['m3'],
+  })
+  expect(moves).toEqual([])
+  expect(held.map(({ unit }) => unit)).toEqual(['web@1.service', 'a.service'])
+})
+
 it('warns that a leader of another version may decide differently', () => {
   const versions = { version: '0.2.0', leaderVersion: '0.1.0' }
   expect(predict(mirrorOf([], machines, versions), {}).effects).toEqual([{ kind: 'other-version', ...versions }])
