@@ -1,3 +1,5 @@
+/** Prompts on stderr and reads the answer from stdin. Loaded on demand, because few commands ask anything. */
+
 import { addAbortSignal } from 'node:stream'
 import { type Io, readLine, readPassword } from '@cluster/cli'
 

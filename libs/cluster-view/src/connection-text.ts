@@ -1,3 +1,5 @@
+/** The state of the connection in words. */
+
 import type { Connection } from './connection.ts'
 import { formatAge } from './format-age.ts'
 import { toSentence } from './text.ts'

@@ -1,3 +1,5 @@
+/** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
+
 import * as v from 'valibot'
 import { member, status } from './application-schema.ts'
 import * as schema from './schema.ts'

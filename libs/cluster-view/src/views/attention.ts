@@ -1,3 +1,8 @@
+/**
+ * The rows at the top of the overview. Every problem of `fleetctl status` is in exactly one row, and problems with the
+ * same cause share a row.
+ */
+
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
 import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'

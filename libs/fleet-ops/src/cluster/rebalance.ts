@@ -1,3 +1,5 @@
+/** Follows a rebalance, which the leader carries out by itself. */
+
 import { isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { judgeRebalanceMove, type Move, openRebalanceMoves, type RebalanceMoveOutcome } from '../effects/rebalance.ts'

@@ -1,3 +1,5 @@
+/** The checks of machines and of the engine. Pure. */
+
 import { ipAddressScope } from '@cluster/prelude/internal'
 import { indexMembersByName } from '../cluster/inventory.ts'
 import type { ClusterFacts } from './facts.ts'

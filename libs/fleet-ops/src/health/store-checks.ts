@@ -1,3 +1,8 @@
+/**
+ * A store is healthy if every member answers, votes and reports no problem, and if it either has one
+ * member or survives the loss of one. Pure.
+ */
+
 import { canAcknowledge } from '@cluster/fleet-api/internal'
 import type { StoreFacts } from './facts.ts'
 import { type ClusterProblem } from './problem.ts'

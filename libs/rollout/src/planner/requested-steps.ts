@@ -1,3 +1,5 @@
+/** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
+
 import { isUpdating } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'

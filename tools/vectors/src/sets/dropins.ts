@@ -1,3 +1,5 @@
+/** Recorded from systemd 252: a tree of files → the merged unit. */
+
 import { createUnitTree, loadUnit, type UnitTree, type UnitTreeEntry } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
