@@ -1,6 +1,6 @@
-// Runs a command while sending HTTP requests to the ready members of a template, and counts the answers:
+// Runs a command while sending HTTP requests to the ready instances of a template, and counts the answers:
 //   node under-load.mjs www@ fleetctl apply --yes shop/
-// It follows the members as a load balancer would, through fleetd's API. It repeats no request that has failed.
+// It follows the instances as a load balancer would, through fleetd's API. It repeats no request that has failed.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { get } from 'node:http'
@@ -25,7 +25,7 @@ async function list(path, field, query = '') {
   return [...items, ...(await list(path, field, `?nextPageToken=${encodeURIComponent(nextPageToken)}`))]
 }
 
-async function readyMembers() {
+async function readyInstances() {
   const [states, machines] = await Promise.all([list('state', 'states'), list('machines', 'machines')])
   return states
     .filter(({ name, systemdActiveState }) => name.startsWith(template) && systemdActiveState === 'active')
@@ -36,25 +36,25 @@ async function readyMembers() {
     }))
 }
 
-let members = await readyMembers()
+let instances = await readyInstances()
 let exitCode
 const answers = new Map()
 const failures = new Map()
 const count = (counts, key) => counts.set(key, (counts.get(key) ?? 0) + 1)
 
-async function followMembers() {
+async function followInstances() {
   while (exitCode === undefined) {
     await sleep(100)
     // While the cluster cannot be read, the last list stands.
-    members = await readyMembers().catch(() => members)
+    instances = await readyInstances().catch(() => instances)
   }
 }
 
 async function sendRequests() {
   for (let turn = 0; exitCode === undefined; turn++) {
     try {
-      if (members.length === 0) throw new Error('no member is ready')
-      count(answers, (await text(await request(members[turn % members.length]))).trim())
+      if (instances.length === 0) throw new Error('no instance is ready')
+      count(answers, (await text(await request(instances[turn % instances.length]))).trim())
     } catch (error) {
       count(failures, error.message)
     }
@@ -62,7 +62,7 @@ async function sendRequests() {
   }
 }
 
-const loops = [followMembers(), sendRequests()]
+const loops = [followInstances(), sendRequests()]
 exitCode = (await once(spawn(program, args, { stdio: 'inherit' }), 'exit'))[0] ?? 1
 await Promise.all(loops)
 

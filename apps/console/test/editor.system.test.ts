@@ -30,7 +30,7 @@ const upgradeScript = `globalThis.Worker = class extends Worker {
 }`
 
 describe.skipIf(chromiumPath === undefined)('the editor in Chromium (Debian package chromium)', () => {
-  it('fixes a finding, starts a unit, and gives a patch for a member, all by keys', async () => {
+  it('fixes a finding, starts a unit, and gives a patch for an instance, all by keys', async () => {
     const page = await openPlayground({ scene: 'shop' })
     await visit(page, '/editor')
     await append(page, 'RestratSec=5\n')

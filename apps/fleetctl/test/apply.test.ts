@@ -300,7 +300,7 @@ describe('apply', () => {
       /^blog\/web@.service:1: error: .*application shop\n {2}rename/m,
     ],
     [
-      'a member that fits nowhere',
+      'an instance that fits nowhere',
       { 'blog/a.service': mail, 'blog/a.service.d/place.conf': '[X-Fleet]\nMachineMetadata = disk=tape\n' },
       /^blog\/a.service.d\/place.conf:2: error: a.service would fit on no machine\n.*\n {2}2 machines: .*\n {2}m3: .*\n.*--force/m,
     ],
@@ -361,7 +361,7 @@ describe('apply', () => {
   })
 })
 
-it('diff shows a stopped member and changed files in colour, and apply starts the member', async () => {
+it('diff shows a stopped instance and changed files in colour, and apply starts the instance', async () => {
   const world = await deployed({ 'shop/web@.service': web('web', 'File=logo'), 'shop/logo': '\0' })
   expect(await type(world, 'diff shop/')).toMatchObject({ exit: 0 })
   await type(world, 'stop web@1')
@@ -453,7 +453,7 @@ it('a sidekick that is added after scale gets the count of its peer', async () =
   expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([0, ['side@1 mail', 'web@1 web']])
 })
 
-it('apply --force exits with 1 if a changed member is on a lost machine, and names an unchanged one', async () => {
+it('apply --force exits with 1 if a changed instance is on a lost machine, and names an unchanged one', async () => {
   const world = await deployed({
     'shop/db.service': `${db()}MachineMetadata=az=us-west-1b\n`,
     'shop/mail.service': mail,
@@ -466,7 +466,7 @@ it('apply --force exits with 1 if a changed member is on a lost machine, and nam
   expect(await type(world, 'apply --yes --force shop/')).toMatchObject({ exit: 1, stderr: lost })
 })
 
-it('apply starts a member that is launched, but was stopped on its machine', async () => {
+it('apply starts an instance that is launched, but was stopped on its machine', async () => {
   const world = await deployed({ 'shop/mail.service': mail })
   await world.cluster.client.order('mail.service', { kind: 'stop' })
   await advance(world, 5000)
@@ -474,7 +474,7 @@ it('apply starts a member that is launched, but was stopped on its machine', asy
   expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
-it('apply starts a member that was stopped on its machine while fleetd was away', async () => {
+it('apply starts an instance that was stopped on its machine while fleetd was away', async () => {
   const world = await deployed({ 'shop/mail.service': mail })
   const machine = world.cluster.machine(world.cluster.runsOn('mail.service')[0] ?? -1)
   await machine.stopForRestart()
@@ -519,7 +519,7 @@ it('a refused command prints its result as JSON, and its reason on stderr', asyn
   }
 })
 
-it('restart of a member names apply as the way to deploy its changed file', async () => {
+it('restart of an instance names apply as the way to deploy its changed file', async () => {
   const world = await deployed()
   world.files.set('shop/web@.service', web('new'))
   const { exit, stderr } = await type(world, 'restart shop/web@1.service')
@@ -541,7 +541,7 @@ it('scale exits with 1 if a new instance does not get ready', async () => {
   })
 })
 
-it('destroy removes an application, but not one of its members, nor for another directory of its name', async () => {
+it('destroy removes an application, but not one of its instances, nor for another directory of its name', async () => {
   const world = await deployed({
     'shop/web@.service': web(),
     'shop/db.service': db(),
@@ -577,11 +577,11 @@ it.each([
   expect(await type(await deployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
 })
 
-it('names lists the members of a name, and apply refuses a second group with that name until it is renamed', async () => {
+it('names lists the instances of a name, and apply refuses a second group with that name until it is renamed', async () => {
   const world = await deployed({ 'shop/web@.service': web(), 'blog/Web@.service': web() })
   const { stdout } = await type(world, 'names')
   expect(stdout.split('\n').map((line) => line.split(/\t+/))).toEqual([
-    ['NAME', 'MEMBER', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
+    ['NAME', 'INSTANCE', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
     ...['1', '2'].map((label) => [
       ...['web.cluster.internal', label, `web@${label}.service`],
       ...[expect.stringMatching(/^m\d$/), expect.stringMatching(/^[\d.]+$/), 'main:20000', 'ready'],

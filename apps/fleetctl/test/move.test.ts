@@ -208,12 +208,12 @@ describe('a unit with data and without Sticky=', () => {
 })
 
 describe('drain', () => {
-  const members = ['web@1.service', 'web@2.service', 'web@3.service']
+  const instances = ['web@1.service', 'web@2.service', 'web@3.service']
 
-  it('moves the members of a group one at a time, and ends when all are ready', async () => {
+  it('moves the instances of a group one at a time, and ends when all are ready', async () => {
     const world = await startOnFirst('web@1 web@2 web@3')
     const counts: number[] = []
-    world.meanwhile = () => counts.push(members.filter((unit) => !world.cluster.runsOn(unit).includes(0)).length)
+    world.meanwhile = () => counts.push(instances.filter((unit) => !world.cluster.runsOn(unit).includes(0)).length)
     expect(await run(world, 'drain --yes m1')).toEqual({
       exit: 0,
       text: expect.stringContaining('3 units moved off m1'),
@@ -222,18 +222,18 @@ describe('drain', () => {
     expect(await world.cluster.client.listSteps()).toEqual({ groups: [], requests: [] })
   })
 
-  it('stops at the first member that is not ready at its new place, and exits with 1', async () => {
+  it('stops at the first instance that is not ready at its new place, and exits with 1', async () => {
     const world = await startOnFirst('web@1 web@2 web@3')
     for (const id of [second, third])
-      for (const unit of members) world.cluster.machine(id).failCheck(unit, 'connection refused')
+      for (const unit of instances) world.cluster.machine(id).failCheck(unit, 'connection refused')
     const { exit, text } = await run(world, 'drain --yes m1')
-    expect([exit, members.filter((unit) => world.cluster.runsOn(unit).includes(0)).length]).toEqual([1, 2])
+    expect([exit, instances.filter((unit) => world.cluster.runsOn(unit).includes(0)).length]).toEqual([1, 2])
     expect(text).toMatch(
       /Still on m1, until the units that have moved are ready.*\nweb@1.service does not run on m2: .*connection refused/,
     )
   })
 
-  it('says which member it waits for, and the printed --force goes on', async () => {
+  it('says which instance it waits for, and the printed --force goes on', async () => {
     const world = await startOnFirst('web@1')
     await run(world, 'start web@2')
     world.cluster.machine(second).failCheck('web@2.service', 'connection refused')

@@ -134,8 +134,8 @@ async function checkStatus({ api, sdk, fleetctl, view, running, crashing }: Four
   const application = await api.getApplication('shop')
   assert(application !== 'no-such-application')
   const ofApi = application.groups
-    .flatMap(({ members }) => members)
-    .filter(({ role, isReady }) => role === 'member' && isReady)
+    .flatMap(({ instances }) => instances)
+    .filter(({ role, isReady }) => role === 'regular' && isReady)
   expect(ofApi.map(({ unit }) => unit).sort()).toEqual(ready)
   expect(await fleetctl('status', 'shop/')).toMatchObject({
     exit: ready.length === instances.length ? 0 : 1,

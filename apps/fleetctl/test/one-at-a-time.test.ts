@@ -1,4 +1,4 @@
-/** `start --replace` and `restart` of several copies of one service. */
+/** `start --replace` and `restart` of several instances of one service. */
 import { describe, expect, it } from 'vitest'
 import { advance, first, fleetctlIn, machines, second, type World, worldWith } from './world.ts'
 
@@ -9,7 +9,7 @@ const run = (world: World, line: string, options = {}) => fleetctlIn(world, line
 const instances = 'web@1 web@2 web@3'
 
 /**
- * Three copies that run `v1`. A run of `/bin/bad` crashes after three seconds, as does every run while `isCrashing`.
+ * Three instances that run `v1`. A run of `/bin/bad` crashes after three seconds, as does every run while `isCrashing`.
  * `starts` has the time and the machine of each new run that is no restart by systemd.
  */
 async function threeCopies(file: string, ...fleet: string[]) {
@@ -61,7 +61,7 @@ describe.each([
     expect((await world.cluster.store.range('/')).entries.filter(({ key }) => key.includes('/text-'))).toEqual([])
   })
 
-  it('a version that dies after three seconds reaches one copy, also in a retry, and the way back works', async () => {
+  it('a version that dies after three seconds reaches one instance, also in a retry, and the way back works', async () => {
     const { world, versions, seen } = await threeCopies(file, ...fleet)
     world.files.set(file, version('bad', ...fleet))
     const { exit, stderr } = await run(world, `start --replace ${names}`)
@@ -119,7 +119,7 @@ describe.each([
   )
 })
 
-it('restart waits while another member uses up the budget; a single restart and --force do not', async () => {
+it('restart waits while another instance uses up the budget; a single restart and --force do not', async () => {
   const { world, seen } = await threeCopies('web@.service', 'MaxUnavailable=1')
   const { systemd } = world.cluster.machine(second)
   systemd.failNextStart('web@2.service')
@@ -132,7 +132,7 @@ it('restart waits while another member uses up the budget; a single restart and 
   expect((await run(world, 'events web@')).stdout).toMatch(/its next step waits: .*web@2/)
   expect((await run(world, 'restart --force web@1 web@3')).exit).toBe(0)
   expect(await run(world, 'restart web@3')).toMatchObject({ exit: 0 })
-  // The broken member is restarted first, wherever it is named.
+  // The broken instance is restarted first, wherever it is named.
   seen.starts.length = 0
   expect([(await run(world, `restart ${instances}`)).exit, seen.starts[0]?.id]).toEqual([0, second])
 })

@@ -39,7 +39,7 @@ it.each([
   expect(exit).toBe(1)
 })
 
-it('list-units shows which members are ready, and where they serve', async () => {
+it('list-units shows which instances are ready, and where they serve', async () => {
   const world = await worldWith(files)
   await fleetctlIn(world, ['start', 'web@1', 'web@2', 'plain'])
   failCheck(world, 'web@2.service', 'GET /healthz: 500')

@@ -191,7 +191,7 @@ it('the first apply after an upgrade adds needs and restarts nothing, even on an
   expect(await type(world, 'status')).toMatchObject({ exit: 0 })
 })
 
-it('apply refuses a member that is too large, whether it is new or has grown', async () => {
+it('apply refuses an instance that is too large, whether it is new or has grown', async () => {
   const large = service('MemoryMax=16594M')
   const world = await worldWith({ 'shop/a.service': large })
   const refusal = { exit: 1, stderr: expect.stringMatching(/would fit on no machine.*210 MB short/s) }

@@ -81,7 +81,7 @@ describe('apply', () => {
     expect(output).not.toContain('not ready after')
   })
 
-  it('does not count the wait of a running member for StartAfter= against ReadyTimeoutSec=', async () => {
+  it('does not count the wait of a running instance for StartAfter= against ReadyTimeoutSec=', async () => {
     const web = (nice: number) =>
       `${plain}Nice=${nice}\n[X-Fleet]\nStartAfter=db.service\nMinReadySec=1\nReadyTimeoutSec=5\n`
     const world = await worldWith({ 'shop/web.service': web(1), 'db.service': plain })

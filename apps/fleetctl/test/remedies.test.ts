@@ -184,7 +184,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: 'gone',
     },
     {
-      when: 'an update waits for the lost home of a member',
+      when: 'an update waits for the lost home of an instance',
       async cause(faulty) {
         const lines = ['Sticky=yes', `MachineID=${testMachineId(3)}`]
         await commitShop(faulty, 0, ...lines)

@@ -1,4 +1,4 @@
-/** What `status` says while `apply` updates an application, and while its members move, restart or are added. */
+/** What `status` says while `apply` updates an application, and while its instances move, restart or are added. */
 import { expect, it } from 'vitest'
 import { service } from './running-world.ts'
 import { advance, fleetctlIn, second, type World, worldWith } from './world.ts'
@@ -26,7 +26,7 @@ it('names an update that goes well, and reports no problem', async () => {
   expect(during.filter((text) => !text.includes('Everything is well'))).toEqual([])
 })
 
-it('reports a group that lacks several members, also during an update', async () => {
+it('reports a group that lacks several instances, also during an update', async () => {
   const world = await runningShop()
   for (const machine of world.cluster.machines) {
     for (const unit of ['web@2.service', 'web@3.service']) machine.failCheck(unit, 'connection refused')
@@ -85,7 +85,7 @@ it('reports only the cordon during a drain', async () => {
   expect(all.match(/-> fleetctl (?!uncordon).*|-> (?!fleetctl).*/g), all).toBeNull()
 })
 
-it('reports a member that was not ready before its restart', async () => {
+it('reports an instance that was not ready before its restart', async () => {
   const world = await runningShop()
   for (const machine of world.cluster.machines) machine.failCheck('web@1.service', 'connection refused')
   await advance(world, 7000)

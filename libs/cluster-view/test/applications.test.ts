@@ -41,7 +41,7 @@ describe('applications', () => {
     expect(await read(5000)).toMatchObject({
       status: { word: 'Updating' },
       groups: [
-        { progress: { pending: 2 }, members: [{ revision: 1 }, { revision: 1 }, { role: 'spare', revision: 2 }] },
+        { progress: { pending: 2 }, instances: [{ revision: 1 }, { revision: 1 }, { role: 'spare', revision: 2 }] },
       ],
     })
     expect(await read(50_000)).toMatchObject({
@@ -157,8 +157,8 @@ describe('the editor', () => {
     expect([value.verb, value.maySave, value.path]).toEqual([undefined, false, 'web@.service'])
     const effectOf = async (text: string) =>
       (await test.read('draftEffects', { name: query.name, text, before: base.text }, 0))[0]?.text
-    expect(await effectOf(web('v2'))).toContain('would restart 2 members')
-    expect(await effectOf(web('v1').replace('Replicas=2', 'Replicas=3'))).toContain('no member')
+    expect(await effectOf(web('v2'))).toContain('would restart 2 instances')
+    expect(await effectOf(web('v1').replace('Replicas=2', 'Replicas=3'))).toContain('no instance')
     expect(applyPatch(web('v1'), decodeExactText(value.patch?.text ?? { json: '""' }))).toBe(web('v2'))
   })
 })

@@ -62,7 +62,7 @@ it('shows what the units of a machine reserve, and how much each machine is shor
   expect(group?.machines[0]?.note).toMatch(/^[\d.]+[MG] short$/)
 })
 
-it('lists names with their members, puts one without a ready member first, and says when it cannot read them', async () => {
+it('lists names with their instances, puts one without a ready instance first, and says when it cannot read them', async () => {
   const { playground, control, follow, read } = await open()
   const names = follow('names', {})
   expect(await names(1000)).toMatchObject({ headline: 'All 3 names have ready instances' })
@@ -72,11 +72,11 @@ it('lists names with their members, puts one without a ready member first, and s
     status: { word: '4 of 4 ready' },
     services: ['_http._tcp'],
   })
-  expect(api?.members[0]).toMatchObject({ text: 'api@1', endpoints: expect.stringMatching(/^10\.0\.0\.\d+:8080$/) })
+  expect(api?.instances[0]).toMatchObject({ text: 'api@1', endpoints: expect.stringMatching(/^10\.0\.0\.\d+:8080$/) })
 
   await playground.fleet.setTargetState('prometheus.service', 'loaded')
   const after = await names(15_000)
-  expect(after.headline).toBe('prometheus.cluster.internal has no ready member')
+  expect(after.headline).toBe('prometheus.cluster.internal has no ready instance')
   expect(after.names[0]).toMatchObject({ name: 'prometheus.cluster.internal', status: { tone: 'failed' } })
   await control({ kind: 'stop-store' })
   await expect(names(60_000)).rejects.toThrow('This cannot be read while the store is unavailable.')

@@ -110,7 +110,9 @@ it('a replica equals the lists through updates, losses and removals, also one th
     for (const watch of [steady, paused]) await expectSameAsLists(cluster, watch)
   }
   expect(paused.kinds.filter((kind) => kind === 'reset')).toHaveLength(1)
-  expect(steady.kinds).toEqual(expect.arrayContaining(['member-gone', 'application-gone', 'text-gone', 'machine-gone']))
+  expect(steady.kinds).toEqual(
+    expect.arrayContaining(['instance-gone', 'application-gone', 'text-gone', 'machine-gone']),
+  )
 })
 
 it('sends a text once for all its units, and nothing but the time while nothing changes', async () => {

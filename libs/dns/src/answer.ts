@@ -13,7 +13,7 @@ import {
   type Transport,
   writeResponse,
 } from './message.ts'
-import { clusterDomain, nameServerAddress, type Zone, type ZoneMember } from './zone.ts'
+import { clusterDomain, nameServerAddress, type Zone, type ZoneInstance } from './zone.ts'
 
 /** A record of the answer section, and the records that go into the additional section with it. */
 type Entry = { readonly type: string; readonly record: Buffer; readonly additionals: readonly Buffer[] }
@@ -56,7 +56,7 @@ const fixedNames: ReadonlyMap<string, readonly Entry[]> = new Map([
 ])
 
 /** A group is encoded at the first question about it, so a new zone costs nothing for names that nobody asks for. */
-const encodedGroups = new WeakMap<readonly ZoneMember[], GroupRecords>()
+const encodedGroups = new WeakMap<readonly ZoneInstance[], GroupRecords>()
 
 /** Whether the question is about the cluster's domain or a name below it. */
 export const isClusterQuery = ({ labels }: Query): boolean =>
@@ -99,22 +99,22 @@ export function answerQuery(zone: Zone | undefined, query: Query, transport: Tra
 function findName(zone: Zone | undefined, labels: readonly string[]): readonly Entry[] | undefined {
   if (labels.some((label) => label.includes('.'))) return undefined
   const group = labels.at(-domainLabels.length - 1) ?? ''
-  const members = zone !== undefined && Object.hasOwn(zone, group) ? zone[group] : undefined
-  if (members === undefined) return fixedNames.get(labels.join('.'))
+  const instances = zone !== undefined && Object.hasOwn(zone, group) ? zone[group] : undefined
+  if (instances === undefined) return fixedNames.get(labels.join('.'))
   const prefix = labels.slice(0, -domainLabels.length - 1).join('.')
-  // Until a member has reported its ports, they are unknown, and any service may exist.
-  if (/^(_[^.]+\.)?_(tcp|udp)$/.test(prefix) && members.every(({ ports }) => ports.length === 0)) return []
-  const records = encodedGroups.get(members) ?? encodeGroup(group, members)
-  encodedGroups.set(members, records)
+  // Until an instance has reported its ports, they are unknown, and any service may exist.
+  if (/^(_[^.]+\.)?_(tcp|udp)$/.test(prefix) && instances.every(({ ports }) => ports.length === 0)) return []
+  const records = encodedGroups.get(instances) ?? encodeGroup(group, instances)
+  encodedGroups.set(instances, records)
   return records.get(prefix)
 }
 
-function encodeGroup(group: string, members: readonly ZoneMember[]): GroupRecords {
-  const addressesOf = (some: readonly ZoneMember[]) => [...new Set(some.flatMap(({ addresses }) => addresses))]
-  const addressEntries = (some: readonly ZoneMember[]) =>
+function encodeGroup(group: string, instances: readonly ZoneInstance[]): GroupRecords {
+  const addressesOf = (some: readonly ZoneInstance[]) => [...new Set(some.flatMap(({ addresses }) => addresses))]
+  const addressEntries = (some: readonly ZoneInstance[]) =>
     addressesOf(some).map((address) => entryOf(addressRecord('.', address)))
-  const names = new Map([['', addressEntries(members.filter(({ isReady }) => isReady))]])
-  for (const [label, namesakes] of groupBy(members, (member) => member.label.toLowerCase())) {
+  const names = new Map([['', addressEntries(instances.filter(({ isReady }) => isReady))]])
+  for (const [label, namesakes] of groupBy(instances, (instance) => instance.label.toLowerCase())) {
     const target = `${label}.${group}.${clusterDomain}`
     const additionals = addressesOf(namesakes).map((address) => encodeRecord(addressRecord(target, address)))
     names.set(label, addressEntries(namesakes))

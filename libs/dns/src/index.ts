@@ -6,5 +6,5 @@
 export type { Endpoint } from './host.ts'
 export { followLocalClients, followUpstreams } from './machine.ts'
 export { type InheritedSockets, type NameServer, type NameServerOptions, openNameServer } from './server.ts'
-export type { Zone, ZoneMember } from './zone.ts'
+export type { Zone, ZoneInstance } from './zone.ts'
 export { followZoneFile, parseZoneFile, type ZoneState } from './zone-file.ts'

@@ -22,7 +22,7 @@ export type InheritedSockets = { readonly udpFd: number; readonly tcpFd: number 
 export type NameServerOptions = {
   /** With port 0, a port is chosen that is free for UDP and TCP. */
   readonly listen: Endpoint | InheritedSockets
-  /** Called for each query. Return the same members as long as they have not changed: their records are cached. */
+  /** Called for each query. Return the same instances as long as they have not changed: their records are cached. */
   readonly zone: () => ZoneState
   /** The servers for all other names, in the order in which they are asked. Default: none. */
   readonly upstreams?: () => readonly Endpoint[]

@@ -3,13 +3,13 @@ import { readFileSync, statSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { type Clock, err, type Logger, ok, type Result } from '@cluster/prelude'
 import { cachedFor } from './cached.ts'
-import type { Zone, ZoneMember } from './zone.ts'
+import type { Zone, ZoneInstance } from './zone.ts'
 
 /** The last good zone, if there was one, and why the file as it is now is not used. */
 export type ZoneState = { readonly zone?: Zone | undefined; readonly problem?: string | undefined }
 
 /**
- * Parses the text of a zone file. Names, members, addresses and ports that DNS cannot carry are left out, so that one
+ * Parses the text of a zone file. Names, instances, addresses and ports that DNS cannot carry are left out, so that one
  * machine's bad report does not freeze all names.
  */
 export function parseZoneFile(text: string): Result<Zone, string> {
@@ -23,7 +23,9 @@ export function parseZoneFile(text: string): Result<Zone, string> {
   if (!isRecord(names)) return err('it has no object "names"')
   const entries = Object.entries(names).filter(([name]) => isLabel(name))
   return ok(
-    Object.fromEntries(entries.map(([name, members]) => [name.toLowerCase(), listOf(members).flatMap(readMember)])),
+    Object.fromEntries(
+      entries.map(([name, instances]) => [name.toLowerCase(), listOf(instances).flatMap(readInstance)]),
+    ),
   )
 }
 
@@ -34,7 +36,7 @@ const isLabel = (value: unknown): value is string => typeof value === 'string' &
 const isAddress = (value: unknown): value is string =>
   typeof value === 'string' && isIP(value) !== 0 && !value.includes('%')
 
-function readMember(value: unknown): readonly ZoneMember[] {
+function readInstance(value: unknown): readonly ZoneInstance[] {
   if (!isRecord(value)) return []
   const { label, addresses, ports, isReady } = value
   if (!isLabel(label)) return []
@@ -48,7 +50,7 @@ function readMember(value: unknown): readonly ZoneMember[] {
   ]
 }
 
-function readPort(value: unknown): ZoneMember['ports'] {
+function readPort(value: unknown): ZoneInstance['ports'] {
   if (!isRecord(value)) return []
   const { name, protocol, port } = value
   const isPort = typeof port === 'number' && Number.isInteger(port) && port > 0 && port <= 0xffff

@@ -9,16 +9,16 @@ export const nameServerAddress = '169.254.53.53'
 /** The file in which fleetd keeps the zone for the name server: JSON `{ "names": Zone }`, mode 0644, replaced atomically. */
 export const zoneFilePath = '/var/lib/fleet/names.json'
 
-/** One member of a name: `2.web.cluster.internal`. */
-export type ZoneMember = {
+/** One instance of a name: `2.web.cluster.internal`. */
+export type ZoneInstance = {
   /** The instance, or the host name for a global unit, as a DNS label. */
   readonly label: string
   /** IPv4 and IPv6 addresses of its machine. */
   readonly addresses: readonly string[]
   readonly ports: readonly { readonly name: string; readonly protocol: 'tcp' | 'udp'; readonly port: number }[]
-  /** Only ready members are in the answers for the name itself. */
+  /** Only ready instances are in the answers for the name itself. */
   readonly isReady: boolean
 }
 
-/** The members of each name, by its label: `web`. */
-export type Zone = Readonly<Record<string, readonly ZoneMember[]>>
+/** The instances of each name, by its label: `web`. */
+export type Zone = Readonly<Record<string, readonly ZoneInstance[]>>

@@ -140,7 +140,7 @@ describe('answers', () => {
     }),
   )
 
-  it('a service is no unknown name while its members wait for their automatic ports', () => {
+  it('a service is no unknown name while its instances wait for their automatic ports', () => {
     const starting = { web: [{ label: '1', addresses: ['10.0.0.1'], ports: [], isReady: false }] }
     const response = createWorld({}, { zone: starting }).respond(
       queryFor('_http._tcp.web.cluster.internal', 'SRV'),
@@ -150,7 +150,7 @@ describe('answers', () => {
     expect(Buffer.isBuffer(response) && responseCodeOf(response)).toBe(noError)
   })
 
-  it('SRV names each ready member, with its addresses', () => {
+  it('SRV names each ready instance, with its addresses', () => {
     const { data, additionals } = ask('_http._tcp.web.', 'SRV')
     const records = [1, 3].map((label) => ({
       priority: 0,

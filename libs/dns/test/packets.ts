@@ -1,5 +1,5 @@
 import dnsPacket, { type Packet, type RecordType } from 'dns-packet'
-import type { ZoneMember } from '../src/zone.ts'
+import type { ZoneInstance } from '../src/zone.ts'
 
 export const queryFor = (name: string, type: RecordType = 'A', more: Packet = {}): Buffer =>
   dnsPacket.encode({ id: 7, flags: dnsPacket.RECURSION_DESIRED, questions: [{ name, type }], ...more })
@@ -10,7 +10,7 @@ export const withEdns = (udpPayloadSize: number, ednsVersion = 0): Packet => ({
   ],
 })
 
-const member = (label: string, isReady: boolean, ...addresses: string[]): ZoneMember => ({
+const instance = (label: string, isReady: boolean, ...addresses: string[]): ZoneInstance => ({
   label,
   addresses,
   isReady,
@@ -20,10 +20,10 @@ const member = (label: string, isReady: boolean, ...addresses: string[]): ZoneMe
 export const longLabel = 'l'.repeat(63)
 
 export const zone = {
-  web: [member('1', true, '10.0.0.1', 'fd00::1'), member('2', false, '10.0.0.2'), member('3', true, '10.0.0.1')],
-  db: [member('node1', false, '10.0.0.9')],
+  web: [instance('1', true, '10.0.0.1', 'fd00::1'), instance('2', false, '10.0.0.2'), instance('3', true, '10.0.0.1')],
+  db: [instance('node1', false, '10.0.0.9')],
   gone: [],
   [longLabel]: Array.from({ length: 200 }, (_, index) =>
-    member(`${index}`, true, `10.1.0.${index}`, `fd00::1:${index}`),
+    instance(`${index}`, true, `10.1.0.${index}`, `fd00::1:${index}`),
   ),
 }

@@ -96,7 +96,7 @@ export const plan = wireObject({
     v.object({
       name: text,
       source: optionalText,
-      members: v.array(
+      instances: v.array(
         v.object({
           unit: text,
           change: v.picklist(['none', 'add', 'restart', 'reload', 'settings', 'remove']),
@@ -144,10 +144,10 @@ export const historyEntry = wireObject({ ...recordFields, isGood: flag, sources:
 /** Extension: one revision of an application, with the source files in which it differs from the one before. */
 export type ApplicationHistoryEntry = DecodedValue<typeof historyEntry>
 
-export const member = wireObject({
+export const instance = wireObject({
   unit: text,
   machine: optionalText,
-  role: v.picklist(['member', 'spare', 'leaving']),
+  role: v.picklist(['regular', 'spare', 'leaving']),
   status: wireObject({
     kind: v.fallback(v.picklist(unitStatusKinds), 'unknown'),
     isReady: v.boolean(),
@@ -156,7 +156,7 @@ export const member = wireObject({
     reason: v.optional(unitReason),
   }),
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
-  step: withOpenApiDescription('update, move or restart, until the member has passed', optionalText),
+  step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),
   isReady: withOpenApiDescription(
     'It is ready, or need not run: it is skipped, or only meant to be loaded',
     v.boolean(),
@@ -164,7 +164,7 @@ export const member = wireObject({
 })
 
 /** Extension: one unit of an application; for a global unit, that unit on one machine. */
-export type ApplicationMember = DecodedValue<typeof member>
+export type ApplicationInstance = DecodedValue<typeof instance>
 
 export const status = wireObject({
   name: text,
@@ -173,22 +173,22 @@ export const status = wireObject({
   wanted: withOpenApiDescription('The target revision', count),
   good: withOpenApiDescription('The last successful revision', optionalCount),
   rollbackFailure: failure,
-  isStuck: withOpenApiDescription('An update waits, and no member has come up within ReadyTimeoutSec=', flag),
+  isStuck: withOpenApiDescription('An update waits, and no instance has come up within ReadyTimeoutSec=', flag),
   groups: v.array(
     wireObject({
       name: text,
       source: withOpenApiDescription("The user's file; absent for a group that leaves", optionalText),
       isGlobal: flag,
       isLoadOnly: withOpenApiDescription('A trigger or an operator starts its units', v.optional(v.literal(true))),
-      size: withOpenApiDescription('Its members, without spares', count),
+      size: withOpenApiDescription('Its instances, without spares', count),
       ready: count,
       steps: count,
       waitsFor: withOpenApiDescription('Why its next step has to wait', v.optional(withMessage(stepWaitSchema))),
       readyTimeoutMs: count,
-      members: withOpenApiDescription('Empty in the list of applications', v.array(member)),
+      instances: withOpenApiDescription('Empty in the list of applications', v.array(instance)),
     }),
   ),
 })
 
-/** Extension: the state of an application, and how far each of its members has come. */
+/** Extension: the state of an application, and how far each of its instances has come. */
 export type ApplicationStatus = DecodedValue<typeof status>

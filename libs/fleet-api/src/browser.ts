@@ -15,7 +15,7 @@ export type { TargetState } from '@cluster/scheduler'
 export type { UnitOption } from '@cluster/unit-file'
 export type {
   ApplicationHistoryEntry,
-  ApplicationMember,
+  ApplicationInstance,
   ApplicationPlan,
   ApplicationStatus,
 } from './application-schema.ts'

@@ -73,7 +73,7 @@ export const lazyRoutes = {
     reply: singleFieldObject('applications', v.array(applications.status)),
   }),
   getApplication: route('GET', '/fleet/v1/apps/{name}', 'read', {
-    summary: 'The state of an application and of its members',
+    summary: 'The state of an application and of its instances',
     ...noSuchApplication,
     reply: applications.status,
   }),

@@ -4,7 +4,7 @@ import { route } from './route.ts'
 import { optionalString, stringArray } from './schema.ts'
 import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription, withWireName } from './wire.ts'
 
-const member = wireObject({
+const instance = wireObject({
   label: withOpenApiDescription('The instance, or the host name for a global unit: LABEL.NAME resolves', v.string()),
   unit: v.string(),
   machineId: withWireName('machineID', v.string()),
@@ -19,15 +19,15 @@ const clusterName = wireObject({
   groups: withOpenApiDescription('Its unit or template; two while an application replaces one by another', stringArray),
   application: optionalString,
   conflicts: withOpenApiDescription('Groups that would have the same name, and have none', v.optional(stringArray)),
-  members: v.array(member),
+  instances: v.array(instance),
 })
 
-/** Extension: a DNS name with its members, as the leader has last decided them. */
+/** Extension: a DNS name with its instances, as the leader has last decided them. */
 export type ClusterName = DecodedValue<typeof clusterName>
 
 export const nameRoutes = {
   listNames: route('GET', '/fleet/v1/names', 'read', {
-    summary: 'The DNS names of groups with Port=, and their members',
+    summary: 'The DNS names of groups with Port=, and their instances',
     reply: singleFieldObject('names', v.array(clusterName)),
   }),
 }

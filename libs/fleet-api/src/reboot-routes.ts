@@ -23,7 +23,7 @@ const reboot = wireObject({
 export type FleetReboot = DecodedValue<typeof reboot>
 
 const options = {
-  isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
+  isForced: withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count'),
   isDryRun,
 }
 

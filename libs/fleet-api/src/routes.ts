@@ -228,7 +228,7 @@ export const eagerRoutes = {
     body: wireObject(
       {
         drain: v.optional(v.boolean(invalidDrain)),
-        isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
+        isForced: withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count'),
       },
       invalidDrain,
     ),

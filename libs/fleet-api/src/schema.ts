@@ -419,7 +419,11 @@ export const updateFailure = v.optional(
 const stepFields = {
   kind: v.picklist(['update', 'move', 'restart']),
   unit: v.string(),
-  machineId: withWireName('machineID', optionalString, "The machine that a unit leaves, or of a global unit's member"),
+  machineId: withWireName(
+    'machineID',
+    optionalString,
+    "The machine that a unit leaves, or of a global unit's instance",
+  ),
   to: optionalString,
 }
 
@@ -444,7 +448,7 @@ export const steps = wireObject({
   ),
 })
 
-/** Extension: the steps that are under way, each until its member has passed, and the requests that wait for one. */
+/** Extension: the steps that are under way, each until its instance has passed, and the requests that wait for one. */
 export type FleetSteps = DecodedValue<typeof steps>
 
 export const homes = wireObject({

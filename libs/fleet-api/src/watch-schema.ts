@@ -1,7 +1,7 @@
 /** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
 
 import * as v from 'valibot'
-import { member, status } from './application-schema.ts'
+import { instance, status } from './application-schema.ts'
 import * as schema from './schema.ts'
 import { schedulingEntries } from './what-if-routes.ts'
 import { type DecodedValue, type Schema, wireObject, withWireConversion, withWireName } from './wire.ts'
@@ -23,7 +23,7 @@ const clusterSummary = wireObject({
   unanswered: v.array(v.object({ subject: v.string(), error: v.string() })),
 })
 
-const memberKey = { application: v.string(), group: v.string() }
+const instanceKey = { application: v.string(), group: v.string() }
 
 export const watchEventSchemas = {
   /** Discard all earlier events: a full snapshot follows. */
@@ -48,12 +48,12 @@ export const watchEventSchemas = {
   'unit-by-hash': wireObject({ hash: v.string(), unit: schema.unit }),
   /** Instead of `machine`, also for a machine that is down. */
   'known-machine': wrapped('machine', schema.knownMachine),
-  /** Without its members, which have events of their own. */
+  /** Without its instances, which have events of their own. */
   application: wrapped('application', status),
   'application-gone': wireObject({ name: v.string() }),
-  /** A member is identified by its unit and its machine. */
-  member: wireObject({ ...memberKey, member }),
-  'member-gone': wireObject({ ...memberKey, unit: v.string(), machine: v.optional(v.string()) }),
+  /** An instance is identified by its unit and its machine. */
+  instance: wireObject({ ...instanceKey, instance }),
+  'instance-gone': wireObject({ ...instanceKey, unit: v.string(), machine: v.optional(v.string()) }),
   cluster: wrapped('cluster', clusterSummary),
   homes: wrapped('homes', schema.homes),
   steps: wrapped('steps', schema.steps),

@@ -81,7 +81,7 @@ export type FleetOps = {
   /**
    * Deploys or updates an application, as `fleetctl apply` does. Resolves when the update is done, or paused for a canary.
    * @throws FleetOpsError `fleet-ops/invalid-unit` or `fleet-ops/refused` if nothing was changed;
-   * `fleet-ops/rolled-back` or `fleet-ops/halted` if a member failed
+   * `fleet-ops/rolled-back` or `fleet-ops/halted` if an instance failed
    */
   readonly apply: (
     name: string,

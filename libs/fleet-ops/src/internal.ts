@@ -6,7 +6,7 @@
 export { countReady, haltedRemedy, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
 export { readSourceChange, type SourceChangeContent } from './applications/source-change.ts'
-export { createRolloutCheck, membersOf, waitsForItself } from './applications/watch-application.ts'
+export { createRolloutCheck, instancesOf, waitsForItself } from './applications/watch-application.ts'
 export {
   type AuthorityOutcome,
   type CertifiedMachines,

@@ -34,7 +34,7 @@ describe('apply', () => {
     expect(cluster.runsOn('web@1.service')).toEqual([])
   })
 
-  it('commits nothing if a file is invalid or a member fits nowhere', async () => {
+  it('commits nothing if a file is invalid or an instance fits nowhere', async () => {
     const { cluster, fleet, wait } = await setUp()
     const apply = (line: string) => wait(fleet.apply('shop', { 'a.service': service('/bin/a', '[X-Fleet]', line) }))
     await expect(apply('Replicas=many')).rejects.toMatchObject({

@@ -153,7 +153,7 @@ function consequencesOf(keys: Keys): readonly string[] {
   const member = { id: '1', name: 'm1', peerUrls: ['https://10.0.0.1:2380'], leads: true, votes: true }
   return [
     ...[...plan()].flatMap(([name, record]) =>
-      (record?.members ?? []).flatMap(({ machine: id, label, addresses, ports }) => [
+      (record?.instances ?? []).flatMap(({ machine: id, label, addresses, ports }) => [
         ...ports.map(({ port }) => `${id}: ${name} at ${addresses}:${port}`),
         ...(label === 'm1' ? [`${id}: is m1.${name}`] : []),
       ]),
@@ -233,7 +233,7 @@ it('a name follows a new certificate', () => {
   const { planner, plan } = planNames({})
   plan()
   planner.note({ keys: [{ kind: 'certified-address', machine: 'thief' }], units: new Set() })
-  expect(plan(1, viewOf({ ...cluster, [certified]: '10.9.0.2' })).get('web')?.members[1]?.addresses).toEqual([
+  expect(plan(1, viewOf({ ...cluster, [certified]: '10.9.0.2' })).get('web')?.instances[1]?.addresses).toEqual([
     '10.9.0.2',
   ])
 })
@@ -243,6 +243,6 @@ it.each<[string, Keys]>([
   ['cannot report', machineKeys('m1', { isStale: true })],
 ])('a machine whose label was removed leaves the name within 30 s, although it says that it %s', (_, keys) => {
   const { plan } = planNames({ 'machines/m1/metadata/edge': '', ...keys }, honestNames)
-  expect(plan().get('edge')?.members).toHaveLength(1)
-  expect(plan(30_000).get('edge')?.members).toEqual([])
+  expect(plan().get('edge')?.instances).toHaveLength(1)
+  expect(plan(30_000).get('edge')?.instances).toEqual([])
 })

@@ -148,7 +148,7 @@ describe('a commit', () => {
     )
   })
 
-  it('of a member that fits nowhere is refused with the reason, unless it is forced', async () => {
+  it('of an instance that fits nowhere is refused with the reason, unless it is forced', async () => {
     await using cluster = await startCluster({ size: 2 })
     await cluster.clock.advance(1000)
     const commit = (revision: Revision, isForced = false) =>
@@ -181,7 +181,7 @@ describe('a commit', () => {
     expect(await commit(tooMany, true)).toMatchObject({ revision: 1 })
   })
 
-  it('is not blocked by an unchanged member whose home is down, and says when a spare has no room', async () => {
+  it('is not blocked by an unchanged instance whose home is down, and says when a spare has no room', async () => {
     await using cluster = await startCluster({ size: 3 })
     const db = group('db.service', textOf(1, 'Sticky=yes', `MachineID=${cluster.machine(2).id}`))
     await apply(cluster, 'shop', content(db, web(1, 'Conflicts=web@*', 'MaxSurge=1')))
@@ -247,7 +247,7 @@ describe('a commit', () => {
 })
 
 describe('by hand', () => {
-  it('a member can be stopped and started, but not destroyed, replaced or added', async () => {
+  it('an instance can be stopped and started, but not destroyed, replaced or added', async () => {
     await using cluster = await startCluster({ size: 1 })
     const { client } = cluster
     await apply(cluster, 'shop', content(group('db.service'), web()))

@@ -62,7 +62,7 @@ it('the unit gets its TimeoutStopSec=, and why says what the next machine waits 
   expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
 })
 
-it('a destroy and a new start wait for the old copy', async () => {
+it('a destroy and a new start wait for the old instance', async () => {
   await using cluster = await running()
   await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})
   await cluster.ask('DELETE', `/fleet/v1/units/${db}`)

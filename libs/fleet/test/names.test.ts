@@ -33,31 +33,31 @@ async function countWrites({ store }: TestCluster): Promise<() => Promise<number
   return async () => (await store.range(keyspace.names)).entries.filter((entry) => entry.revision > revision).length
 }
 
-it('every machine, also an agent that sees a slice, has the members with their ports', async () => {
+it('every machine, also an agent that sees a slice, has the instances with their ports', async () => {
   await using world = await startShop({
     config: { agentTtlSeconds: 30, engineIntervalMs: 6000 },
     machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }],
   })
   const ports = [{ name: 'main', protocol: 'tcp', port: 20_000 }]
-  const members = ['1', '2', '3'].map((label) => {
+  const instances = ['1', '2', '3'].map((label) => {
     return { label, addresses: [addressOf(world.runsOn(`web@${label}.service`)[0])], ports, isReady: true }
   })
-  for (const index of [0, 1, 2]) expect(zoneOf(world, index)).toEqual({ web: members })
+  for (const index of [0, 1, 2]) expect(zoneOf(world, index)).toEqual({ web: instances })
   expect(await world.client.listNames()).toMatchObject([
-    { name: 'web.cluster.internal', groups: ['web@.service'], application: 'shop', members: { length: 3 } },
+    { name: 'web.cluster.internal', groups: ['web@.service'], application: 'shop', instances: { length: 3 } },
   ])
   const writes = await countWrites(world)
   await world.clock.advance(700_000)
   expect(await writes()).toBe(0)
 })
 
-it('a name follows a move within a second, and has the draining member until then', async () => {
+it('a name follows a move within a second, and has the draining instance until then', async () => {
   await using world = await createWorld()
   await start(world, 'db.service', 'Port=6379')
   const [from = 0] = world.runsOn('db.service')
   await world.client.cordon({ machineId: world.machine(from).id, drain: true })
   await world.clock.advance(3000)
-  expect(await world.client.listNames()).toMatchObject([{ members: [{ status: 'draining', isServing: true }] }])
+  expect(await world.client.listNames()).toMatchObject([{ instances: [{ status: 'draining', isServing: true }] }])
   expect(answers(world, 'db')).toEqual([addressOf(from)])
   await world.clock.advance(3000)
   expect(world.runsOn('db.service')).not.toEqual([from])
@@ -68,7 +68,7 @@ it('a name follows a move within a second, and has the draining member until the
   expect(zoneOf(world, 0)).toEqual({})
 })
 
-it('a destroyed member keeps its label while it drains, but not for ever', async () => {
+it('a destroyed instance keeps its label while it drains, but not for ever', async () => {
   await using world = await createWorld({ machines: 1 })
   for (const unit of ['web@1.service', 'web@2.service', 'web@3.service']) await start(world, unit, 'Port=auto')
   for (const unit of ['web@2.service', 'web@3.service']) {
@@ -119,7 +119,7 @@ it('a machine that was cut off reads the whole table again', async () => {
   expect(Object.keys(zoneOf(world, 2))).toEqual(['new'])
 })
 
-it('a member leaves when the loss of its machine is confirmed, but not while the brake holds it', async () => {
+it('an instance leaves when the loss of its machine is confirmed, but not while the brake holds it', async () => {
   await using world = await createWorld({ machines: 6 })
   await world.clock.advance(10_000)
   await start(world, 'edge.service', 'Port=80', 'Global=true')
@@ -211,7 +211,7 @@ it('start and apply refuse a second group with the same name', async () => {
   ])
 })
 
-it('a member is out of its name while its health check fails', async () => {
+it('an instance is out of its name while its health check fails', async () => {
   await using world = await startShop()
   const [at = 0] = world.runsOn('web@2.service')
   const readiness = () => zoneOf(world, 0)['web']?.map(({ isReady }) => isReady)

@@ -7,7 +7,7 @@ import { createKeyspace } from '../src/registry/keyspace.ts'
 import { createRegistry } from '../src/registry/registry.ts'
 
 const prefix = '/_coreos.com/fleet'
-const member = sleepServiceText('MaxUnavailable=1', 'Conflicts=web@*.service')
+const instance = sleepServiceText('MaxUnavailable=1', 'Conflicts=web@*.service')
 
 async function start(size: number, units: Readonly<Record<string, string>> = {}): Promise<TestCluster> {
   const cluster = await startCluster({ size, config: { agentTtlSeconds: 10, engineIntervalMs: 4000 } })
@@ -20,9 +20,9 @@ async function start(size: number, units: Readonly<Record<string, string>> = {})
 const viewOf = ({ store }: TestCluster) => createRegistry(store, createKeyspace(prefix)).readView()
 const drain = ({ client }: TestCluster, index: number) => client.cordon({ machineId: machineIdAt(index), drain: true })
 
-/** Two members on the first two machines. The first has failed, so the budget holds the second on its draining machine. */
+/** Two instances on the first two machines. The first has failed, so the budget holds the second on its draining machine. */
 async function startBlockedDrain(size: number): Promise<TestCluster> {
-  const cluster = await start(size, { 'web@1.service': member, 'web@2.service': member })
+  const cluster = await start(size, { 'web@1.service': instance, 'web@2.service': instance })
   cluster.machine(0).systemd.crash('web@1.service', { kind: 'exited', status: 1 })
   await cluster.clock.advance(2000)
   await drain(cluster, 1)
@@ -31,7 +31,7 @@ async function startBlockedDrain(size: number): Promise<TestCluster> {
   return cluster
 }
 
-describe('a member that its budget holds on a draining machine', () => {
+describe('an instance that its budget holds on a draining machine', () => {
   it.each([
     ['is lost', (cluster: TestCluster) => cluster.powerOff(1)],
     ['shuts down', (cluster: TestCluster) => cluster.wait(cluster.machine(1).shutDown())],
@@ -48,7 +48,7 @@ describe('a member that its budget holds on a draining machine', () => {
   ])('leaves room for a spare among %i machines: %s', async (size, hasRoom) => {
     const view = await viewOf(await startBlockedDrain(size))
     expect(canMove(view, defaultPolicy, 'web@2.service')).toBe(true)
-    expect(canPlace(view, defaultPolicy, unitFromText('web@3.service', member))).toBe(hasRoom)
+    expect(canPlace(view, defaultPolicy, unitFromText('web@3.service', instance))).toBe(hasRoom)
   })
 
   it('is explained by why', async () => {

@@ -120,7 +120,7 @@ it('a machine on which nothing happens writes next to nothing for its units', as
 })
 
 describe('a machine whose ID another live one uses', () => {
-  it('says so in the 503, and ends copies of what runs elsewhere by now', async () => {
+  it('says so in the 503, and ends instances of what runs elsewhere by now', async () => {
     const cluster = await start({ size: 3 })
     await cluster.put('moves.service', sleepServiceText(`MachineMetadata=x=y`))
     for (const n of [0, 1, 2]) await cluster.put(`w@${n}.service`, sleepServiceText('Conflicts=w@*.service'))

@@ -42,7 +42,7 @@ describe('budgets', () => {
     expect(world.running()).toHaveLength(4)
   })
 
-  it('a spare stands in for a member with MaxUnavailable=0', async () => {
+  it('a spare stands in for an instance with MaxUnavailable=0', async () => {
     await using world = await createRebootWorld()
     await world.apply([web('v1', ['MaxUnavailable=0'], 1)])
     await world.request([0, 1, 2])
@@ -51,9 +51,9 @@ describe('budgets', () => {
   })
 
   it.each([
-    ['two members', web('v1', [onlyOn(1)], 2), { needed: 2, group: 'web@.service', limit: { count: 1 } }],
+    ['two instances', web('v1', [onlyOn(1)], 2), { needed: 2, group: 'web@.service', limit: { count: 1 } }],
     [
-      'a member with MaxUnavailable=0',
+      'an instance with MaxUnavailable=0',
       web('v1', [onlyOn(1), 'MaxUnavailable=0'], 1),
       { needed: 1, group: 'web@.service', limit: { count: 0 } },
     ],
@@ -71,7 +71,7 @@ describe('budgets', () => {
 
   it('a machine whose drain cannot go on gives its slot to the next one', async () => {
     await using world = await createRebootWorld({ size: 4, members: 1 })
-    // The members fit on m0 to m2, so a spare would take the place that the member of m1 needs.
+    // The instances fit on m0 to m2, so a spare would take the place that the instance of m1 needs.
     const lines = ['MaxUnavailable=0', 'Conflicts=web@*', onlyOn(0), onlyOn(1), onlyOn(2)]
     await world.apply([web('v1', lines, 2)])
     expect(world.machine(1).systemd.upNames()).toHaveLength(1)
@@ -83,7 +83,7 @@ describe('budgets', () => {
     expect(await world.untilDone()).toEqual([1])
   })
 
-  it('only the machine of a broken member may reboot while that member uses the budget up', async () => {
+  it('only the machine of a broken instance may reboot while that instance uses the budget up', async () => {
     await using world = await createRebootWorld()
     await world.apply([service('logger.service', 'v1', ['Global=true', 'Port=9'])])
     world.machine(2).failCheck('logger.service', 'connection refused')
@@ -96,7 +96,7 @@ describe('budgets', () => {
     expect(await world.untilDone()).toEqual([1])
   })
 
-  it('an update takes no member away while another one is on a machine that is cleared', async () => {
+  it('an update takes no instance away while another one is on a machine that is cleared', async () => {
     await using world = await createRebootWorld()
     const cache = (version: string) => ({
       ...service('cache@.service', version, ['Sticky=yes', 'Spread=machine']),
@@ -117,7 +117,7 @@ describe('budgets', () => {
     expect(await world.outcome()).toBe('done')
   })
 
-  it('a member that the shutdown has stopped still uses the budget up', async () => {
+  it('an instance that the shutdown has stopped still uses the budget up', async () => {
     await using world = await createRebootWorld()
     const agent = (version: string) => service('agent.service', version, ['Global=true'])
     await world.apply([agent('v1')])

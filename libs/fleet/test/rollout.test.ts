@@ -5,7 +5,7 @@ import { createWorld, keyspace, service, type World, web } from './rollout-world
 const three = (version: string) => [1, 2, 3].map((number) => `web@${number}=${version}`)
 const job = (version: string, ...lines: string[]) => service('migrate.service', version, [], ['Type=oneshot', ...lines])
 
-/** Returns a check for each step of time, and the fewest ready members that it has seen. */
+/** Returns a check for each step of time, and the fewest ready instances that it has seen. */
 function watchReady(world: World, group: string) {
   const counts: number[] = []
   return { each: async () => counts.push(await world.readyCount(group)), fewest: () => Math.min(...counts) }
@@ -125,7 +125,7 @@ describe('an application that is done', () => {
   })
 
   it.each([
-    ['a destroyed member', (world: World) => world.store.deletePrefix(keyspace.job('web@2.service'))],
+    ['a destroyed instance', (world: World) => world.store.deletePrefix(keyspace.job('web@2.service'))],
     ['a damaged object', (world: World) => world.store.put(keyspace.jobObject('web@2.service'), '{')],
     ['a deleted target state', (world: World) => world.store.delete(keyspace.targetState('web@2.service'))],
     [
@@ -217,7 +217,7 @@ describe('the leader', () => {
   })
 })
 
-it('a step is in the store before its member gets the new text', async () => {
+it('a step is in the store before its instance gets the new text', async () => {
   await using world = await createWorld({ machines: 1 })
   await world.apply([service('a.service', 'v1')])
   const { revision } = await world.store.range(keyspace.prefix)

@@ -52,7 +52,7 @@ it('global units follow metadata, and the API of such a machine answers for the 
   expect((await ask('watch')).status).toBe(404)
 })
 
-it.each(['has ended', 'is lost'])('a unit that moves waits until its old copy %s', async (how) => {
+it.each(['has ended', 'is lost'])('a unit that moves waits until its old instance %s', async (how) => {
   await using cluster = await start()
   const old = cluster.machine(1)
   old.systemd.slowStop('a.service')

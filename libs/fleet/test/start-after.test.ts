@@ -7,7 +7,7 @@ const on = (machines: string, ...fleet: readonly string[]): string =>
   sleepServiceText(...[...machines].map((n) => `MachineMetadata=n=${n}`), ...fleet)
 
 describe.each(['cluster', 'slice'] as const)('StartAfter= (agent_view = %s)', (agentView) => {
-  it('holds a start until each name has a ready member, and never stops the unit', async () => {
+  it('holds a start until each name has a ready instance, and never stops the unit', async () => {
     await using cluster = await startClusterWithView(agentView)
     cluster.machine(1).systemd.slowStart('api@2.service')
     await put(cluster, 'web.service', on('1', 'StartAfter=migrate.service api@.service'))

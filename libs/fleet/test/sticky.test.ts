@@ -169,7 +169,7 @@ it('the home stays if a requested move is never carried out', async () => {
   expect([cluster.runsOn('db@1.service'), await cluster.value('homes/db@1.service')]).toEqual([[0], machineIdAt(0)])
 })
 
-it('the old home stops its copy when it returns after a move', async () => {
+it('the old home stops its instance when it returns after a move', async () => {
   const cluster = await startDatabase()
   cluster.cut(0)
   await cluster.clock.advance(40_000)

@@ -242,7 +242,7 @@ describe('another text, or a restart', () => {
   })
 })
 
-describe('two copies of a unit never run', () => {
+describe('two instances of a unit never run', () => {
   const slowly = async (cluster: TestCluster, unit: string, move: () => Promise<unknown>): Promise<void> => {
     const from = cluster.runsOn(unit)[0] ?? 0
     cluster.machine(from).systemd.slowStop(unit)

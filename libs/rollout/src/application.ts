@@ -58,10 +58,10 @@ export type Application = {
   readonly scaledUp?: { readonly group: string; readonly above: number; readonly atMs: number } | undefined
   /** `promote` was called for the last revision, or it is a rollback: `Canary=` does not pause it. */
   readonly isPromoted?: true | undefined
-  /** `--force`: members that are unavailable already do not count against the budget. */
+  /** `--force`: instances that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
   /**
-   * The members that were stopped or failing at the last `apply`, and that the leader has yet to start. A commit leaves it
+   * The instances that were stopped or failing at the last `apply`, and that the leader has yet to start. A commit leaves it
    * out, and the leader then lists them.
    */
   readonly unitsToStart?: readonly string[] | undefined

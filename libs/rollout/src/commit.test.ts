@@ -14,7 +14,7 @@ import {
 } from './commit.ts'
 import { type PlanCluster, planProposal } from './plan.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
-import { revisionMembers } from './revision-members.ts'
+import { revisionInstances } from './revision-instances.ts'
 
 const textOf = (program: string, ...fleet: string[]): string =>
   `[Service]\nExecStart=/bin/${program}\n\n[X-Fleet]\n${['MaxUnavailable=1', ...fleet].join('\n')}\n`
@@ -56,7 +56,7 @@ function createShop() {
     if (state !== 'done') return
     for (const unit of owners.keys()) units.delete(unit)
     owners.clear()
-    for (const [name, { text, group }] of revisionMembers(
+    for (const [name, { text, group }] of revisionInstances(
       revisions.get(newestNumber(application)),
       application.scale,
     )) {
@@ -94,7 +94,7 @@ function createShop() {
 
 const changesOf = ({ groups }: ReturnType<typeof planProposal>) =>
   Object.fromEntries(
-    groups.flatMap(({ members }) => members.map(({ unit, change }) => [unit.replace('.service', ''), change])),
+    groups.flatMap(({ instances }) => instances.map(({ unit, change }) => [unit.replace('.service', ''), change])),
   )
 
 describe('a commit', () => {
@@ -153,7 +153,7 @@ describe('a commit', () => {
     expect(changesOf(shop.plan(content(web(1))))).toEqual({ 'web@1': 'none', 'web@2': 'none' })
   })
 
-  it('with --restart restarts every member once, whatever is applied or rolled back later', () => {
+  it('with --restart restarts every instance once, whatever is applied or rolled back later', () => {
     const shop = createShop()
     const all = { mail: 'restart', 'web@1': 'restart', 'web@2': 'restart' }
     shop.deploy(content(mail, web(1)))
@@ -195,7 +195,7 @@ describe('a count from scale', () => {
     shop.deploy(content(web(1)))
     shop.scale(3)
     expect(shop.plan(content(web(2))).groups).toMatchObject([
-      { scaled: { count: 3, isReset: false }, members: { length: 3 } },
+      { scaled: { count: 3, isReset: false }, instances: { length: 3 } },
     ])
     const reset = shop.plan(content(web(1, 1)))
     expect([reset.groups[0]?.scaled, changesOf(reset), reset.pruned]).toEqual([
@@ -341,7 +341,7 @@ describe('a plan', () => {
     })
     shop.units.set('web@1.service', { options: readOptionsOrEmpty(textOf('hacked')), targetState: 'launched' })
     shop.units.set('web@2.service', { options: readOptionsOrEmpty(web(1).text), targetState: 'loaded' })
-    expect(shop.plan(content(mail, web(1))).groups.flatMap(({ members }) => members)).toEqual([
+    expect(shop.plan(content(mail, web(1))).groups.flatMap(({ instances }) => instances)).toEqual([
       { unit: 'mail.service', change: 'settings', isTakenOver: true },
       { unit: 'web@1.service', change: 'restart', isEdited: true },
       { unit: 'web@2.service', change: 'none', isStopped: true },
@@ -353,7 +353,7 @@ describe('a plan', () => {
     shop.homes.set('db.service', 'm2')
     const db = group('db.service', '[Service]\nStateDirectory=shop\n\n[X-Fleet]\nSticky=yes\n')
     expect(shop.plan(content(db)).groups).toMatchObject([
-      { data: ['StateDirectory=shop'], members: [{ change: 'add', home: 'm2' }] },
+      { data: ['StateDirectory=shop'], instances: [{ change: 'add', home: 'm2' }] },
     ])
   })
 

@@ -9,7 +9,7 @@ import type { Application, RevisionRecord } from './application.ts'
 import type { RevisionCause } from './facts/cause.ts'
 import { describeInstanceFailure } from './facts/failure.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
-import { groupMembers, tiedGroups, wantedRecord } from './revision-members.ts'
+import { groupInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
 
@@ -58,7 +58,7 @@ type UnitTexts = ReadonlyMap<string, { readonly options: readonly UnitOption[] }
 
 /** The options of `proposeApply`, named after the flags of `fleetctl apply`. All default to false. */
 export type ApplyOptions = {
-  /** `--restart`: make a revision that restarts every member. */
+  /** `--restart`: make a revision that restarts every instance. */
   readonly isRestart?: boolean | undefined
   /** `--retry`: accept content that has failed before. */
   readonly isRetry?: boolean | undefined
@@ -72,7 +72,7 @@ export const historyLength = 20
 /** The number of the newest revision; 0 if there is none. */
 export const newestNumber = (application: Application | undefined): number => application?.revisions.at(-1)?.number ?? 0
 
-/** The content of the revision that the members are to have. */
+/** The content of the revision that the instances are to have. */
 export const wantedRevision = ({ application, revisions }: StoredApplication): Revision | undefined =>
   revisions.get((application && wantedRecord(application))?.number ?? 0)
 
@@ -113,7 +113,7 @@ export function proposeApply(
     return { proposal: { revision: wanted, scale }, refusals }
   const next = newestNumber(application) + 1
   const generations = restartGenerations(stored, units)
-  // A member can have a higher generation than the next number if it has outlived an application of the same name.
+  // An instance can have a higher generation than the next number if it has outlived an application of the same name.
   const generationOf = (group: string) =>
     isRestart ? Math.max(next, (generations.get(group) ?? 0) + 1) : generations.get(group)
   const cause: RevisionCause = { kind: 'apply', isRestart: isRestart || undefined, isRetry: failed && true }
@@ -175,7 +175,7 @@ function withKeptGroups({ application, revisions }: StoredApplication, wanted: R
   const newest = revisions.get(newestNumber(application))
   if (newest === undefined || newest === wanted) return wanted
   const kept = newest.groups.filter((group) =>
-    groupMembers(group, application?.scale ?? {}).some(({ name, text }) => {
+    groupInstances(group, application?.scale ?? {}).some(({ name, text }) => {
       const [found, options] = [units.get(name), readOptionsOrEmpty(text)]
       const stays = application?.state === 'rolled-back' || !readFleetSettings(name, options).autoRollback
       return stays && found !== undefined && classifyUnitChange(found.options, options) === 'none'
@@ -197,7 +197,7 @@ export const missingSecretRefusals = (application: string, revision: Revision): 
       hint: `set it first: fleetctl secret set ${application}/${name} < FILE`,
     }))
 
-/** The proposal of `scale`. It makes no revision, because the count is no part of a member's text. */
+/** The proposal of `scale`. It makes no revision, because the count is no part of an instance's text. */
 export function proposeScale(stored: StoredApplication, group: string, count: number): Result<Proposal, Refusal> {
   const { name, application } = stored
   const revision = wantedRevision(stored)
@@ -225,7 +225,7 @@ const keptCounts = (application: Application | undefined, revision: Revision, gr
 
 export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
   readonly isForced?: boolean | undefined
-  /** The members that were stopped by hand, and that the leader is to start. For a new revision it finds them itself. */
+  /** Instances that were stopped by hand, and that the leader is to start. For a new revision it finds them itself. */
   readonly stopped?: readonly string[] | undefined
 }
 

@@ -23,17 +23,17 @@ export { describeInstanceFailure, type InstanceFailure } from './facts/failure.t
 export type { RebootEvent } from './facts/reboot-event.ts'
 export { type Blocker, describeWait, type StepWait, type Wait } from './facts/wait.ts'
 export {
-  type MemberReport,
+  type InstanceReport,
   type NamedUnit,
+  type NameInstance,
   type NameMachine,
-  type NameMember,
   type NameRecord,
   planName,
   servesName,
 } from './names.ts'
 export {
   type GroupPlan,
-  type MemberPlan,
+  type InstancePlan,
   type Plan,
   type PlanCluster,
   planProposal,
@@ -48,6 +48,6 @@ export type { RebootRequest, RebootSlot, RebootSlots } from './reboot/reboot.ts'
 export type { ObservedStoreMember } from './reboot/store-health.ts'
 export { parseRebootWindow, type RebootWindow } from './reboot/window.ts'
 export type { FileEntry, Revision, RevisionGroup } from './revision.ts'
-export { groupMembers } from './revision-members.ts'
+export { groupInstances } from './revision-instances.ts'
 export type { SecretVersions } from './secret-binding.ts'
 export type { GroupSteps, Step, StepRequest } from './steps.ts'

@@ -21,7 +21,7 @@ export { declaredPorts, findNameConflict, hasName, hostLabel, joinName, nameOfUn
 export {
   changedSources,
   foreignUnitRefusals,
-  isMemberAffected,
+  isInstanceAffected,
   sharedResourceRefusals,
   unitsThatRestart,
 } from './plan.ts'
@@ -29,6 +29,6 @@ export { activeRecords } from './planner/plan-application.ts'
 export { isSlotOf, rebootQueue, rebootSlotStates, rebootSources } from './reboot/reboot.ts'
 export { currentOrNextWindow } from './reboot/window.ts'
 export { type FileSet, fileSetDirectory, revisionLimits } from './revision.ts'
-export { instanceName, replicaCount, revisionMembers, tiedGroups, wantedRecord } from './revision-members.ts'
+export { instanceName, replicaCount, revisionInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
 export { bindSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'
 export { groupOf, rebalanceCause } from './steps.ts'

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import {
   findNameConflict,
+  type InstanceReport,
   joinName,
-  type MemberReport,
   type NamedUnit,
   type NameMachine,
   type NameRecord,
@@ -12,7 +12,7 @@ import {
   splitName,
 } from './names.ts'
 
-type Reports = Readonly<Record<string, MemberReport['status'] | 'absent'>>
+type Reports = Readonly<Record<string, InstanceReport['status'] | 'absent'>>
 
 const unit = (
   name: string,
@@ -45,7 +45,7 @@ const plan = (units: readonly NamedUnit[], stored?: NameRecord, machines: Record
     ...machines[id],
   }))
 const summary = (record: NameRecord | undefined) =>
-  record?.members.map(({ label, machine, status }) => `${label} ${machine} ${status}`)
+  record?.instances.map(({ label, machine, status }) => `${label} ${machine} ${status}`)
 
 it.each([
   ['web@2.service', 'web'],
@@ -54,11 +54,11 @@ it.each([
   [`${'a'.repeat(80)}.service`, 'a'.repeat(63)],
 ])('%s has the name %s', (name, expected) => expect(nameOfUnit(name)).toBe(expected))
 
-describe('a ready member', () => {
+describe('a ready instance', () => {
   const stored = plan([ready('web@1.service')])
 
   it('has only the ports that its unit declares', () =>
-    expect(stored?.members[0]?.ports).toEqual([{ name: 'http', port: 20_000, protocol: 'tcp' }]))
+    expect(stored?.instances[0]?.ports).toEqual([{ name: 'http', port: 20_000, protocol: 'tcp' }]))
 
   it.each<[string, readonly string[], Reports, NameMachine['status'], readonly string[]]>([
     ['stays without a report', ['a'], {}, 'up', ['1 a ready']],
@@ -81,13 +81,13 @@ describe('a ready member', () => {
   it.each(['', 'example.org', '10.0.0.256', '10.0.0.1.', '1::2::3', 'fe80::1%eth0'])(
     'is not ready with the address "%s"',
     (address) =>
-      expect(plan([ready('web@1.service')], stored, { a: { address } })?.members).toMatchObject([
+      expect(plan([ready('web@1.service')], stored, { a: { address } })?.instances).toMatchObject([
         { addresses: [], status: 'unready' },
       ]),
   )
 })
 
-describe('a member of a global unit', () => {
+describe('an instance of a global unit', () => {
   it.each<[string, readonly string[], Reports, NameMachine['status'], readonly string[]]>([
     ['stays without a report', [], {}, 'up', ['a a ready']],
     ['stays while its machine is missing', [], {}, 'missing', ['a a ready']],
@@ -105,10 +105,10 @@ describe('a member of a global unit', () => {
     expect(summary(plan([global(['a'], { name: 'edge@eu.service' })]))).toEqual(['eu-a a ready']))
 })
 
-describe('the ports of a member', () => {
-  const portsAfter = (report: MemberReport, more: Partial<NamedUnit> = {}) => {
+describe('the ports of an instance', () => {
+  const portsAfter = (report: InstanceReport, more: Partial<NamedUnit> = {}) => {
     const units = [ready('web.service', 'a', { reportOn: () => report, ...more })]
-    return plan(units, plan([ready('web.service')]))?.members[0]?.ports.map(({ name, port }) => `${name} ${port}`)
+    return plan(units, plan([ready('web.service')]))?.instances[0]?.ports.map(({ name, port }) => `${name} ${port}`)
   }
 
   it.each([20_001, 29_999])('include the reported port %d', (http) =>
@@ -137,13 +137,13 @@ describe('the ports of a member', () => {
   })
 })
 
-it('a member keeps its address and its ports while its machine is missing', () => {
+it('an instance keeps its address and its ports while its machine is missing', () => {
   const stored = plan([ready('web.service')], undefined, { a: { address: 'fd00::1' } })
   const missing = plan([unit('web.service', ['a'], {})], stored, { a: { status: 'missing', address: undefined } })
-  expect(missing?.members).toMatchObject([{ status: 'ready', addresses: ['fd00::1'], ports: [{ port: 20_000 }] }])
+  expect(missing?.instances).toMatchObject([{ status: 'ready', addresses: ['fd00::1'], ports: [{ port: 20_000 }] }])
 })
 
-it('a member that moves is on its new machine as soon as it is ready there', () => {
+it('an instance that moves is on its new machine as soon as it is ready there', () => {
   const moved = unit('web.service', ['b'], { a: 'stopping', b: 'ready' })
   expect(summary(plan([moved], plan([ready('web.service')])))).toEqual(['1 b ready'])
 })
@@ -153,7 +153,7 @@ it.each<[NamedUnit['kind'], Reports[string], Reports[string], readonly string[]]
   ['removed', 'ready', 'ready', ['1 a draining']],
   ['removed', 'ready', 'absent', []],
   ['removed', 'unready', 'stopping', []],
-])('a %s unit that was %s and is now %s has the members %j', (kind, before, now, expected) => {
+])('a %s unit that was %s and is now %s has the instances %j', (kind, before, now, expected) => {
   const stored = plan([unit('web.service', ['a'], { a: before })])
   expect(summary(plan([unit('web.service', ['a'], { a: now }, { kind })], stored))).toEqual(expected)
 })
@@ -166,7 +166,7 @@ it('a name ends with its last unit, and does not begin with an unreadable one', 
 it('two groups outside applications do not share a name', () =>
   expect(plan([ready('web.service'), ready('web.socket', 'b')], plan([ready('web.service')]))).toMatchObject({
     conflicts: ['web.socket'],
-    members: [{ unit: 'web.service' }],
+    instances: [{ unit: 'web.service' }],
   }))
 
 it.each([
@@ -179,18 +179,18 @@ it.each([
   expect(findNameConflict('web@1.service', [[other, { options }]]) !== undefined).toBe(isTaken)
 })
 
-it('a member keeps draining for as long as it is being stopped', () => {
+it('an instance keeps draining for as long as it is being stopped', () => {
   const stopping = [unit('web.service', ['a'], { a: 'stopping' })]
   const draining = plan(stopping, plan([ready('web.service')]))
   expect(summary(plan(stopping, draining))).toEqual(['1 a draining'])
 })
 
-it('a draining member serves only while no other is ready', () => {
+it('a draining instance serves only while no other is ready', () => {
   const stored = plan([ready('web@1.service'), ready('web@2.service', 'b')])
-  const serving = (other: MemberReport['status']) => {
+  const serving = (other: InstanceReport['status']) => {
     const units = [unit('web@1.service', ['a'], { a: 'stopping' }), unit('web@2.service', ['b'], { b: other })]
-    const members = plan(units, stored)?.members ?? []
-    return members.filter(servesName(members)).map(({ label }) => label)
+    const instances = plan(units, stored)?.instances ?? []
+    return instances.filter(servesName(instances)).map(({ label }) => label)
   }
   expect([serving('ready'), serving('unready')]).toEqual([['2'], ['1']])
 })
@@ -201,9 +201,9 @@ it('a machine cannot take the label of another by claiming its host name, or its
   const attacked = plan([global(['a', 'b'])], stored, { a: shared, b: shared })
   expect(summary(attacked)).toEqual([expect.stringMatching(/^node1-[\da-f]{12} a ready$/), 'node1 b ready'])
   expect(summary(plan([global(['a'])], undefined, { a: shared }))).not.toEqual(['node1 a ready'])
-  const label = attacked?.members[0]?.label ?? ''
+  const label = attacked?.instances[0]?.label ?? ''
   const imitated = plan([global(['a', 'b', 'c'])], attacked, { a: shared, b: shared, c: { label } })
-  expect(imitated?.members.filter((member) => member.label === label)).toMatchObject([{ machine: 'a' }])
+  expect(imitated?.instances.filter((instance) => instance.label === label)).toMatchObject([{ machine: 'a' }])
 })
 
 it('the group that has a name keeps it, and shares it only within its application', () => {
@@ -215,20 +215,20 @@ it('the group that has a name keeps it, and shares it only within its applicatio
   expect(summary(shared)).toEqual(['1 a ready', expect.stringMatching(/^1-\w+ b ready$/)])
 })
 
-it('a name with a thousand members has small pages, of which one change rewrites one', () => {
+it('a name with a thousand instances has small pages, of which one change rewrites one', () => {
   const ids = Array.from({ length: 1000 }, (_, at) => `${at}`.padStart(32, '0'))
   const pagesOf = (record: NameRecord | undefined, stored = new Map<number, NameRecord>()) =>
-    new Map(splitName(record ?? { groups: [], members: [] }, stored))
+    new Map(splitName(record ?? { groups: [], instances: [] }, stored))
   const pages = pagesOf(plan([global(ids)]))
   expect(Math.max(...Array.from(pages.values(), (page) => JSON.stringify(page).length))).toBeLessThan(20_000)
-  expect(joinName(pages).members).toHaveLength(1000)
+  expect(joinName(pages).instances).toHaveLength(1000)
   const next = pagesOf(plan([global(ids)], joinName(pages), { [ids[500] ?? '']: { status: 'lost' } }), pages)
   expect([...next].filter(([at, page]) => JSON.stringify(page) !== JSON.stringify(pages.get(at)))).toHaveLength(1)
 })
 
 it('a host name cannot imitate the fallback label of a machine that joins at the same time', () => {
   const a = { isLabelShared: true }
-  const label = plan([global(['a'])], undefined, { a })?.members[0]?.label ?? ''
+  const label = plan([global(['a'])], undefined, { a })?.instances[0]?.label ?? ''
   const imitated = plan([global(['a', 'b'])], undefined, { a, b: { label } })
-  expect(imitated?.members.filter((member) => member.label === label)).toMatchObject([{ machine: 'a' }])
+  expect(imitated?.instances.filter((instance) => instance.label === label)).toMatchObject([{ machine: 'a' }])
 })

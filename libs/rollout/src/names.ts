@@ -1,6 +1,6 @@
 /**
- * Who is in a name. Every group with `Port=` has one. A member leaves it only on evidence, so the result depends on the
- * stored members too: without data, they stay as they are.
+ * Who is in a name. Every group with `Port=` has one. An instance leaves it only on evidence, so planning reads the
+ * stored instances too: without data, they stay as they are.
  */
 import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
@@ -9,7 +9,7 @@ import { sha256Hex } from './build/encoding.ts'
 import { groupOf } from './steps.ts'
 
 /** One unit on one machine behind a DNS name, with its addresses and ports. */
-export type NameMember = {
+export type NameInstance = {
   /** Unique in the name: the `2` of `2.web.cluster.internal`. */
   readonly label: string
   readonly unit: string
@@ -28,11 +28,11 @@ export type NameRecord = {
   readonly application?: string | undefined
   /** Groups that would have the same name, and have none. The API refuses them, but two requests can race. */
   readonly conflicts?: readonly string[] | undefined
-  readonly members: readonly NameMember[]
+  readonly instances: readonly NameInstance[]
 }
 
-/** What a machine says about a unit. Nothing in it is trusted beyond that machine's own member. */
-export type MemberReport = {
+/** What a machine says about a unit. Nothing in it is trusted beyond that machine's own instance. */
+export type InstanceReport = {
   readonly status: 'ready' | 'stopping' | 'unready'
   readonly ports?: Readonly<Record<string, number>> | undefined
 }
@@ -41,14 +41,14 @@ export type MemberReport = {
 export type NamedUnit = {
   readonly name: string
   readonly application: string | undefined
-  /** `unreadable`: its text cannot be read, so its members stay as they are. `removed`: they drain, and leave. */
+  /** `unreadable`: its text cannot be read, so its instances stay as they are. `removed`: they drain, and leave. */
   readonly kind: 'scheduled' | 'global' | 'unreadable' | 'removed'
   /** The machine that it is placed on; for a global unit, the machines that may run it and report it. */
   readonly machines: readonly string[]
   /** The ports of the unit on this machine. */
   readonly portsOn: (machine: string) => readonly UnitPort[]
   /** `undefined`: no data. `absent`: the machine has had the time to report the unit, and has not. */
-  readonly reportOn: (machine: string) => MemberReport | 'absent' | undefined
+  readonly reportOn: (machine: string) => InstanceReport | 'absent' | undefined
 }
 
 /** What `planName` needs to know about a machine. */
@@ -64,7 +64,7 @@ export type NameMachine = {
 
 const labelLengthMax = 63
 const portsMax = 1000
-/** The weight of a page: about 55 bytes for each unit of weight, and 64 members with one port. */
+/** The weight of a page: about 55 bytes for each unit of weight, and 64 instances with one port. */
 const pageWeightMax = 320
 
 /** A text as a DNS label: small letters, digits, and `-` for all other characters, but not at either end. */
@@ -118,8 +118,12 @@ export function planName(
   const byGroup = groupBy(units, ({ name }) => groupOf(name))
   const isHolder = (group: string): boolean => stored?.groups.includes(group) === true
   const claimants = [...byGroup]
-    .filter(([group, members]) => isHolder(group) || members.some(({ kind }) => kind !== 'unreadable'))
-    .map(([group, members]) => ({ group, members, application: members.find((unit) => unit.application)?.application }))
+    .filter(([group, instances]) => isHolder(group) || instances.some(({ kind }) => kind !== 'unreadable'))
+    .map(([group, instances]) => ({
+      group,
+      instances,
+      application: instances.find((unit) => unit.application)?.application,
+    }))
     .sort((one, other) => compareNames(one.group, other.group))
   const first = claimants.find(({ group }) => isHolder(group)) ?? claimants[0]
   if (first === undefined) return undefined
@@ -128,84 +132,93 @@ export function planName(
     (each) => each === first || (application !== undefined && each.application === application),
   )
   const conflicts = claimants.filter((each) => !own.includes(each)).map(({ group }) => group)
-  const before = groupBy(stored?.members ?? [], ({ unit }) => unit)
+  const before = groupBy(stored?.instances ?? [], ({ unit }) => unit)
   const candidates = own
-    .flatMap(({ members }) => members.toSorted((one, other) => compareNames(one.name, other.name)))
+    .flatMap(({ instances }) => instances.toSorted((one, other) => compareNames(one.name, other.name)))
     .flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
   return {
     groups: own.map(({ group }) => group),
     application,
     conflicts: conflicts.length === 0 ? undefined : conflicts,
-    members: assignLabels(candidates),
+    instances: assignLabels(candidates),
   }
 }
 
 /** Shorter names first, so that `web@2` comes before `web@10`. */
 const compareNames = (one: string, other: string): number => one.length - other.length || (one < other ? -1 : 1)
 
-/** A member with the label that it asks for, and the one that it has had. */
+/** An instance with the label that it asks for, and the one that it has had. */
 type Candidate = {
-  readonly member: NameMember
+  readonly instance: NameInstance
   readonly had: string | undefined
-  /** The label that it gets if another member or machine claims the same. */
+  /** The label that it gets if another instance or machine claims the same. */
   readonly fallback: () => string
   readonly isContested?: boolean
 }
 
 function candidatesOf(
   unit: NamedUnit,
-  before: readonly NameMember[],
+  before: readonly NameInstance[],
   machineOf: (id: string) => NameMachine,
 ): readonly Candidate[] {
   const { name, kind, machines } = unit
-  const keep = (member: NameMember): Candidate => ({ member, had: member.label, fallback: () => member.label })
+  const keep = (instance: NameInstance): Candidate => ({
+    instance,
+    had: instance.label,
+    fallback: () => instance.label,
+  })
   if (kind === 'unreadable') return before.map(keep)
   if (kind === 'removed') {
     const serving = before.filter(({ machine, status }) => status !== 'unready' && unit.reportOn(machine) !== 'absent')
-    return serving.map((member) => keep({ ...member, status: 'draining' }))
+    return serving.map((instance) => keep({ ...instance, status: 'draining' }))
   }
-  const instance = parseFleetName(name)?.instance ?? ''
-  const stored = new Map(before.map((member) => [member.machine, member]))
-  const on = (id: string, label: string) => observeMember(unit, { id, label, machine: machineOf(id) }, stored.get(id))
+  const suffix = parseFleetName(name)?.instance ?? ''
+  const stored = new Map(before.map((instance) => [instance.machine, instance]))
+  const on = (id: string, label: string) => observeInstance(unit, { id, label, machine: machineOf(id) }, stored.get(id))
   const hashed = (label: string, key: string) => () =>
     toDnsLabel(`${label.slice(0, 50)}-${sha256Hex(new TextEncoder().encode(key)).slice(0, 12)}`)
 
   if (kind === 'scheduled') {
-    const label = toDnsLabel(instance) || '1'
+    const label = toDnsLabel(suffix) || '1'
     const [placed] = machines.map((id) => on(id, label))
     // A unit that moves serves on its old machine until it has stopped there.
     const left = before
       .filter(({ machine }) => !machines.includes(machine) && machineOf(machine).status === 'up')
       .map(({ machine }) => on(machine, label))
       .find(({ status }) => status !== 'unready')
-    const member = placed?.status === 'ready' ? placed : (left ?? placed)
-    return member === undefined ? [] : [{ member, had: before[0]?.label, fallback: hashed(label, name) }]
+    const instance = placed?.status === 'ready' ? placed : (left ?? placed)
+    return instance === undefined ? [] : [{ instance, had: before[0]?.label, fallback: hashed(label, name) }]
   }
   const placed = new Set(machines)
   return [...new Set([...machines, ...stored.keys()])].sort().flatMap((id) => {
     const { status, label: host, isLabelShared } = machineOf(id)
-    const label = instance === '' ? host : toDnsLabel(`${instance}-${host}`)
-    const [member, report] = [on(id, label), unit.reportOn(id)]
-    const hasLeft = report === 'absent' || (report !== undefined && !placed.has(id) && member.status === 'unready')
+    const label = suffix === '' ? host : toDnsLabel(`${suffix}-${host}`)
+    const [instance, report] = [on(id, label), unit.reportOn(id)]
+    const hasLeft = report === 'absent' || (report !== undefined && !placed.has(id) && instance.status === 'unready')
     if (status === 'lost' || hasLeft) return []
-    return { member, had: stored.get(id)?.label, fallback: hashed(label, `${name} ${id}`), isContested: isLabelShared }
+    return {
+      instance,
+      had: stored.get(id)?.label,
+      fallback: hashed(label, `${name} ${id}`),
+      isContested: isLabelShared,
+    }
   })
 }
 
-function observeMember(
+function observeInstance(
   unit: NamedUnit,
   { id, label, machine }: { readonly id: string; readonly label: string; readonly machine: NameMachine },
-  before: NameMember | undefined,
-): NameMember {
+  before: NameInstance | undefined,
+): NameInstance {
   const report = machine.status === 'lost' ? 'absent' : unit.reportOn(id)
   const published =
     machine.address !== undefined && ipAddressScope(machine.address) !== undefined ? [machine.address] : []
   const addresses = machine.status === 'up' ? published : (before?.addresses ?? published)
-  const member = { label, unit: unit.name, machine: id, addresses }
+  const instance = { label, unit: unit.name, machine: id, addresses }
   if (report === undefined || report === 'absent') {
     // A drain ends by itself, so it does not outlast its reports.
     const status = report === undefined && before?.status === 'ready' ? 'ready' : 'unready'
-    return { ...member, ports: before?.ports ?? portsOf(unit.portsOn(id), {}), status }
+    return { ...instance, ports: before?.ports ?? portsOf(unit.portsOn(id), {}), status }
   }
   const declared = unit.portsOn(id)
   // During an update, the process still has the ports of the previous text.
@@ -215,19 +228,19 @@ function observeMember(
   const ports = portsOf([...declared, ...earlier], report.ports ?? {}, before?.ports)
   const wasServing = before !== undefined && before.status !== 'unready'
   const status = report.status === 'stopping' ? (wasServing ? 'draining' : 'unready') : report.status
-  if (status === 'draining') return { ...member, ports: before?.ports ?? ports, status }
-  return { ...member, ports, status: addresses.length === 0 ? 'unready' : status }
+  if (status === 'draining') return { ...instance, ports: before?.ports ?? ports, status }
+  return { ...instance, ports, status: addresses.length === 0 ? 'unready' : status }
 }
 
 /**
  * A report chooses only among the numbers that the unit allows: one in the range of `Port=auto`, or the one that the
- * member has had, which its process keeps until an update restarts it.
+ * instance has had, which its process keeps until an update restarts it.
  */
 const portsOf = (
   declared: readonly UnitPort[],
   reported: Readonly<Record<string, number>>,
-  before: NameMember['ports'] = [],
-): NameMember['ports'] =>
+  before: NameInstance['ports'] = [],
+): NameInstance['ports'] =>
   declared.slice(0, portsMax).flatMap(({ name, protocol, port: written }) => {
     const claimed = (Object.hasOwn(reported, name) ? reported[name] : undefined) ?? 0
     const isAllowed =
@@ -237,64 +250,66 @@ const portsOf = (
     return port === 'auto' ? [] : [{ name, protocol, port }]
   })
 
-/** A member keeps a label that it has. Another gets one only if nothing else claims it, because a host name proves nothing. */
-function assignLabels(candidates: readonly Candidate[]): readonly NameMember[] {
-  const claims = groupBy(candidates, ({ member }) => member.label)
+/** An instance keeps a label that it has. Another gets one only if nothing else claims it, because a host name proves nothing. */
+function assignLabels(candidates: readonly Candidate[]): readonly NameInstance[] {
+  const claims = groupBy(candidates, ({ instance }) => instance.label)
   const held = new Set(candidates.map(({ had }) => had))
-  const wanted = candidates.map(({ member, had, fallback, isContested }) => {
-    const isFree = !isContested && claims.get(member.label)?.length === 1 && !held.has(member.label)
-    return had === member.label || isFree ? member : { ...member, label: fallback() }
+  const wanted = candidates.map(({ instance, had, fallback, isContested }) => {
+    const isFree = !isContested && claims.get(instance.label)?.length === 1 && !held.has(instance.label)
+    return had === instance.label || isFree ? instance : { ...instance, label: fallback() }
   })
   // A host name can also imitate a fallback.
   const taken = groupBy(wanted, ({ label }) => label)
-  return candidates.map(({ member, had, fallback }, at) => {
-    const chosen = wanted[at] ?? member
-    return taken.get(chosen.label)?.length === 1 || had === chosen.label ? chosen : { ...member, label: fallback() }
+  return candidates.map(({ instance, had, fallback }, at) => {
+    const chosen = wanted[at] ?? instance
+    return taken.get(chosen.label)?.length === 1 || had === chosen.label ? chosen : { ...instance, label: fallback() }
   })
 }
 
-/** Whether a member is in the answers for the name itself. A draining member is, while no other is ready. */
-export function servesName(members: readonly NameMember[]): (member: NameMember) => boolean {
-  const serving = members.some(({ status }) => status === 'ready') ? 'ready' : 'draining'
+/** Whether an instance is in the answers for the name itself. A draining instance is, while no other is ready. */
+export function servesName(instances: readonly NameInstance[]): (instance: NameInstance) => boolean {
+  const serving = instances.some(({ status }) => status === 'ready') ? 'ready' : 'draining'
   return ({ status }) => status === serving
 }
 
 /**
- * Splits a name into pages of limited size, by number. A member stays on its page, so that one change rewrites one page,
+ * Splits a name into pages of limited size, by number. An instance stays on its page, so that one change rewrites one page,
  * which is all that the machines have to read. Page 0 always exists, and alone names the groups.
  */
 export function splitName(
   record: NameRecord,
   stored: ReadonlyMap<number, NameRecord>,
 ): ReadonlyMap<number, NameRecord> {
-  const pageOf = new Map([...stored].flatMap(([page, { members }]) => members.map(({ label }) => [label, page])))
+  const pageOf = new Map([...stored].flatMap(([page, { instances }]) => instances.map(({ label }) => [label, page])))
   const weights = new Map<number, number>()
-  const take = (page: number, { ports }: NameMember): boolean => {
+  const take = (page: number, { ports }: NameInstance): boolean => {
     const [before = 0, weight] = [weights.get(page), 4 + ports.length]
     if (before > 0 && before + weight > pageWeightMax) return false
     weights.set(page, before + weight)
     return true
   }
-  const homeless = record.members.filter((member) => {
-    const page = pageOf.get(member.label)
-    return page === undefined || !take(page, member)
+  const homeless = record.instances.filter((instance) => {
+    const page = pageOf.get(instance.label)
+    return page === undefined || !take(page, instance)
   })
   let page = 0
-  for (const member of homeless) {
-    while (!take(page, member)) page++
-    pageOf.set(member.label, page)
+  for (const instance of homeless) {
+    while (!take(page, instance)) page++
+    pageOf.set(instance.label, page)
   }
-  const byPage = groupBy(record.members, ({ label }) => pageOf.get(label) ?? 0)
-  const pages = new Map(Array.from(byPage, ([at, members]): [number, NameRecord] => [at, { groups: [], members }]))
-  return pages.set(0, { ...record, members: byPage.get(0) ?? [] })
+  const byPage = groupBy(record.instances, ({ label }) => pageOf.get(label) ?? 0)
+  const pages = new Map(Array.from(byPage, ([at, instances]): [number, NameRecord] => [at, { groups: [], instances }]))
+  return pages.set(0, { ...record, instances: byPage.get(0) ?? [] })
 }
 
-/** Joins the pages of a name. A member that is on two pages, between two writes, is listed once. */
+/** Joins the pages of a name. An instance that is on two pages, between two writes, is listed once. */
 export function joinName(pages: ReadonlyMap<number, NameRecord>): NameRecord {
-  const members = new Map([...pages.values()].flatMap((page) => page.members.map((member) => [member.label, member])))
+  const instances = new Map(
+    [...pages.values()].flatMap((page) => page.instances.map((instance) => [instance.label, instance])),
+  )
   return {
     groups: [],
     ...pages.get(0),
-    members: [...members.values()].sort((one, other) => compareNames(one.label, other.label)),
+    instances: [...instances.values()].sort((one, other) => compareNames(one.label, other.label)),
   }
 }

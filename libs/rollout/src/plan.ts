@@ -12,7 +12,7 @@ import {
 import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
-import { groupMembers, type RevisionMember, revisionMembers } from './revision-members.ts'
+import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
 import { revisionSecrets } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
 
@@ -39,14 +39,14 @@ export type PlanCluster = {
 export type PlannedChange = UnitTextChange | 'add' | 'remove'
 
 /** What a proposal would do to one unit. */
-export type MemberPlan = {
+export type InstancePlan = {
   readonly unit: string
   readonly change: PlannedChange
   /** The machine that has its data: its home, or the machine that becomes its home. Only for a sticky unit. */
   readonly home?: string | undefined
   /** Its own text needs no restart, but systemd restarts it with this unit. */
   readonly restartsWith?: string | undefined
-  /** It was started by hand, and becomes a member. */
+  /** It was started by hand, and becomes an instance. */
   readonly isTakenOver?: true | undefined
   /** It was stopped by hand, and is started again. */
   readonly isStopped?: true | undefined
@@ -61,7 +61,7 @@ export type GroupPlan = {
   readonly name: string
   /** The user's file. Absent for a group that is removed. */
   readonly source?: string | undefined
-  readonly members: readonly MemberPlan[]
+  readonly instances: readonly InstancePlan[]
   readonly isGlobal?: true | undefined
   /** `Replicas=`. */
   readonly replicas?: number | undefined
@@ -71,7 +71,7 @@ export type GroupPlan = {
   readonly data?: readonly string[] | undefined
   /** `1` or `25%`. */
   readonly maxUnavailable?: string | undefined
-  /** Present if members are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */
+  /** Present if instances are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */
   readonly spare?: 'first' | 'no-room' | undefined
   readonly canary?: number | undefined
   /** The secrets that get another version. `before` is absent for one that the group did not name. */
@@ -107,42 +107,42 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
   const { units, owners } = cluster
   const wanted = wantedRevision(stored)
   const scaleBefore = stored.application?.scale ?? {}
-  const before = revisionMembers(wanted, scaleBefore)
-  const after = revisionMembers(proposal.revision, proposal.scale)
+  const before = revisionInstances(wanted, scaleBefore)
+  const after = revisionInstances(proposal.revision, proposal.scale)
   const groupsAfter = new Map(proposal.revision.groups.map((group) => [group.name, group]))
-  const nonMembers = groupBy(
+  const unlisted = groupBy(
     [...units.keys()].filter((unit) => !after.has(unit) && parseFleetName(unit)?.isTemplate !== true),
     groupOf,
   )
   const isOwn = (unit: string): boolean => owners.get(unit) === stored.name
   const isReplica = (unit: string) => /@\d+\.\w+$/.test(unit) && groupsAfter.get(groupOf(unit))?.replicas !== undefined
   // A replica that the wanted revision does not ask for either is a spare.
-  const removedOf = (group: string): readonly MemberPlan[] =>
-    (nonMembers.get(group) ?? [])
+  const removedOf = (group: string): readonly InstancePlan[] =>
+    (unlisted.get(group) ?? [])
       .filter((unit) => isOwn(unit) && (before.has(unit) || !isReplica(unit)))
       .map((unit) => ({ unit, change: 'remove', home: cluster.homes.get(unit) }))
-  const planMember = createMemberPlanner(stored, before, cluster)
+  const planInstance = createInstancePlanner(stored, before, cluster)
   const kept = proposal.revision.groups.map((group): GroupPlan => {
-    const members = groupMembers(group, proposal.scale).map(planMember)
+    const instances = groupInstances(group, proposal.scale).map(planInstance)
     const count = proposal.scale[group.name] ?? (proposal.cause === undefined ? undefined : scaleBefore[group.name])
-    const others = nonMembers.get(group.name)?.filter((unit) => !owners.has(unit)) ?? []
+    const others = unlisted.get(group.name)?.filter((unit) => !owners.has(unit)) ?? []
     return {
-      ...describeGroup(group, members),
-      members: [...members, ...removedOf(group.name)],
+      ...describeGroup(group, instances),
+      instances: [...instances, ...removedOf(group.name)],
       scaled: count === undefined ? undefined : { count, isReset: proposal.scale[group.name] === undefined },
       secrets: changedSecrets(group.name, wanted, proposal.revision),
       others: others.length === 0 ? undefined : others,
     }
   })
-  const removed = [...nonMembers.keys()]
+  const removed = [...unlisted.keys()]
     .filter((name) => !groupsAfter.has(name))
-    .map((name): GroupPlan => ({ name, members: removedOf(name) }))
-    .filter(({ members }) => members.length > 0)
+    .map((name): GroupPlan => ({ name, instances: removedOf(name) }))
+    .filter(({ instances }) => instances.length > 0)
   const groups = [
     ...withDependentRestarts(kept, cluster),
     ...removed.sort((one, other) => (one.name < other.name ? -1 : 1)),
   ]
-  const leaving = groups.flatMap(({ members }) => members).filter(({ change }) => change === 'remove')
+  const leaving = groups.flatMap(({ instances }) => instances).filter(({ change }) => change === 'remove')
   return {
     groups,
     sources: changedSources(wanted?.sources ?? [], proposal.revision.sources),
@@ -161,7 +161,7 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
 
 /** Adds the restarts that systemd propagates, on one machine, to the units that require a restarted one. */
 function withDependentRestarts(groups: readonly GroupPlan[], { units }: PlanCluster): readonly GroupPlan[] {
-  const changes = new Map(groups.flatMap(({ members }) => members).map(({ unit, change }) => [unit, change]))
+  const changes = new Map(groups.flatMap(({ instances }) => instances).map(({ unit, change }) => [unit, change]))
   /** For each unit that restarts, the changed one that causes it. */
   const causes = new Map([...changes].flatMap(([unit, change]) => (change === 'restart' ? [[unit, unit]] : [])))
   if (causes.size === 0) return groups
@@ -180,11 +180,11 @@ function withDependentRestarts(groups: readonly GroupPlan[], { units }: PlanClus
   return groups.map((group) => ({
     ...group,
     interrupts: foreign.get(group.name)?.map(([unit]) => unit),
-    members: group.members.map((member) => {
-      const restartsWith = causes.get(member.unit) ?? member.unit
-      return restartsWith === member.unit || member.change === 'remove'
-        ? member
-        : { ...member, change: 'restart', restartsWith }
+    instances: group.instances.map((instance) => {
+      const restartsWith = causes.get(instance.unit) ?? instance.unit
+      return restartsWith === instance.unit || instance.change === 'remove'
+        ? instance
+        : { ...instance, change: 'restart', restartsWith }
     }),
   }))
 }
@@ -202,8 +202,8 @@ function changedSecrets(group: string, from: Revision | undefined, to: Revision)
   return changes.length === 0 ? undefined : changes
 }
 
-/** Whether committing the plan does anything to this member. */
-export const isMemberAffected = ({ change, isTakenOver, isStopped, targetState }: MemberPlan): boolean =>
+/** Whether committing the plan does anything to this instance. */
+export const isInstanceAffected = ({ change, isTakenOver, isStopped, targetState }: InstancePlan): boolean =>
   change !== 'none' || (isTakenOver ?? isStopped ?? targetState) !== undefined
 
 /** Refuses each group of which another application has a unit, or for which its revision asks. */
@@ -270,11 +270,11 @@ export function sharedResourceRefusals(
 /** How a stored text differs from the proposed one, and whether it is the text of no revision. */
 type Comparison = { readonly change: UnitTextChange; readonly isUnknown: boolean }
 
-function createMemberPlanner(
+function createInstancePlanner(
   { name: application, revisions }: StoredApplication,
-  before: ReadonlyMap<string, RevisionMember>,
+  before: ReadonlyMap<string, RevisionInstance>,
   { units, owners, homes, stopped }: PlanCluster,
-): (member: RevisionMember) => MemberPlan {
+): (instance: RevisionInstance) => InstancePlan {
   const parsed = new Map<string, readonly UnitOption[]>()
   const optionsOf = (text: string) => getOrCreate(parsed, text, () => readOptionsOrEmpty(text))
   const knownGroups = groupBy(
@@ -317,10 +317,10 @@ function createMemberPlanner(
   }
 }
 
-function describeGroup({ name, source, text, replicas }: RevisionGroup, members: readonly MemberPlan[]) {
+function describeGroup({ name, source, text, replicas }: RevisionGroup, instances: readonly InstancePlan[]) {
   const options = readOptionsOrEmpty(text)
   const { sticky, maxUnavailable: budget, maxSurge, canary } = readFleetSettings(name, options)
-  const hasSteps = members.some(({ change }) => change === 'restart' || change === 'reload')
+  const hasSteps = instances.some(({ change }) => change === 'restart' || change === 'reload')
   return {
     name,
     source,

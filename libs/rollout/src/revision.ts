@@ -18,7 +18,7 @@ export type FileSet = { readonly files: readonly FileEntry[] }
 export type RevisionGroup = {
   /** `db.service`, or `web@.service`. */
   readonly name: string
-  /** The stored text of every member, with the defaults of `apply` and without `Replicas=`. */
+  /** The stored text of every instance, with the defaults of `apply` and without `Replicas=`. */
   readonly text: string
   /** `loaded` for a unit that a timer, socket or path starts, or that nothing asks for. */
   readonly targetState: 'loaded' | 'launched'

@@ -1,4 +1,4 @@
-/** A step makes one member of a group unavailable on purpose, and lasts until that member has passed. */
+/** A step makes one instance of a group unavailable on purpose, and lasts until that instance has passed. */
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { UpdateFailure } from './application.ts'
 import type { StepCause } from './facts/cause.ts'
@@ -8,27 +8,27 @@ import type { StepWait } from './facts/wait.ts'
 export type Step = {
   readonly kind: 'update' | 'move' | 'restart'
   readonly unit: string
-  /** The member's machine when the step was written; a moving unit leaves it. */
+  /** The instance's machine when the step was written; a moving unit leaves it. */
   readonly machine?: string | undefined
-  /** `update`: the hash of the text that the member gets. */
+  /** `update`: the hash of the text that the instance gets. */
   readonly hash?: string | undefined
   /** `restart`: the ID of the order. */
   readonly order?: string | undefined
-  /** Other units that go down with the member. The step counts in their groups, too. */
+  /** Other units that go down with the instance. The step counts in their groups, too. */
   readonly interrupts?: readonly string[] | undefined
   /** `move`: the machine that the operator has named. */
   readonly to?: string | undefined
   /** `move`: further machines that the unit must not go to, because it has failed there. */
   readonly avoid?: readonly string[] | undefined
   readonly cause: StepCause
-  /** When the step took a ready member away, in milliseconds since the Unix epoch. Absent if it was not ready, or gets a revision. */
+  /** When the step took a ready instance away, in milliseconds since the Unix epoch. Absent if it was not ready, or gets a revision. */
   readonly interruptedAtMs?: number | undefined
 }
 
-/** What `Recover=` has tried for one member. */
+/** What `Recover=` has tried for one instance. */
 export type Recovery = {
   /** The unit's name, followed by `/MACHINE` for a global unit. */
-  readonly member: string
+  readonly instance: string
   /** The text that has failed. A new text begins a new record. */
   readonly hash: string
   /** The pause before the next attempt doubles with each one. */
@@ -64,7 +64,7 @@ export type StepRequest = {
   readonly hash?: string | undefined
   /** `update`, `restart`: the failure in the group that has halted the request. It then causes no further step. */
   readonly failure?: UpdateFailure | undefined
-  /** `--force`: members that are unavailable already do not count against the budget. */
+  /** `--force`: instances that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
   /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
   readonly leavesData?: true | undefined

@@ -1,4 +1,4 @@
-import { buildRevision, createSourceTree, groupMembers, unavailableLimit } from '@cluster/rollout'
+import { buildRevision, createSourceTree, groupInstances, unavailableLimit } from '@cluster/rollout'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 
 const web = '[Service]\nExecStart=/usr/bin/shop\nRestart=always\n[X-Fleet]\nReplicas=8\nPort=auto\nMaxUnavailable=25%\n'
@@ -6,8 +6,8 @@ const built = buildRevision({ name: 'shop', files: createSourceTree({ 'web@.serv
 
 for (const group of built.ok ? built.value.revision.groups : []) {
   const { maxUnavailable, maxSurge } = readFleetSettings(group.name, readOptionsOrEmpty(group.text))
-  const { length } = groupMembers(group, {})
+  const { length } = groupInstances(group, {})
   console.log(
-    `${group.name}: ${length} members, ${unavailableLimit(maxUnavailable, length)} at a time, ${maxSurge} spare`,
+    `${group.name}: ${length} instances, ${unavailableLimit(maxUnavailable, length)} at a time, ${maxSurge} spare`,
   )
 }

@@ -26,18 +26,18 @@ it.each([
   [{ percent: 25 }, 11, 0, 2],
   [{ percent: 25 }, 3, 0, 1],
   [{ percent: 0 }, 3, 0, 0],
-])('with MaxUnavailable %j, %i members and %i spares, %d may be unavailable', (budget, members, spares, limit) => {
-  expect(unavailableLimit(budget, members, spares)).toBe(limit)
+])('with MaxUnavailable %j, %i instances and %i spares, %d may be unavailable', (budget, instances, spares, limit) => {
+  expect(unavailableLimit(budget, instances, spares)).toBe(limit)
 })
 
 describe('a drain', () => {
-  it('moves one member at a time, each after the last has passed', () => {
+  it('moves one instance at a time, each after the last has passed', () => {
     const cluster = clusterWith([], ['m1', 'm1', 'm1'])
     cluster.machines.set('m1', 'draining')
     expect(startTimes(cluster, 30)).toEqual([0, 7, 14])
   })
 
-  it('moves a member that is not ready without a budget, and lets the others wait for it', () => {
+  it('moves an instance that is not ready without a budget, and lets the others wait for it', () => {
     const cluster = clusterWith(['MaxUnavailable=0'], ['m1', 'm1', 'm2'])
     cluster.sick.add('web@2.service')
     cluster.pass(1)
@@ -96,7 +96,7 @@ describe('requests', () => {
   })
 })
 
-describe('a member that keeps failing', () => {
+describe('an instance that keeps failing', () => {
   it('is left alone without Recover=', () => {
     const cluster = clusterWith([])
     cluster.sick.add('web@1.service')
@@ -124,7 +124,7 @@ describe('a member that keeps failing', () => {
     expect(cluster.steps.size).toBe(0)
   })
 
-  it('is treated alone and in turn if no member is ready, and not at all when the cause is gone', () => {
+  it('is treated alone and in turn if no instance is ready, and not at all when the cause is gone', () => {
     const cluster = clusterWith(['Recover=restart'])
     for (const unit of cluster.units.keys()) cluster.sick.add(unit)
     expect([cluster.pass(119), cluster.pass(120), cluster.pass(120)]).toEqual([

@@ -14,7 +14,7 @@ function clusterWith(...groups: RevisionGroup[]) {
 }
 
 describe('an update', () => {
-  it('starts a spare, replaces one member at a time where it is, and removes the spare', () => {
+  it('starts a spare, replaces one instance at a time where it is, and removes the spare', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))
     const places = () => [1, 2, 3].map((number) => cluster.units.get(`web@${number}.service`)?.machine)
     const [before, ready, spares] = [places(), new Set<number>(), new Set<string>()]
@@ -80,7 +80,7 @@ describe('an update', () => {
     expect(cluster.application().state).toBe('done')
   })
 
-  it('keeps the spare of a superseded revision while a member is not ready', () => {
+  it('keeps the spare of a superseded revision while an instance is not ready', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))
     cluster.commit([web('v2', 'MaxSurge=1')])
     cluster.pass(8)
@@ -91,7 +91,7 @@ describe('an update', () => {
     expect(cluster.pass(10)).toContain('stop web@4')
   })
 
-  it('gives changed settings to all members at once, and restarts nothing', () => {
+  it('gives changed settings to all instances at once, and restarts nothing', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'), group('edge', 'v1', 'Global=true'))
     cluster.commit([web('v1', 'MaxSurge=1', 'MinReadySec=1'), group('edge', 'v1', 'Global=true', 'MinReadySec=1')])
     cluster.pass(1)
@@ -124,7 +124,7 @@ describe('an update', () => {
     clusterWith(group('a', 'v1', '[Unit]\nAfter=b.service'), group('b', 'v1', '[Unit]\nAfter=a.service'))
   })
 
-  it('takes a member that is not ready first, and without a budget', () => {
+  it('takes an instance that is not ready first, and without a budget', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))
     cluster.sick.add('web@2.service').add('web@3.service')
     cluster.pass(1)
@@ -132,7 +132,7 @@ describe('an update', () => {
     expect(cluster.apply(web('v2', 'MaxSurge=1'))).toEqual([...starts('v2', 2, 3, 4, 1), 'stop web@4'])
   })
 
-  it('waits with a reason while a member is lost, and goes on when forced', () => {
+  it('waits with a reason while an instance is lost, and goes on when forced', () => {
     const cluster = clusterWith(web('v1'))
     cluster.machines.set('m3', 'lost')
     cluster.apply(web('v2'))
@@ -147,7 +147,7 @@ describe('an update', () => {
     expect([cluster.application().state, Math.min(...ready)]).toEqual(['done', 2])
   })
 
-  it('does not end when forced while the only member that could try the version is lost', () => {
+  it('does not end when forced while the only instance that could try the version is lost', () => {
     const cluster = clusterWith(group('mail', 'v1'))
     cluster.commit([group('mail', 'bad')], { isForced: true })
     cluster.pass(2)
@@ -168,7 +168,7 @@ describe('an update', () => {
     expect([cluster.pass(600), cluster.application().state]).toEqual([[], 'rolling'])
   })
 
-  it('counts in the groups that systemd restarts with the member', () => {
+  it('counts in the groups that systemd restarts with the instance', () => {
     const cluster = createFakeCluster()
     cluster.apply(group('db', 'v1'))
     cluster.put('api@1', group('api@', 'v1', '[Unit]\nRequires=db.service', 'MachineOf=db.service'))
@@ -198,7 +198,7 @@ describe('a failed update', () => {
     expect(cluster.units.has('web@4.service')).toBe(false)
   })
 
-  it('goes back for the changed members only, the broken one first, one at a time and without a canary', () => {
+  it('goes back for the changed instances only, the broken one first, one at a time and without a canary', () => {
     const cluster = clusterWith({ ...web('v1', 'Canary=1'), replicas: 4 })
     cluster.apply({ ...web('v2', 'Canary=1'), replicas: 4 })
     cluster.change({ state: 'rolling', isPromoted: true })
@@ -212,7 +212,7 @@ describe('a failed update', () => {
     expect([cluster.application().state, Math.min(...ready)]).toEqual(['rolled-back', 3])
   })
 
-  it('is certain at once if the member gets ready too late, because its machine is then alive', () => {
+  it('is certain at once if the instance gets ready too late, because its machine is then alive', () => {
     const cluster = clusterWith(web('v1'))
     cluster.state.lossDelayMs = 60_000
     cluster.sick.add('web@1.service')
@@ -222,7 +222,7 @@ describe('a failed update', () => {
     expect(cluster.pass(3)).toEqual(starts('v1', 1))
   })
 
-  it('keeps the process of a member whose image cannot be fetched', () => {
+  it('keeps the process of an instance whose image cannot be fetched', () => {
     const cluster = clusterWith(web('v1'))
     expect([cluster.apply(web('unfetchable')), cluster.application().state]).toEqual([[], 'rolled-back'])
   })
@@ -288,7 +288,7 @@ describe('a failed update', () => {
     expect(cluster.apply(image('v2'), site('dies'))).toContain('start image v1')
   })
 
-  it('is taken over by the next revision, which begins with the broken member and keeps the good revision', () => {
+  it('is taken over by the next revision, which begins with the broken instance and keeps the good revision', () => {
     const cluster = clusterWith(web('v1'))
     cluster.commit([web('bad')])
     expect(cluster.pass(30)).toEqual(starts('bad', 1))
@@ -368,7 +368,7 @@ describe('scale', () => {
     ])
   })
 
-  it('goes down only when the remaining members are ready', () => {
+  it('goes down only when the remaining instances are ready', () => {
     const cluster = clusterWith(web('v1'))
     cluster.sick.add('web@1.service').add('web@3.service')
     cluster.pass(1)
@@ -384,7 +384,7 @@ describe('scale', () => {
 })
 
 describe('changes by hand', () => {
-  it('a stopped member stays stopped, also through an update under way, until the next apply', () => {
+  it('a stopped instance stays stopped, also through an update under way, until the next apply', () => {
     const cluster = clusterWith(web('v1'))
     cluster.commit([web('v2')])
     cluster.pass(2)

@@ -64,7 +64,7 @@ export type UnitRequirementsSpec<Data = unknown> = {
   readonly needs?: Amounts | undefined
   /** Ports that no other unit on its machine may have: `80`, or `'53/udp'`. */
   readonly ports?: readonly (number | string)[] | undefined
-  /** Keeps the members of its group apart, as far as possible: by `machine`, or by this key of the metadata. */
+  /** Keeps the instances of its group apart, as far as possible: by `machine`, or by this key of the metadata. */
   readonly spread?: string | undefined
   /** Default: all units with the same name up to `@`, and the same suffix. */
   readonly group?: string | undefined

@@ -151,7 +151,7 @@ describe('random clusters with amounts and spread', () => {
     const waiting = units.filter((each) => !placed.includes(each))
     for (const next of waiting.sort((one, other) => (one.name < other.name ? -1 : 1))) {
       const on = ({ id }: Machine) => placed.filter((each) => each.machine === id)
-      const members = (host: Machine) => on(host).filter(({ name }) => name[1] === next.name[1]).length
+      const instances = (host: Machine) => on(host).filter(({ name }) => name[1] === next.name[1]).length
       const shares = (host: Machine) =>
         ['memory', 'cpu'].flatMap((name) => (host.capacity?.[name] ? sum(on(host), name) / host.capacity[name] : []))
       const spread = next.settings?.spread
@@ -159,9 +159,9 @@ describe('random clusters with amounts and spread', () => {
         spread === 'zone'
           ? machines
               .filter((each) => each.metadata['zone'] === host.metadata['zone'])
-              .reduce((all, each) => all + members(each), 0)
+              .reduce((all, each) => all + instances(each), 0)
           : 0,
-        spread ? members(host) : 0,
+        spread ? instances(host) : 0,
         sum([next], 'memory') + sum([next], 'cpu') === 0
           ? 0
           : shares(host).length === 0
@@ -226,7 +226,7 @@ it('a fraction beside the largest amounts does not hide a shortage', () => {
 describe('ports and spread', () => {
   const machines = ['a', 'a', 'b'].map((zone, at) => machine(`m${at + 1}`, undefined, { zone }))
 
-  it('spreads a named group, and explains where its members are', () => {
+  it('spreads a named group, and explains where its instances are', () => {
     const units = ['one', 'two'].map((name) => unitFromData(name, { spread: 'zone', group: 'shards' }))
     expect(placementOf({ machines, units })).toEqual({ one: 'm1', two: 'm3' })
     expect(explain({ machines, units }, 'two').summary[1]).toBe('Spread=zone: its group has 1 in zone=a, 1 in zone=b')

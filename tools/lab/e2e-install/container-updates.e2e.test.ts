@@ -34,7 +34,7 @@ ExecStop=/usr/bin/podman stop www-%i\n${settings}\nPort=auto\nFile=site`,
   const [directory = '', template = ''] = path.split(/[/.]/)
   const apply = `fleetctl apply --yes ${directory}/`
 
-  /** Runs a script while a client on m1 follows the ready members. Fails if the client loses a request. */
+  /** Runs a script while a client on m1 follows the ready instances. Fails if the client loses a request. */
   async function underLoad(script: string) {
     const client = `/usr/lib/cluster/node/bin/node /root/download/examples/under-load.mjs ${template}`
     const command = ['sh', '-c', `cd /home; exec ${client} bash -ec "$0" 2>&1`, script]

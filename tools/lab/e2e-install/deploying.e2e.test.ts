@@ -85,7 +85,7 @@ it.each([
     fleetctl apply --yes shop/`,
     /124/,
   ],
-])('a version that %s is rolled back before any serving member is touched', async (_, script, reason) => {
+])('a version that %s is rolled back before any serving instance is touched', async (_, script, reason) => {
   const before = await runningWebUnits(cluster, machines)
   const { code, stdout } = await run(['bash', '-ec', script])
   expect([code, stdout]).toEqual([1, expect.stringMatching(reason)])

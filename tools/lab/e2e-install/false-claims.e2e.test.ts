@@ -18,11 +18,11 @@ const forge = (key: string, value: object) =>
 const claim = (PublicIP: string, HostName = 'thief') =>
   forge(`machines/${id}/object`, { ID: id, PublicIP, HostName, Metadata: { edge: 'true' } })
 
-async function membersOf(name: string): Promise<readonly { readonly label: string; readonly addresses: string[] }[]> {
+async function instancesOf(name: string): Promise<readonly { readonly label: string; readonly addresses: string[] }[]> {
   const names = JSON.parse(await cluster.sh(member, 'fleetctl names --output json'))
-  return names.find((one: { name: string }) => one.name === `${name}.cluster.internal`)?.members ?? []
+  return names.find((one: { name: string }) => one.name === `${name}.cluster.internal`)?.instances ?? []
 }
-const thiefInWeb = async () => (await membersOf('web')).find(({ label }) => label === 'thief')
+const thiefInWeb = async () => (await instancesOf('web')).find(({ label }) => label === 'thief')
 
 beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 1, agents: 1 })
@@ -49,7 +49,7 @@ it('a name has the address of the certificate and the port of the unit, whatever
 })
 
 it('an agent that claims the label of examples/edge does not enter its name', async () => {
-  expect((await membersOf('edge')).map(({ label }) => label)).toEqual(['node1'])
+  expect((await instancesOf('edge')).map(({ label }) => label)).toEqual(['node1'])
 })
 
 it('status reports the address, and its remedies confirm it or revoke the machine', async () => {

@@ -99,7 +99,7 @@ ExecStart=/bin/sleep infinity\nExecStop=+/bin/touch /run/stopped\nDynamicUser=ye
   await sh('sed -i /DrainSec/d single.service; fleetctl start --replace single')
 })
 
-it('a client that follows the ready members loses no request in restarts, a stop and a shutdown', async () => {
+it('a client that follows the ready instances loses no request in restarts, a stop and a shutdown', async () => {
   const files = write('web@.service', web()) + write('edge.service', web('Global=true')) + write('client.mjs', client)
   await sh(`${files}fleetctl start web@1 web@2 edge`)
   const running = sh(`${node} client.mjs`)

@@ -170,9 +170,9 @@ export function testNamesWith(engine: ContainerEngine, cluster: () => GuideLab):
     expect(results.at(-1)?.message).toBe(`the ${engine} container musl resolves cluster.internal`)
   })
 
-  it('all clients follow a planned move within 2 s of the new member being ready', async () => {
+  it('all clients follow a planned move within 2 s of the new instance being ready', async () => {
     const { sh } = cluster()
-    // Logs when the machine's zone first has the new member. The lab's machines share one clock with the host.
+    // Logs when the machine's zone first has the new instance. The lab's machines share one clock with the host.
     const hasMoved = `grep -q '172.30.0.13.*"isReady":true' /var/lib/fleet/names.json`
     const seen = clients.map((machine) => sh(machine, `until ${hasMoved}; do sleep 0.05; done; cat /proc/uptime`))
     await sh('m1', 'fleetctl move --yes web.service node3')

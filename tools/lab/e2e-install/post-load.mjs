@@ -14,7 +14,7 @@ const everyMs = 100
 /** On a starved host, an unbounded backlog would make requests last longer than any drain. */
 const inFlightMax = 4
 let inFlight = 0
-/** The load goes on after the command, while the last member drains and stops. */
+/** The load goes on after the command, while the last instance drains and stops. */
 const afterMs = 7000
 const result = { answered: 0, lost: [], retried: [], slow: [] }
 

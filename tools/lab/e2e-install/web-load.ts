@@ -9,7 +9,7 @@ export const server = `require('node:http').createServer((_, response) => {
   setTimeout(() => response.end('ok'), 60)
 }).listen(process.argv[2], Object.values(require('node:os').networkInterfaces()).flat().find(({ address }) => address.startsWith('172.30.')).address)`
 
-/** Sends requests to the ready members, which it looks up twice a second, until /run/enough exists. */
+/** Sends requests to the ready instances, which it looks up twice a second, until /run/enough exists. */
 export const client = `import { existsSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { json, text } from 'node:stream/consumers'

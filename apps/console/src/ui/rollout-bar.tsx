@@ -2,10 +2,10 @@ import './rollout-bar.css'
 import type { RolloutProgress } from '@cluster/cluster-view'
 
 const stages = ['done', 'progress', 'waiting', 'failed', 'pending'] as const
-/** Up to this many members have a segment each. */
+/** Up to this many instances have a segment each. */
 const segmentsMax = 16
 
-/** The members of a rollout by stage. Decorative: the text beside it has the numbers. */
+/** The instances of a rollout by stage. Decorative: the text beside it has the numbers. */
 export function RolloutBar({ progress }: { readonly progress: RolloutProgress }) {
   const isSmall = stages.reduce((sum, stage) => sum + progress[stage], 0) <= segmentsMax
   const segments = stages.flatMap((stage) =>

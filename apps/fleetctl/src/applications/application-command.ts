@@ -2,7 +2,7 @@
 
 import { booleanFlag, choiceFlag, exitCodes, isInterruption, printJson, renderLines, startProgress } from '@cluster/cli'
 import {
-  type ApplicationMember,
+  type ApplicationInstance,
   type ApplicationPlan,
   type ApplicationStatus,
   isFleetApiError,
@@ -55,7 +55,7 @@ export const watchFlags = {
 }
 
 export const forceFlag = booleanFlag({
-  help: 'Continue even if a member fits on no machine, or members are already unavailable',
+  help: 'Continue even if an instance fits on no machine, or instances are already unavailable',
 })
 
 /** Arguments with which fleetctl lists applications for shell completion. */
@@ -184,14 +184,14 @@ function createEventDescriber(machines: MachinesById) {
       const { name, newest, good } = event.status
       printed.clear()
       return [
-        `${name}: rolling back to revision ${good}: ${renderUpdateFailure(newest.failure)[0] ?? 'a member has failed'}`,
+        `${name}: rolling back to revision ${good}: ${renderUpdateFailure(newest.failure)[0] ?? 'an instance has failed'}`,
       ]
     }
-    const { member } = event
-    const spare = member.role === 'spare' ? ' (spare)' : ''
-    const subject = `${member.unit}${spare}${member.machine === undefined ? '' : ` on ${machineLabel(member.machine, machines)}`}`
-    const text = event.kind === 'member-removed' ? 'removed' : memberChangeText(member, event.before)
-    if (event.kind === 'member' && member.step !== undefined && event.before?.step === undefined)
+    const { instance } = event
+    const spare = instance.role === 'spare' ? ' (spare)' : ''
+    const subject = `${instance.unit}${spare}${instance.machine === undefined ? '' : ` on ${machineLabel(instance.machine, machines)}`}`
+    const text = event.kind === 'instance-removed' ? 'removed' : instanceChangeText(instance, event.before)
+    if (event.kind === 'instance' && instance.step !== undefined && event.before?.step === undefined)
       printed.delete(subject)
     const texts = getOrCreate(printed, subject, () => new Set())
     if (text === undefined || texts.has(text)) return []
@@ -200,8 +200,11 @@ function createEventDescriber(machines: MachinesById) {
   }
 }
 
-function memberChangeText(member: ApplicationMember, before: ApplicationMember | undefined): string | undefined {
-  const { status, step, revision, isReady, role } = member
+function instanceChangeText(
+  instance: ApplicationInstance,
+  before: ApplicationInstance | undefined,
+): string | undefined {
+  const { status, step, revision, isReady, role } = instance
   const { kind, reason } = status
   // Every new unit is without a machine for a moment. If that lasts, its group says what it waits for.
   if (reason?.kind === 'not-created' || reason?.kind === 'no-machine' || role === 'leaving') return undefined
@@ -211,11 +214,11 @@ function memberChangeText(member: ApplicationMember, before: ApplicationMember |
   // The reason of a restart loop changes with each restart.
   if (kind === 'restarting' && before?.status.kind === kind && before.status.reason !== undefined) return undefined
   if (!isReady || !isHealthyStatus(status)) return describeUnitStatus(status)
-  // At the first look, a member whose step has just begun still serves with its old text.
+  // At the first look, an instance whose step has just begun still serves with its old text.
   if (before === undefined && step !== undefined && role !== 'spare') return undefined
   const isSameRun = before?.isReady === true && before.status.kind === kind && before.revision === revision
   if (isSameRun && before.step !== undefined && step === undefined) return 'passed'
-  // The text of a member that was left alone is that of the good revision too, so its number changes at a rollback.
+  // The text of an instance that was left alone is that of the good revision too, so its number changes at a rollback.
   const isLeftAlone = before?.isReady === true && step === undefined && before.step === undefined
   return isSameRun || isLeftAlone || revision === undefined
     ? undefined

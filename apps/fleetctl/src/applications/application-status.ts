@@ -1,11 +1,11 @@
-/** `fleetctl status shop/`: the state of an application, and each of its members. */
+/** `fleetctl status shop/`: the state of an application, and each of its instances. */
 
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
 import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
   countReady,
+  instancesOf,
   machineLabel,
-  membersOf,
   readKnownMachines,
   renderApplicationOutcome,
   waitsForItself,
@@ -13,7 +13,7 @@ import {
 import type { FleetContext } from '../context.ts'
 import { askAbout, forTerminal } from './application-command.ts'
 
-/** Returns exit code 1 if the last update has failed or is stuck, or if a member is not ready while no update is under way. */
+/** Returns exit code 1 if the last update has failed or is stuck, or if an instance is not ready while no update is under way. */
 export async function printApplicationStatus(
   context: FleetContext,
   name: string,
@@ -27,8 +27,8 @@ export async function printApplicationStatus(
   const { state, newest, good, groups } = status
   const { ready, size } = countReady(status)
   // An instance goes on serving after a failed reload or fetch.
-  const hasProblem = membersOf(status).some(
-    (each) => each.role === 'member' && !isHealthyStatus(each.status) && each.status.reason !== undefined,
+  const hasProblem = instancesOf(status).some(
+    (each) => each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined,
   )
   const isWell =
     state === 'done' ? ready === size && !hasProblem : state !== 'halted' && state !== 'rolled-back' && !status.isStuck
@@ -42,13 +42,13 @@ export async function printApplicationStatus(
       state === 'rolling' || state === 'rolling-back'
         ? [`${name}: ${verbs[state]}; ${ready} of ${size} ready`]
         : renderApplicationOutcome(name, { kind: state === 'destroying' ? 'destroyed' : state, status })
-    const rows = membersOf(status).map((member) => {
-      const { unit, machine, revision, role, step } = member
-      const hint = member.status.reason?.kind === 'no-machine' ? `fleetctl why ${unit}` : undefined
-      const notes = [hint, role === 'member' ? undefined : role, step && `${step} under way`].filter(
+    const rows = instancesOf(status).map((instance) => {
+      const { unit, machine, revision, role, step } = instance
+      const hint = instance.status.reason?.kind === 'no-machine' ? `fleetctl why ${unit}` : undefined
+      const notes = [hint, role === 'regular' ? undefined : role, step && `${step} under way`].filter(
         (note) => note !== undefined,
       )
-      const text = `${describeUnitStatus(member.status)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
+      const text = `${describeUnitStatus(instance.status)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
       return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
     })
     const waits = groups.flatMap((group) =>

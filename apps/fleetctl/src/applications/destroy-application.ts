@@ -2,7 +2,7 @@
 import { exitCodes } from '@cluster/cli'
 import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import type { ResolvedName } from '@cluster/fleet-ops'
-import { membersOf, pluralize, unknownNameError } from '@cluster/fleet-ops/internal'
+import { instancesOf, pluralize, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
 import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'
@@ -30,7 +30,7 @@ export async function destroyApplication(
   if (!exists) return await destroySecrets(context, application, flags)
   // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
   const status = await askToChange(context, name, fleet.getApplication(name, signal), flags)
-  const units = membersOf(status).map(({ unit }) => unit)
+  const units = instancesOf(status).map(({ unit }) => unit)
   await askToChange(context, name, fleet.destroyApplication(name, signal), flags)
   return await followApplication(context, name, { kind: 'destroy', units }, flags)
 }

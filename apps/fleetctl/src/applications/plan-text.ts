@@ -3,15 +3,15 @@ import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { groupOf, isMemberAffected } from '@cluster/rollout/internal'
+import { groupOf, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
-type Member = Group['members'][number]
+type Instance = Group['instances'][number]
 
 /** Whether a commit would do anything. */
 export const hasDifferences = ({ basedOn, revision, groups }: ApplicationPlan): boolean =>
-  revision !== basedOn || groups.some(({ members }) => members.some(isMemberAffected))
+  revision !== basedOn || groups.some(({ instances }) => instances.some(isInstanceAffected))
 
 export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
   const { application, basedOn, revision } = plan
@@ -40,20 +40,20 @@ export function renderGroups({ groups }: ApplicationPlan, style: TextStyle): str
   return renderLines(lines)
 }
 
-function markOf({ members, source }: Group): '+' | '-' | '~' | '=' {
+function markOf({ instances, source }: Group): '+' | '-' | '~' | '=' {
   if (source === undefined) return '-'
-  if (!members.some(isMemberAffected)) return '='
-  return members.every(({ change }) => change === 'add') ? '+' : '~'
+  if (!instances.some(isInstanceAffected)) return '='
+  return instances.every(({ change }) => change === 'add') ? '+' : '~'
 }
 
 function actionsOf(group: Group): readonly string[] {
-  const { name, members, isGlobal } = group
-  const causes = [...new Set(members.flatMap(({ restartsWith }) => restartsWith ?? []).map(groupOf))]
-  const line = (action: string, has: (member: Member) => boolean | undefined): readonly string[] => {
-    const units = members.filter(has).map(({ unit }) => unit)
+  const { name, instances, isGlobal } = group
+  const causes = [...new Set(instances.flatMap(({ restartsWith }) => restartsWith ?? []).map(groupOf))]
+  const line = (action: string, has: (instance: Instance) => boolean | undefined): readonly string[] => {
+    const units = instances.filter(has).map(({ unit }) => unit)
     if (units.length === 0) return []
     if (units[0] === name) return [action]
-    const subject = units.length === members.length ? pluralize(units.length, 'instance') : joinTruncated(units, 4)
+    const subject = units.length === instances.length ? pluralize(units.length, 'instance') : joinTruncated(units, 4)
     return [`${subject}: ${action}`]
   }
   return [
@@ -68,12 +68,12 @@ function actionsOf(group: Group): readonly string[] {
     ...line('start', ({ targetState }) => targetState === 'launched'),
     ...line('load, but do not start', ({ targetState }) => targetState === 'loaded'),
     ...line('remove, when all others are ready', ({ change }) => change === 'remove'),
-    ...(members.some(isMemberAffected) ? [] : ['unchanged']),
+    ...(instances.some(isInstanceAffected) ? [] : ['unchanged']),
   ]
 }
 
-function paceOf({ members, isGlobal, maxUnavailable, spare, canary }: Group): string {
-  const isSingle = members.length === 1 && !isGlobal
+function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): string {
+  const isSingle = instances.length === 1 && !isGlobal
   const count = maxUnavailable === '1' || maxUnavailable === '0' ? 'one' : maxUnavailable
   const noRoom =
     maxUnavailable === '0' ? 'waits: a spare fits nowhere, and MaxUnavailable=0' : 'without a spare (it fits nowhere)'
@@ -87,17 +87,17 @@ function paceOf({ members, isGlobal, maxUnavailable, spare, canary }: Group): st
 }
 
 function notesOf(
-  { members, data, secrets = [], scaled, replicas, interrupts, others, source }: Group,
+  { instances, data, secrets = [], scaled, replicas, interrupts, others, source }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
-  const homes = (list: readonly Member[]) =>
+  const homes = (list: readonly Instance[]) =>
     joinTruncated(
       [...new Set(list.flatMap(({ home }) => (home === undefined ? [] : [machineLabel(home, machines)])))],
       4,
     )
   const [staying, left] = [
-    homes(members.filter(({ change }) => change !== 'remove')),
-    homes(members.filter(({ change }) => change === 'remove')),
+    homes(instances.filter(({ change }) => change !== 'remove')),
+    homes(instances.filter(({ change }) => change === 'remove')),
   ]
   const sticky = staying === '' ? 'sticky: stays on the machine that gets it' : `sticky on ${staying}`
   return [

@@ -4,7 +4,7 @@ import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { RevisionContent } from '@cluster/fleet-ops'
 import { readSourceChange } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { revisionMembers } from '@cluster/rollout/internal'
+import { revisionInstances } from '@cluster/rollout/internal'
 import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 
@@ -36,21 +36,22 @@ export async function renderSourceChanges(
   return text
 }
 
-/** A section for the first member of each group that is taken over with another text, or was changed by hand. */
+/** A section for the first instance of each group that is taken over with another text, or was changed by hand. */
 export async function renderManualChanges(
   { fleet, signal }: FleetContext,
   { groups }: ApplicationPlan,
   { revision }: RevisionContent,
   style: DiffStyle,
 ): Promise<string> {
-  const members = revisionMembers(revision, {})
+  const instances = revisionInstances(revision, {})
   let text = ''
   for (const group of groups) {
     const { unit } =
-      group.members.find(({ change, isEdited, isTakenOver }) => isEdited || (isTakenOver && change !== 'none')) ?? {}
+      group.instances.find(({ change, isEdited, isTakenOver }) => isEdited || (isTakenOver && change !== 'none')) ?? {}
     const stored = unit === undefined ? undefined : await fleet.getUnit(unit, signal)
     if (stored === undefined) continue
-    const wanted = members.get(stored.name)?.text ?? revision.groups.find(({ name }) => name === group.name)?.text ?? ''
+    const wanted =
+      instances.get(stored.name)?.text ?? revision.groups.find(({ name }) => name === group.name)?.text ?? ''
     text += section(
       `${stored.name} (- in the cluster, + after apply)`,
       await diffOf(renderOptions(stored.options), wanted, style),

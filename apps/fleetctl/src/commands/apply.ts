@@ -25,7 +25,7 @@ const applyFlags = {
   force: forceFlag,
   name: nameFlag,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
-  restart: booleanFlag({ help: 'Restart all members, also those that have not changed' }),
+  restart: booleanFlag({ help: 'Restart all instances, also those that have not changed' }),
   retry: booleanFlag({ help: 'Retry content that has failed before' }),
   ...confirmationFlags,
   ...watchFlags,
@@ -35,14 +35,14 @@ export const command = defineFleetCommand({
   usage: '[--name NAME] [--yes] [--prune] DIRECTORY|FILE',
   description:
     'Checks the unit files, Quadlet files and plain files of a directory, shows the plan, and asks to confirm.\n' +
-    'The cluster then updates a few members at a time, and rolls back if one fails. The same content again\n' +
-    'changes nothing, but starts members that were stopped by hand.\n' +
+    'The cluster then updates a few instances at a time, and rolls back if one fails. The same content again\n' +
+    'changes nothing, but starts instances that were stopped by hand.\n' +
     'Exits with 0 when the update is done or paused for a canary, and with 1 if it is refused, rolled back or\n' +
     'halted. The update continues after Ctrl-C.',
   examples: [
     { line: 'fleetctl apply shop/', about: 'Deploy or update the application "shop"' },
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
-    { line: 'fleetctl apply --restart shop/', about: 'Restart all members, a few at a time' },
+    { line: 'fleetctl apply --restart shop/', about: 'Restart all instances, a few at a time' },
   ],
   flags: applyFlags,
   errorPrefix: 'Error, nothing was changed: ',
@@ -81,7 +81,7 @@ export async function applyDirectory(
   }
   const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`
   const isCreation =
-    plan.basedOn === 0 && plan.groups.every(({ members }) => members.every(({ change }) => change === 'add'))
+    plan.basedOn === 0 && plan.groups.every(({ instances }) => instances.every(({ change }) => change === 'add'))
   const yes = flags.yes || (isCreation && flags.isCreationConfirmed === true)
   const ended = await confirm(
     context,

@@ -61,7 +61,7 @@ type Drain = {
 
 const drainFlags = {
   all: showAllFlag,
-  force: booleanFlag({ help: 'Do not wait for members that are unavailable already; still one at a time' }),
+  force: booleanFlag({ help: 'Do not wait for instances that are unavailable already; still one at a time' }),
   full: fullIdsFlag,
   output: outputFlag,
   timeout: timeoutFlag(300),
@@ -180,7 +180,7 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
     if (waitsFor.length > 0 && !flags.force) {
       printStderr(
         context,
-        `To continue although other members are unavailable: fleetctl drain --force ${argumentsOf(ids, snapshot)}`,
+        `To continue although other instances are unavailable: fleetctl drain --force ${argumentsOf(ids, snapshot)}`,
       )
     }
   }

@@ -7,7 +7,7 @@ import { printHint, printUsage, requireSupportedRoute } from '../print/messages.
 
 export const command = defineFleetCommand({
   usage: '[--quiet]',
-  description: 'REVISION is the target revision. "fleetctl status NAME/" shows the members.',
+  description: 'REVISION is the target revision. "fleetctl status NAME/" shows the instances.',
   examples: [{ line: 'fleetctl list-apps', about: 'What is deployed, and is it ready?' }],
   flags: {
     noLegend: noLegendFlag,

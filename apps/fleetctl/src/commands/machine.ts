@@ -85,7 +85,7 @@ async function revokeMachines(
       `Not confirmed by ${namesOf(pending)}. A machine that is down asks the members when it starts.`,
     )
   if (running.length > 0)
-    printStderr(context, 'Switch off a revoked machine that still runs: it keeps its copies of its units.')
+    printStderr(context, 'Switch off a revoked machine that still runs: it keeps running its units.')
   if (members.length > 0)
     printStderr(
       context,

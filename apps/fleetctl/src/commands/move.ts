@@ -44,7 +44,7 @@ import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
 
 const moveFlags = {
   ...confirmationFlags,
-  force: booleanFlag({ help: 'Do not wait for other members of its group that are unavailable' }),
+  force: booleanFlag({ help: 'Do not wait for other instances of its group that are unavailable' }),
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
   output: choiceFlag({ choices: ['text', 'json'], default: 'text', placeholder: 'FORM', help: 'text or json' }),

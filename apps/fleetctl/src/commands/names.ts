@@ -12,11 +12,11 @@ import { defineLocalSubcommand } from '../setup/local-command.ts'
 const list = defineFleetCommand({
   usage: '[NAME...]',
   description:
-    'Every unit or template with Port= has a name. It resolves to the machines of the ready members, and\n' +
-    '_PORT._tcp.NAME to their ports. MEMBER.NAME is the machine of one member, ready or not.',
+    'Every unit or template with Port= has a name. It resolves to the machines of the ready instances, and\n' +
+    '_PORT._tcp.NAME to their ports. INSTANCE.NAME is the machine of one instance, ready or not.',
   examples: [
-    { line: 'fleetctl names', about: 'All names, with their members' },
-    { line: 'fleetctl names web --output json', about: 'The members of web.cluster.internal, for a script' },
+    { line: 'fleetctl names', about: 'All names, with their instances' },
+    { line: 'fleetctl names web --output json', about: 'The instances of web.cluster.internal, for a script' },
   ],
   flags: { noLegend: noLegendFlag, output: outputFlag },
   errorPrefix: 'Error listing names: ',
@@ -27,10 +27,10 @@ const list = defineFleetCommand({
     const unknown = asked.filter((each) => !all.some((name) => isMeant(name, each)))
     const names = all.filter((name) => args.length === 0 || asked.some((each) => isMeant(name, each)))
     const machines = await readKnownMachines(context)
-    const rows = names.flatMap(({ name, groups, members }) =>
-      members.length === 0
-        ? [[name, '-', groups.join(','), '-', '-', '-', 'no-members']]
-        : members.map(({ label, unit, machineId, addresses, ports, status }) => [
+    const rows = names.flatMap(({ name, groups, instances }) =>
+      instances.length === 0
+        ? [[name, '-', groups.join(','), '-', '-', '-', 'no-instances']]
+        : instances.map(({ label, unit, machineId, addresses, ports, status }) => [
             name,
             label,
             unit,
@@ -42,7 +42,7 @@ const list = defineFleetCommand({
     )
     if (unknown.length === 0 || names.length > 0) {
       printTable(io, flags.output, {
-        heading: ['NAME', 'MEMBER', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
+        heading: ['NAME', 'INSTANCE', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
         rows,
         withoutHeading: flags.noLegend,
         json: names,
@@ -86,10 +86,10 @@ export const command: CommandGroup<CommandContext> = {
   description: list.description,
   examples: [...(list.examples ?? []), { line: 'fleetctl names setup', about: 'Resolve them on this machine' }],
   defaultSubcommand: 'list',
-  subcommands: [{ name: 'list', summary: 'List the names, with their members', ...list }, setup],
+  subcommands: [{ name: 'list', summary: 'List the names, with their instances', ...list }, setup],
 }
 
 /** A DNS name may be given with or without its domain, or by any name of its units. */
-const isMeant = ({ name, groups, members }: ClusterName, asked: ResolvedName): boolean =>
+const isMeant = ({ name, groups, instances }: ClusterName, asked: ResolvedName): boolean =>
   [name, `${name}.`, name.split('.')[0]].includes(asked.typed.toLowerCase()) ||
-  [...groups, ...members.map(({ unit }) => unit)].some(compileName(asked))
+  [...groups, ...instances.map(({ unit }) => unit)].some(compileName(asked))

@@ -1,7 +1,7 @@
 /** `fleetctl promote`: ends the pause of a canary, and watches the rest of the update. Not in the original. */
 
 import { confirm, confirmationFlags } from '@cluster/cli'
-import { joinTruncated, membersOf, requireApplicationName } from '@cluster/fleet-ops/internal'
+import { instancesOf, joinTruncated, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,
@@ -13,7 +13,7 @@ import { printUsage } from '../print/messages.ts'
 
 export const command = defineFleetCommand({
   usage: 'APPLICATION/',
-  description: 'With Canary=N in [X-Fleet], an update pauses when N members have passed. This updates the others.',
+  description: 'With Canary=N in [X-Fleet], an update pauses when N instances have passed. This updates the others.',
   examples: [{ line: 'fleetctl promote shop/', about: 'The canary is healthy; "rollback" if it is not' }],
   flags: { ...confirmationFlags, ...watchFlags },
   completionsFrom: applicationCompletionArgs,
@@ -23,7 +23,7 @@ export const command = defineFleetCommand({
     const name = await requireApplicationName(context, arg)
     const ended = await confirm(context, flags, async () => {
       const status = await askToChange(context, name, context.fleet.getApplication(name, context.signal), flags)
-      const units = membersOf(status).flatMap(({ unit, revision }) => (revision === status.wanted ? [] : unit))
+      const units = instancesOf(status).flatMap(({ unit, revision }) => (revision === status.wanted ? [] : unit))
       const effect =
         status.state === 'paused'
           ? `Updates to revision ${status.wanted}: ${joinTruncated([...new Set(units)], 10) || 'no further unit'}`

@@ -48,7 +48,7 @@ const rebootFlags = {
   cancel: booleanFlag({
     help: 'Take the machines out of the queue, and free their slots; one that is shutting down needs --force',
   }),
-  force: booleanFlag({ help: 'Do not count members that are already down against budgets; still one at a time' }),
+  force: booleanFlag({ help: 'Do not count instances that are already down against budgets; still one at a time' }),
   noBlock: noBlockFlag,
   noLegend: noLegendFlag,
   output: outputFlag,

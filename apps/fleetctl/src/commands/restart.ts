@@ -10,7 +10,7 @@ import {
   restartUnits,
   selectUnitsToRun,
 } from '@cluster/fleet-ops'
-import { chooseUnitSource, localFileDiffers, membersOf } from '@cluster/fleet-ops/internal'
+import { chooseUnitSource, instancesOf, localFileDiffers } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
@@ -24,7 +24,7 @@ import { confirmUnits } from '../shared/confirm-units.ts'
 const restartFlags = {
   ...confirmationFlags,
   ...blockFlags,
-  force: booleanFlag({ help: 'Do not count members that are unavailable already against MaxUnavailable=' }),
+  force: booleanFlag({ help: 'Do not count instances that are unavailable already against MaxUnavailable=' }),
   output: outputFlag,
 }
 
@@ -84,7 +84,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       const { path } = argumentOf(event.unit)
       if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
       const application = await findApplicationOf(context, event.unit)
-      // `apply` adds its defaults, so a member differs from its file even if nobody has changed that.
+      // `apply` adds its defaults, so an instance differs from its file even if nobody has changed that.
       printStderr(
         context,
         application === undefined
@@ -101,14 +101,14 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   }
 }
 
-/** The application that has this unit as a member, if any. */
+/** The application that has this unit as an instance, if any. */
 async function findApplicationOf({ fleet, signal }: FleetContext, unit: string): Promise<string | undefined> {
   const applications = await catchUnsupportedRoute(fleet.listApplications(signal))
   if (applications === 'unsupported') return undefined
   const group = parseFleetName(unit)?.template || unit
   const name = applications.find(({ groups }) => groups.some((each) => each.name === group))?.name
   const status = name === undefined ? 'no-such-application' : await fleet.getApplication(name, signal)
-  return status !== 'no-such-application' && membersOf(status).some((each) => each.unit === unit) ? name : undefined
+  return status !== 'no-such-application' && instancesOf(status).some((each) => each.unit === unit) ? name : undefined
 }
 
 function createRestartPrinter(context: FleetContext, results: UnitResultCollector, timeoutMs: number | undefined) {

@@ -18,7 +18,7 @@ export const command = defineFleetCommand({
   usage: '[--to REVISION] APPLICATION/',
   description:
     'Creates a revision with the units and files of an earlier one. Secrets and instance counts stay as they\n' +
-    'are. Members are updated as by "apply", without a pause for a canary. Data is not rolled back.',
+    'are. Instances are updated as by "apply", without a pause for a canary. Data is not rolled back.',
   examples: [
     { line: 'fleetctl rollback shop/', about: 'To the previous successful revision' },
     { line: 'fleetctl rollback --to 5 shop/', about: 'To a revision from "fleetctl history shop/"' },

@@ -48,7 +48,7 @@ export const command = defineFleetCommand({
   usage: '[NAME...]',
   description:
     'Without a unit: machines, store, certificates, and unhealthy units; exits with 1 if there is a problem.\n' +
-    'With an application: its revision and its members; exits with 1 if an update has failed or a member is not ready.\n' +
+    'With an application: its revision and its instances; exits with 1 if an update has failed or an instance is not ready.\n' +
     'With units: runs systemctl if the unit is on this machine; else shows what its machine reports.\n' +
     'Exits with the code of systemctl: 0 if the unit runs, 3 if it does not.',
   examples: [

@@ -40,7 +40,7 @@ import {
   whatIfErrorLines,
 } from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
-import { revisionMembers } from '@cluster/rollout/internal'
+import { revisionInstances } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { fleetSettingKeys } from '@cluster/unit-file/internal'
 import { readDirectory } from '../applications/plan-directory.ts'
@@ -144,7 +144,7 @@ async function readUnitTexts(context: FleetContext, directories: readonly string
   for (const path of directories) {
     const read = await readDirectory(context, path)
     if (!read.ok) throw new FleetctlError('fleetctl/refused', 'No answer')
-    for (const { name, text } of revisionMembers(read.value.revision, {}).values()) {
+    for (const { name, text } of revisionInstances(read.value.revision, {}).values()) {
       const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
       texts.set(name, { kind: 'text', text: renderOptions(options) })
     }

@@ -161,15 +161,15 @@ function remarksOn(
       // With the number, a revision that is applied while the preview is open changes its answer.
       const wanted = details.applications.find(({ name }) => name === action.application)?.wanted
       return {
-        headline: `The other members restart with ${wanted === undefined ? 'the new revision' : `revision ${wanted}`}`,
+        headline: `The other instances restart with ${wanted === undefined ? 'the new revision' : `revision ${wanted}`}`,
         notes: [note('They are updated within their budgets.')],
       }
     }
     case 'rollback': {
       const newest = details.applications.find(({ name }) => name === action.application)?.newest.number
       const to = action.to === undefined ? 'the last good revision' : `revision ${action.to}`
-      const text = `This makes a new revision after ${newest}. Members whose unit file or other files differ restart within their budgets. Data is not rolled back.`
-      return { headline: `Members restart with the unit files of ${to}`, notes: [note(text)] }
+      const text = `This makes a new revision after ${newest}. Instances whose unit file or other files differ restart within their budgets. Data is not rolled back.`
+      return { headline: `Instances restart with the unit files of ${to}`, notes: [note(text)] }
     }
     case 'scale':
       return { notes: [note('No other instance restarts. The count applies until a revision changes Replicas=.')] }

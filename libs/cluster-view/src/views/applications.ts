@@ -5,7 +5,7 @@ import {
   countReady,
   describeRemedy,
   haltedRemedy,
-  membersOf,
+  instancesOf,
   pluralize,
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
@@ -25,8 +25,8 @@ export const applicationsView = listView((cluster, _query: object) => {
   const busy = statuses.filter(({ tone }) => tone === 'progress')
   const subject = (some: typeof statuses, one: string, many: string): string =>
     some.length === 1 ? `${some[0]?.name} ${one}` : `${some.length} applications ${many}`
-  const members = [...all.values()].map(countReady)
-  const sum = (key: 'ready' | 'size'): string => formatCount(members.reduce((total, each) => total + each[key], 0))
+  const instances = [...all.values()].map(countReady)
+  const sum = (key: 'ready' | 'size'): string => formatCount(instances.reduce((total, each) => total + each[key], 0))
   const headline = (): string => {
     if (all.size === 0) return 'There are no applications'
     if (troubled.length > 0) return subject(troubled, 'needs attention', 'need attention')
@@ -41,14 +41,14 @@ export const applicationsView = listView((cluster, _query: object) => {
     },
     summary: {
       headline: headline(),
-      detail: all.size === 0 ? undefined : `${sum('ready')} of ${sum('size')} members are ready.`,
+      detail: all.size === 0 ? undefined : `${sum('ready')} of ${sum('size')} instances are ready.`,
       command: 'fleetctl list-apps',
     },
   }
 })
 
-/** The screen stays small with thousands of members. Those that need attention come first. */
-const [groupsMax, membersMax, membersPerGroupMin] = [30, 60, 3]
+/** The screen stays small with thousands of instances. Those that need attention come first. */
+const [groupsMax, instancesMax, instancesPerGroupMin] = [30, 60, 3]
 
 /** `application` is absent if there is none of that name. */
 export const applicationView = computedView((cluster, { name }: { readonly name: string }) => {
@@ -64,7 +64,7 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   const summary = summarize(application, cluster)
   const isQuiet = ({ size, ready, steps, waitsFor }: Group): boolean => ready === size && steps === 0 && !waitsFor
   const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
-  const perGroup = Math.max(membersPerGroupMin, Math.floor(membersMax / shown.length))
+  const perGroup = Math.max(instancesPerGroupMin, Math.floor(instancesMax / shown.length))
   const failures = [
     [`Revision ${newest.number} failed`, state === 'done' ? undefined : newest.failure],
     ['The rollback failed too', rollbackFailure],
@@ -94,17 +94,17 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
 type Group = ApplicationStatus['groups'][number]
 
 function describeGroup(group: Group, application: ApplicationStatus, rowsMax: number, cluster: Cluster) {
-  const { name, source, isGlobal, size, ready, waitsFor, members } = group
-  const ordered = members
-    .map((member) => ({ member, machine: member.machine && cluster.label(member.machine) }))
+  const { name, source, isGlobal, size, ready, waitsFor, instances } = group
+  const ordered = instances
+    .map((instance) => ({ instance, machine: instance.machine && cluster.label(instance.machine) }))
     .sort(
       (one, other) =>
-        compareNames(one.member.unit, other.member.unit) || compareNames(one.machine ?? '', other.machine ?? ''),
+        compareNames(one.instance.unit, other.instance.unit) || compareNames(one.machine ?? '', other.machine ?? ''),
     )
-  const shown = takeFirst(ordered, rowsMax, ({ member }) => stages.indexOf(stageOf(member, application)))
-  const replicas = members.filter(({ role, unit }) => role === 'member' && /@\d+\.\w+$/.test(unit)).length
+  const shown = takeFirst(ordered, rowsMax, ({ instance }) => stages.indexOf(stageOf(instance, application)))
+  const replicas = instances.filter(({ role, unit }) => role === 'regular' && /@\d+\.\w+$/.test(unit)).length
   const isScalable = parseFleetName(name)?.isTemplate === true && !isGlobal && source !== undefined
-  const progress = progressOf(members, application)
+  const progress = progressOf(instances, application)
   const readiness = `${formatCount(ready)} of ${formatCount(size)} ready${isGlobal ? ', one on each machine' : ''}`
   const done = progress.isUnderWay ? `${formatCount(progress.done)} done, ` : ''
   return {
@@ -116,25 +116,25 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
     waitsFor: waitsFor && `The next step waits: ${cluster.withLabels(waitsFor.message)}`,
     /** Present if `scale` can change it. */
     replicas: isScalable && (replicas > 0 || size === 0) ? replicas : undefined,
-    members: shown.map(({ member, machine }) => ({
-      key: isGlobal ? `${member.unit} ${member.machine}` : member.unit,
-      unit: member.unit,
-      label: shortUnitName(member.unit),
-      role: member.role === 'member' ? undefined : member.role,
-      machine: member.machine && { id: member.machine, label: machine },
-      revision: member.revision,
-      isCurrent: member.revision === application.wanted,
-      status: memberStatus(member),
+    instances: shown.map(({ instance, machine }) => ({
+      key: isGlobal ? `${instance.unit} ${instance.machine}` : instance.unit,
+      unit: instance.unit,
+      label: shortUnitName(instance.unit),
+      role: instance.role === 'regular' ? undefined : instance.role,
+      machine: instance.machine && { id: instance.machine, label: machine },
+      revision: instance.revision,
+      isCurrent: instance.revision === application.wanted,
+      status: instanceStatus(instance),
       detail: cluster.withLabels(
-        member.status.reason?.text ?? (member.step === undefined ? '' : `${member.step} under way`),
+        instance.status.reason?.text ?? (instance.step === undefined ? '' : `${instance.step} under way`),
       ),
     })),
-    omitted: members.length - shown.length,
+    omitted: instances.length - shown.length,
   }
 }
 
-/** A member that is ready in the middle of its step is not done yet. */
-function memberStatus({ status: { kind }, step }: Group['members'][number]): Status {
+/** An instance that is ready in the middle of its step is not done yet. */
+function instanceStatus({ status: { kind }, step }: Group['instances'][number]): Status {
   const status = unitStatuses[kind]
   return status.tone === 'ok' && step !== undefined ? { ...status, tone: 'progress' } : status
 }
@@ -149,15 +149,15 @@ function takeFirst<Item>(items: readonly Item[], max: number, rankOf: (item: Ite
 function summarize(application: ApplicationStatus, cluster: Cluster) {
   const { name, state, wanted, newest, groups } = application
   const { ready, size } = countReady(application)
-  const progress = progressOf(membersOf(application), application)
+  const progress = progressOf(instancesOf(application), application)
   const texts: Readonly<Record<ApplicationStatus['state'], string>> = {
-    rolling: `${progress.done} of ${pluralize(size, 'member')} done`,
-    paused: `${progress.done} of ${pluralize(size, 'member')} done`,
-    'rolling-back': `${progress.done} of ${pluralize(size, 'member')} back at revision ${wanted}`,
-    done: `${ready} of ${pluralize(size, 'member')} ready`,
-    'rolled-back': `${ready} of ${pluralize(size, 'member')} ready`,
-    halted: `${ready} of ${pluralize(size, 'member')} ready`,
-    destroying: `${pluralize(membersOf(application).length, 'unit')} left`,
+    rolling: `${progress.done} of ${pluralize(size, 'instance')} done`,
+    paused: `${progress.done} of ${pluralize(size, 'instance')} done`,
+    'rolling-back': `${progress.done} of ${pluralize(size, 'instance')} back at revision ${wanted}`,
+    done: `${ready} of ${pluralize(size, 'instance')} ready`,
+    'rolled-back': `${ready} of ${pluralize(size, 'instance')} ready`,
+    halted: `${ready} of ${pluralize(size, 'instance')} ready`,
+    destroying: `${pluralize(instancesOf(application).length, 'unit')} left`,
   }
   const failure = state === 'done' ? undefined : newest.failure
   const reason = failure
@@ -206,7 +206,7 @@ const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): str
 
 function adviceOf(application: ApplicationStatus): string | undefined {
   const { state, good, wanted } = application
-  if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other members.`
+  if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other instances.`
   if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
   return state === 'halted' ? `To go on, ${describeRemedy(haltedRemedy(application))}` : undefined
 }

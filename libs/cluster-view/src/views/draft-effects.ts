@@ -36,13 +36,13 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   if (owner !== undefined) {
     const { application, group } = owner
     const details = [`"fleetctl diff ${application.name}/" shows the whole plan, with placement.`]
-    const members = `${pluralize(group.size, 'member')} of ${application.name}`
-    // The count is no part of a member's text.
+    const instances = `${pluralize(group.size, 'instance')} of ${application.name}`
+    // The count is no part of an instance's text.
     const optionsOf = (source: string) => readOptionsOrEmpty(source).filter((option) => option.name !== 'Replicas')
-    if (quadletSuffix.test(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${members}`, details }]
+    if (quadletSuffix.test(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${instances}`, details }]
     return classifyUnitChange(optionsOf(before), optionsOf(text)) === 'restart'
-      ? [{ tone: 'progress', text: `Applying it would restart ${members}, as a rolling update`, details }]
-      : [{ tone: 'ok', text: 'Applying it would restart no member', details }]
+      ? [{ tone: 'progress', text: `Applying it would restart ${instances}, as a rolling update`, details }]
+      : [{ tone: 'ok', text: 'Applying it would restart no instance', details }]
   }
   const checked = checkStandaloneUnit(unit, [{ path: unit, text }])
   if (!checked.ok) return []

@@ -99,7 +99,7 @@ function unitSubject({ units }: Cluster, unit: string, query: EditorQuery, owner
 /** Each key press starts a new subscription, so the last file that was read is kept for the session. */
 const sources = new WeakMap<ViewContext['fleet'], { readonly key: string; readonly stored: Version<string> }>()
 
-/** The stored text of a member has generated lines and no comments, so a patch must be made from the owner's file. */
+/** An instance's stored text has generated lines and no comments, so a patch must be made from the owner's file. */
 async function sourceSubject(context: ViewContext, unit: string, { application, group }: Owner): Promise<Subject> {
   const { fleet, signal } = context
   const { name, wanted, newest } = application

@@ -98,7 +98,7 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
     summary: capitalize(describeCause(entry)),
     files: joinTruncated(paths, 3),
     failure: failure && cluster.withLabels(`${failure.unit}: ${failure.reason.message}`),
-    /** The members have it, or are to get it. */
+    /** The instances have it, or are to get it. */
     isWanted: number === wanted,
   }
 }

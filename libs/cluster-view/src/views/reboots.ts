@@ -66,7 +66,7 @@ export function describeReboots(cluster: Cluster, queue: readonly FleetReboot[],
     command: 'fleetctl reboot',
     changes: [
       { text: 'Reboot some machines in turn', command: 'fleetctl reboot MACHINE...' },
-      { text: 'Continue although members are down', command: 'fleetctl reboot --force MACHINE' },
+      { text: 'Continue although instances are down', command: 'fleetctl reboot --force MACHINE' },
     ],
   }
 }

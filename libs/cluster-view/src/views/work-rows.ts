@@ -1,6 +1,6 @@
 /** The rows of the overview for work in progress, which is no problem. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { countReady, joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
+import { countReady, instancesOf, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import { rebootText } from '../reboot-text.ts'
@@ -21,7 +21,7 @@ export const updatesOf = ({ details }: Cluster): readonly ApplicationStatus[] =>
 
 function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionRow {
   const { name, state, wanted, newest, groups } = application
-  const progress = progressOf(membersOf(application), application)
+  const progress = progressOf(instancesOf(application), application)
   const counts = `${formatCount(progress.done)} of ${formatCount(countReady(application).size)}`
   const waitsFor = groups.find((group) => group.waitsFor !== undefined)?.waitsFor
   const verb = state === 'rolling-back' ? 'Rolling back' : 'Updating'

@@ -10,7 +10,7 @@ export type RevisionContent = { readonly revision: Revision; readonly blobs: Rea
 
 /** The options of `commitRevision`, which are those of `fleetctl apply`. All default to false. */
 export type CommitOptions = ApplyOptions & {
-  /** Commit although a member fits on no machine, and do not wait for members that are unavailable already. */
+  /** Commit although an instance fits on no machine, and do not wait for instances that are unavailable already. */
   readonly isForced?: boolean | undefined
   /** Remove the units that the revision no longer has. */
   readonly mayPrune?: boolean | undefined

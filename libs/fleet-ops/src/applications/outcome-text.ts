@@ -1,10 +1,10 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
-import { type ApplicationMember, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
+import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
-import { type ApplicationOutcome, isAbsent, membersOf } from './watch-application.ts'
+import { type ApplicationOutcome, instancesOf, isAbsent } from './watch-application.ts'
 
-/** Why an update or a rollback has failed: the member, the reason, and its last log lines. */
+/** Why an update or a rollback has failed: the instance, the reason, and its last log lines. */
 export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure']): readonly string[] {
   if (failure === undefined) return []
   const { unit, machine, reason, log = [] } = failure
@@ -40,7 +40,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
     case 'done':
       return [
         `${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`,
-        ...renderPending(membersOf(status).filter(isAbsent)),
+        ...renderPending(instancesOf(status).filter(isAbsent)),
       ]
     case 'paused':
       return [
@@ -50,7 +50,9 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       ]
     case 'rolled-back': {
       const kept = [
-        ...new Set(membersOf(status).flatMap((member) => (member.revision === newest.number ? [member.unit] : []))),
+        ...new Set(
+          instancesOf(status).flatMap((instance) => (instance.revision === newest.number ? [instance.unit] : [])),
+        ),
       ]
       const remedy = `${joinTruncated(kept, 10)}: not rolled back (AutoRollback=no); to do that: fleetctl rollback ${name}/`
       return [
@@ -83,13 +85,13 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
   }
 }
 
-const renderPending = (members: readonly ApplicationMember[]): readonly string[] =>
-  members.slice(0, 10).map(({ unit, machine, role, status }) => {
-    const state = role === 'leaving' ? 'is removed when all members are ready' : describeUnitStatus(status)
+const renderPending = (instances: readonly ApplicationInstance[]): readonly string[] =>
+  instances.slice(0, 10).map(({ unit, machine, role, status }) => {
+    const state = role === 'leaving' ? 'is removed when all instances are ready' : describeUnitStatus(status)
     return `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${state}`
   })
 
-/** The numbers of ready members and of all members, without spares. */
+/** The numbers of ready instances and of all instances, without spares. */
 export const countReady = ({ groups }: ApplicationStatus): { readonly ready: number; readonly size: number } => ({
   ready: groups.reduce((sum, { ready }) => sum + ready, 0),
   size: groups.reduce((sum, { size }) => sum + size, 0),

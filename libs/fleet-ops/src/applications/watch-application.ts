@@ -1,7 +1,7 @@
 /** Follows an application until the leader has finished a commit. It only reads, so ending it changes nothing. */
 
 import {
-  type ApplicationMember,
+  type ApplicationInstance,
   type ApplicationPlan,
   type ApplicationStatus,
   isTransientError,
@@ -16,9 +16,13 @@ import { waitForRemoval } from '../wait/wait-for-removal.ts'
 
 /** The progress that `watchApplication` yields. */
 export type ApplicationEvent =
-  /** A member's status, machine, revision or step has changed. `before` is absent for a new member. */
-  | { readonly kind: 'member'; readonly member: ApplicationMember; readonly before?: ApplicationMember | undefined }
-  | { readonly kind: 'member-removed'; readonly member: ApplicationMember }
+  /** An instance's status, machine, revision or step has changed. `before` is absent for a new instance. */
+  | {
+      readonly kind: 'instance'
+      readonly instance: ApplicationInstance
+      readonly before?: ApplicationInstance | undefined
+    }
+  | { readonly kind: 'instance-removed'; readonly instance: ApplicationInstance }
   /** The next step of a group has waited for some seconds, for the same reason. */
   | { readonly kind: 'group-waits'; readonly group: string; readonly reason: string }
   | { readonly kind: 'rolling-back'; readonly status: ApplicationStatus }
@@ -29,7 +33,7 @@ export type ApplicationEvent =
 /** How the wait of `watchApplication` has ended. `done` means that the goal was reached. */
 export type ApplicationOutcome = {
   /**
-   * `superseded`: a newer revision has taken over. `not-ready`: the members in `pending` did not get ready, or did not
+   * `superseded`: a newer revision has taken over. `not-ready`: the units in `pending` did not get ready, or did not
    * leave, within their `ReadyTimeoutSec=`, or have no live machine.
    * `not-stopped`: the units in `running` are removed, but still run.
    */
@@ -45,24 +49,24 @@ export type ApplicationOutcome = {
     | 'timeout'
   /** The last status that was read; absent if the application no longer exists. */
   readonly status: ApplicationStatus | undefined
-  readonly pending?: readonly ApplicationMember[]
+  readonly pending?: readonly ApplicationInstance[]
   readonly running?: readonly string[]
 }
 
 /** The condition that `watchApplication` waits for. */
 export type ApplicationGoal =
-  /** The update to this revision has ended or paused, and the members that `plan` starts again are ready. */
+  /** The update to this revision has ended or paused, and the instances that `plan` starts again are ready. */
   | { readonly kind: 'revision'; readonly revision: number; readonly plan?: ApplicationPlan }
-  /** The members that `plan` adds are ready, and those that it removes have stopped. */
+  /** The instances that `plan` adds are ready, and those that it removes have stopped. */
   | { readonly kind: 'scale'; readonly plan: ApplicationPlan }
   /** The application is gone, and its units have stopped. */
   | { readonly kind: 'destroy'; readonly units: readonly string[] }
 
-/** An update outlasts the election of a leader and a restart of the member that answers, and so does its watch. */
+/** An update outlasts the election of a leader and a restart of the instance that answers, and so does its watch. */
 const outageMsMax = 120_000
 
 /**
- * Yields what happens to the members of an application until the goal is reached or has failed.
+ * Yields what happens to the instances of an application until the goal is reached or has failed.
  *
  * @throws FleetApiError, after two minutes if the error may be temporary; the signal's reason on abort
  */
@@ -108,8 +112,8 @@ export async function* watchApplication(
 
 /** Decides whether an update, a `scale` or a removal is done. Give `check` each status after the commit, in order. */
 export function createRolloutCheck(goal: ApplicationGoal) {
-  const planned = goal.kind === 'destroy' ? [] : (goal.plan?.groups.flatMap(({ members }) => members) ?? [])
-  // A new revision is done when the leader says so. Without one the state does not change, so the members are watched.
+  const planned = goal.kind === 'destroy' ? [] : (goal.plan?.groups.flatMap(({ instances }) => instances) ?? [])
+  // A new revision is done when the leader says so. Without one the state does not change, so instances are watched.
   const hasRevision = goal.kind === 'revision' && goal.plan?.revision !== goal.plan?.basedOn
   const awaited = new Set(
     planned
@@ -133,42 +137,43 @@ export function createRolloutCheck(goal: ApplicationGoal) {
     /** `outcome` is absent while the leader is at work. */
     check(status: ApplicationStatus | undefined, elapsedMs: number) {
       const events = statusChanges(before, status, added)
-      for (const { unit } of membersOf(status)) seen.add(unit)
-      for (const member of goal.kind === 'revision' ? membersOf(status) : []) {
-        if (member.step === 'update') changed.add(member.unit)
-        // `--force` ends an update without the members that have no live machine.
-        if (status?.state === 'done' && changed.has(member.unit) && (isAbsent(member) || isStarting(member)))
-          awaited.add(member.unit)
+      for (const { unit } of instancesOf(status)) seen.add(unit)
+      for (const instance of goal.kind === 'revision' ? instancesOf(status) : []) {
+        if (instance.step === 'update') changed.add(instance.unit)
+        // `--force` ends an update without the instances that have no live machine.
+        if (status?.state === 'done' && changed.has(instance.unit) && (isAbsent(instance) || isStarting(instance)))
+          awaited.add(instance.unit)
       }
-      // A member that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
+      // An instance that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
       const isProgress = (event: ApplicationEvent) =>
-        event.kind === 'member-removed' || (event.kind === 'member' && event.member.isReady && !event.before?.isReady)
+        event.kind === 'instance-removed' ||
+        (event.kind === 'instance' && event.instance.isReady && !event.before?.isReady)
       if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs
       before = status
       return { events, outcome: outcomeOf(goal, status, awaited, elapsedMs - changedAtMs) }
     },
     /** The units that the application has had and no longer has. The work is done only when they have stopped. */
     removed(): readonly string[] {
-      const kept = new Set(membersOf(before).map(({ unit }) => unit))
+      const kept = new Set(instancesOf(before).map(({ unit }) => unit))
       return [...seen].filter((unit) => !kept.has(unit))
     },
   }
 }
 
-/** The members of all groups, with spares and units that leave. */
-export const membersOf = (status: ApplicationStatus | undefined): readonly ApplicationMember[] =>
-  status?.groups.flatMap(({ members }) => members) ?? []
+/** The instances of all groups, with spares and units that leave. */
+export const instancesOf = (status: ApplicationStatus | undefined): readonly ApplicationInstance[] =>
+  status?.groups.flatMap(({ instances }) => instances) ?? []
 
-/** Whether a member has no machine, or a lost one. */
-export const isAbsent = ({ role, status: { reason } }: ApplicationMember): boolean =>
-  role === 'member' && (reason?.kind === 'machine-lost' || reason?.kind === 'no-machine')
+/** Whether an instance has no machine, or a lost one. */
+export const isAbsent = ({ role, status: { reason } }: ApplicationInstance): boolean =>
+  role === 'regular' && (reason?.kind === 'machine-lost' || reason?.kind === 'no-machine')
 
-const isStarting = ({ status: { kind } }: ApplicationMember): boolean =>
+const isStarting = ({ status: { kind } }: ApplicationInstance): boolean =>
   kind === 'not-loaded' || kind === 'waiting' || kind === 'starting'
 
 /** Whether systemd has given an instance up, or its agent could not fetch what it needs. */
-const isGivenUp = ({ role, status: { endedBy, reason } }: ApplicationMember): boolean =>
-  role === 'member' && (endedBy === 'failure' || fetchFailures.includes(reason?.kind))
+const isGivenUp = ({ role, status: { endedBy, reason } }: ApplicationInstance): boolean =>
+  role === 'regular' && (endedBy === 'failure' || fetchFailures.includes(reason?.kind))
 
 const fetchFailures: readonly (UnitFailureKind | undefined)[] = ['files', 'image', 'secret', 'secret-withheld']
 
@@ -176,7 +181,7 @@ const fetchFailures: readonly (UnitFailureKind | undefined)[] = ['files', 'image
 const isBusy = (status: ApplicationStatus | undefined): boolean =>
   status?.state === 'rolling' ||
   status?.state === 'rolling-back' ||
-  membersOf(status).some((instance) => instance.status.kind === 'pulling')
+  instancesOf(status).some((instance) => instance.status.kind === 'pulling')
 
 function outcomeOf(
   goal: ApplicationGoal,
@@ -193,10 +198,10 @@ function outcomeOf(
     if (state === 'rolling' || state === 'rolling-back') return undefined
     if (state !== 'done') return { kind: state, status }
   }
-  const pending = membersOf(status).filter(({ unit, role, isReady, revision }) => {
+  const pending = instancesOf(status).filter(({ unit, role, isReady, revision }) => {
     if (!awaited.has(unit)) return false
     // A paused update keeps its spare, which may be an instance that `scale` has given up.
-    if (role !== 'member') return role === 'leaving' || state !== 'paused'
+    if (role !== 'regular') return role === 'leaving' || state !== 'paused'
     return !isReady || (goal.kind === 'revision' && revision !== status.wanted)
   })
   if (pending.length === 0) return { kind: 'done', status }
@@ -222,24 +227,25 @@ function statusChanges(
   after: ApplicationStatus | undefined,
   added: ReadonlySet<string>,
 ): readonly ApplicationEvent[] {
-  const [old, now] = [byMember(before), byMember(after)]
+  const [old, now] = [byInstance(before), byInstance(after)]
   const events: ApplicationEvent[] = []
   if (after?.state === 'rolling-back' && before?.state !== 'rolling-back')
     events.push({ kind: 'rolling-back', status: after })
-  for (const [key, member] of now) {
+  for (const [key, instance] of now) {
     const earlier = old.get(key)
     const isNews =
       before === undefined
-        ? member.step !== undefined || !member.isReady || member.role === 'spare' || added.has(member.unit)
-        : JSON.stringify(earlier) !== JSON.stringify(member)
-    if (isNews) events.push({ kind: 'member', member, before: earlier })
+        ? instance.step !== undefined || !instance.isReady || instance.role === 'spare' || added.has(instance.unit)
+        : JSON.stringify(earlier) !== JSON.stringify(instance)
+    if (isNews) events.push({ kind: 'instance', instance, before: earlier })
   }
-  const units = new Set(membersOf(after).map(({ unit }) => unit))
-  for (const member of old.values()) if (!units.has(member.unit)) events.push({ kind: 'member-removed', member })
+  const units = new Set(instancesOf(after).map(({ unit }) => unit))
+  for (const instance of old.values())
+    if (!units.has(instance.unit)) events.push({ kind: 'instance-removed', instance })
   return events
 }
 
-/** Every update waits for its members to pass. A wait is news when it outlasts the default of `MinReadySec=`. */
+/** Every update waits for its instances to pass. A wait is news when it outlasts the default of `MinReadySec=`. */
 const briefWaitMs = 7000
 
 /** Whether a single unit waits only for its own readiness, which its status says already. */
@@ -261,10 +267,12 @@ function createLastingWaitFinder() {
     })
 }
 
-/** The members of a global unit differ only in their machines. Any other member stays the same when it moves. */
-const byMember = (status: ApplicationStatus | undefined): ReadonlyMap<string, ApplicationMember> =>
+/** The instances of a global unit differ only in their machines. Any other instance stays the same when it moves. */
+const byInstance = (status: ApplicationStatus | undefined): ReadonlyMap<string, ApplicationInstance> =>
   new Map(
-    status?.groups.flatMap(({ isGlobal, members }) =>
-      members.map((member) => [isGlobal ? `${member.unit} ${member.machine}` : member.unit, member] as const),
+    status?.groups.flatMap(({ isGlobal, instances }) =>
+      instances.map(
+        (instance) => [isGlobal ? `${instance.unit} ${instance.machine}` : instance.unit, instance] as const,
+      ),
     ),
   )

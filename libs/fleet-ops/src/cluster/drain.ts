@@ -17,7 +17,7 @@ export type DrainOptions = {
   readonly snapshot: ClusterMirror
   /** How long to wait for the units to leave and to start. Absent: no limit. */
   readonly timeoutMs?: number | undefined
-  /** Members that are unavailable already do not count against a budget. Units still leave one at a time. */
+  /** Instances that are unavailable already do not count against a budget. Units still leave one at a time. */
   readonly isForced?: boolean | undefined
 }
 

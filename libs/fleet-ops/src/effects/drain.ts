@@ -102,7 +102,7 @@ export function createDrainCheck(before: ClusterMirror, machineIds: readonly str
     const starting = [...new Set([...arrivals.starting, ...passing])]
     const isIdle = progress.stopping.length + starting.length === 0
     const isOver = isIdle && progress.leaving.length === 0
-    // A unit's companions are in other groups, so one group that waits for a failed member is enough.
+    // A unit's companions are in other groups, so one group that waits for a failed instance is enough.
     const waitsForFailed = progress.leaving.some(
       (unit) => failed.some(({ name }) => groupOf(name) === groupOf(unit)) && stepWaitsOf(steps, [unit]).length > 0,
     )

@@ -14,7 +14,7 @@ export const updateNotes = ({ applications }: ClusterFacts): readonly string[] =
     .filter(isUpdating)
     .map(({ name, wanted }) => `application ${name}: the update to revision ${wanted} is under way`)
 
-/** The states that a member or a spare goes through in a step that succeeds. */
+/** The states that an instance or a spare goes through in a step that succeeds. */
 const stepStates: readonly UnitStatusKind[] = [
   'outdated',
   'pulling',
@@ -33,7 +33,7 @@ const isInStep = ({ kind, state }: UnitHealth): boolean =>
 const isLeaving = ({ kind, state }: UnitHealth): boolean => kind === 'stray' && state?.activeState === 'deactivating'
 
 /**
- * The names of the groups that still serve, and lack at most one member, which is in a step. Broken members get their steps
+ * The names of the groups that still serve, and lack at most one instance, which is in a step. Broken instances get their steps
  * all at once, so several steps may hide an outage.
  */
 const servingGroups = (applications: readonly ApplicationStatus[]): ReadonlySet<string> =>

@@ -1,5 +1,5 @@
 import {
-  type ApplicationMember,
+  type ApplicationInstance,
   type ApplicationStatus,
   type FleetEvent,
   statusWithoutRun,
@@ -59,7 +59,7 @@ it('takes events about names that it does not know', () => {
     unit('new'),
     { kind: 'state-gone', name: 'other', machineId: 'm9' },
     { kind: 'machine-gone', machineId: 'm9' },
-    { kind: 'member-gone', application: 'shop', group: 'web@.service', unit: 'web@1.service' },
+    { kind: 'instance-gone', application: 'shop', group: 'web@.service', unit: 'web@1.service' },
     { kind: 'state', state },
     synced,
   )
@@ -74,36 +74,36 @@ it('keeps the objects of the parts that have not changed', () => {
   for (const part of ['states', 'machines', 'details'] as const) expect(next?.[part]).toBe(first?.[part])
 })
 
-it('gives an application its members in natural order, and follows one that moves', () => {
+it('gives an application its instances in natural order, and follows one that moves', () => {
   const [application, group] = ['shop', 'web@.service']
   const status: ApplicationStatus = {
     name: application,
     state: 'done',
     newest: { number: 1, atMs: 0, user: 'ann', cause: { kind: 'apply', message: 'apply' } },
     wanted: 1,
-    groups: [{ name: group, size: 2, ready: 2, steps: 0, readyTimeoutMs: 0, members: [] }],
+    groups: [{ name: group, size: 2, ready: 2, steps: 0, readyTimeoutMs: 0, instances: [] }],
   }
-  const member = (name: string, machine: string): FleetEvent => {
-    const value: ApplicationMember = {
+  const instance = (name: string, machine: string): FleetEvent => {
+    const value: ApplicationInstance = {
       unit: name,
       machine,
-      role: 'member',
+      role: 'regular',
       status: statusWithoutRun('loaded'),
       isReady: true,
     }
-    return { kind: 'member', application, group, member: value }
+    return { kind: 'instance', application, group, instance: value }
   }
   const { take } = replicaOf(
-    member('web@10', 'm1'),
+    instance('web@10', 'm1'),
     { kind: 'application', application: status },
-    member('web@2', 'm1'),
+    instance('web@2', 'm1'),
   )
   const data = take(
-    { kind: 'member-gone', application, group, unit: 'web@2', machine: 'm1' },
-    member('web@2', 'm2'),
+    { kind: 'instance-gone', application, group, unit: 'web@2', machine: 'm1' },
+    instance('web@2', 'm2'),
     synced,
   )
-  expect(data?.details.applications[0]?.groups[0]?.members).toMatchObject([
+  expect(data?.details.applications[0]?.groups[0]?.instances).toMatchObject([
     { unit: 'web@2', machine: 'm2' },
     { unit: 'web@10', machine: 'm1' },
   ])

@@ -1,6 +1,6 @@
 /** Turns the events of a watch with details into the data of a cluster. A batch counts only when it is complete, at its `synced`. */
 import type {
-  ApplicationMember,
+  ApplicationInstance,
   ApplicationStatus,
   FleetEvent,
   FleetKnownMachine,
@@ -12,7 +12,7 @@ import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { ClusterFacts } from '../health/facts.ts'
 import { compareNames } from '../text.ts'
 
-/** The facts about a cluster besides its units, their states and its machines. Applications have their members. */
+/** The facts about a cluster besides its units, their states and its machines. Applications have their instances. */
 export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
   readonly name: string
   /** The ID of the machine whose fleetd answers. */
@@ -134,25 +134,28 @@ function createCopiedMap<Value>() {
   }
 }
 
-/** Joins applications with their members, which arrive separately. Only a group that has changed is sorted again. */
+/** Joins applications with their instances, which arrive separately. Only a group that has changed is sorted again. */
 function createApplications() {
   const statuses = new Map<string, { readonly status: ApplicationStatus; joined?: ApplicationStatus | undefined }>()
   /** By application and group, and then by unit and machine. */
-  const groups = new Map<string, { readonly members: Map<string, ApplicationMember>; sorted?: Members | undefined }>()
+  const groups = new Map<
+    string,
+    { readonly instances: Map<string, ApplicationInstance>; sorted?: Instances | undefined }
+  >()
 
-  const setMember = (application: string, name: string, key: string, member?: ApplicationMember): void => {
-    const group = getOrCreate(groups, `${application}/${name}`, () => ({ members: new Map() }))
-    if (member === undefined) group.members.delete(key)
-    else group.members.set(key, member)
+  const setInstance = (application: string, name: string, key: string, instance?: ApplicationInstance): void => {
+    const group = getOrCreate(groups, `${application}/${name}`, () => ({ instances: new Map() }))
+    if (instance === undefined) group.instances.delete(key)
+    else group.instances.set(key, instance)
     group.sorted = undefined
-    if (group.members.size === 0) groups.delete(`${application}/${name}`)
+    if (group.instances.size === 0) groups.delete(`${application}/${name}`)
     const entry = statuses.get(application)
     if (entry !== undefined) entry.joined = undefined
   }
-  const membersOf = (application: string, name: string): Members => {
+  const instancesOf = (application: string, name: string): Instances => {
     const group = groups.get(`${application}/${name}`)
     if (group === undefined) return []
-    group.sorted ??= [...group.members.values()].sort(
+    group.sorted ??= [...group.instances.values()].sort(
       (one, other) => compareNames(one.unit, other.unit) || compareNames(one.machine ?? '', other.machine ?? ''),
     )
     return group.sorted
@@ -162,8 +165,9 @@ function createApplications() {
     apply(event: FleetEvent): void {
       if (event.kind === 'application') statuses.set(event.application.name, { status: event.application })
       else if (event.kind === 'application-gone') statuses.delete(event.name)
-      else if (event.kind === 'member') setMember(event.application, event.group, keyOf(event.member), event.member)
-      else if (event.kind === 'member-gone') setMember(event.application, event.group, keyOf(event))
+      else if (event.kind === 'instance')
+        setInstance(event.application, event.group, keyOf(event.instance), event.instance)
+      else if (event.kind === 'instance-gone') setInstance(event.application, event.group, keyOf(event))
     },
     /** By name. */
     list: (): readonly ApplicationStatus[] =>
@@ -171,13 +175,13 @@ function createApplications() {
         const { status } = entry
         entry.joined ??= {
           ...status,
-          groups: status.groups.map((group) => ({ ...group, members: membersOf(status.name, group.name) })),
+          groups: status.groups.map((group) => ({ ...group, instances: instancesOf(status.name, group.name) })),
         }
         return entry.joined
       }).sort((one, other) => compareNames(one.name, other.name)),
   }
 }
 
-type Members = readonly ApplicationMember[]
+type Instances = readonly ApplicationInstance[]
 
-const keyOf = ({ unit, machine }: Pick<ApplicationMember, 'unit' | 'machine'>): string => `${unit}/${machine}`
+const keyOf = ({ unit, machine }: Pick<ApplicationInstance, 'unit' | 'machine'>): string => `${unit}/${machine}`

@@ -50,8 +50,8 @@ export async function selectUnitsToRun(
   const temporary = new Set<string>()
   for (const { name } of applications.filter(({ groups }) => groups.some((group) => selected.has(group.name)))) {
     const status = await fleet.getApplication(name, signal)
-    const instances = status === 'no-such-application' ? [] : status.groups.flatMap(({ members }) => members)
-    for (const { unit, role } of instances) if (role !== 'member') temporary.add(unit)
+    const instances = status === 'no-such-application' ? [] : status.groups.flatMap(({ instances }) => instances)
+    for (const { unit, role } of instances) if (role !== 'regular') temporary.add(unit)
   }
   const stored = await fleet.listUnits(signal)
   const lasting = new Set(stored.map(({ name }) => name).filter((name) => !temporary.has(name)))

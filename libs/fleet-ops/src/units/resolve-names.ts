@@ -87,7 +87,7 @@ export async function resolveNames(
     if (kind === 'application' || (isBareName(typed) && !named.has(name))) {
       const found = await findApplication(context, kind === 'application' ? name : typed)
       if (found === undefined) return { ...argument, exists: false, units: [] }
-      const own = new Set(found.groups.flatMap((group) => [group.name, ...group.members.map(({ unit }) => unit)]))
+      const own = new Set(found.groups.flatMap((group) => [group.name, ...group.instances.map(({ unit }) => unit)]))
       return {
         kind: 'application',
         typed,

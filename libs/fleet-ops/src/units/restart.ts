@@ -20,7 +20,7 @@ export type RestartOptions = {
   readonly timeoutMs?: number | undefined
   /** Names of units to skip silently unless they are running, such as the matches of a pattern. */
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
-  /** Members that are unavailable already do not count against a budget. */
+  /** Instances that are unavailable already do not count against a budget. */
   readonly isForced?: boolean | undefined
   /** The file that failure reasons should cite. Default: the stored text. */
   readonly sourceOf?: ((unit: FleetUnit) => UnitSource) | undefined

@@ -38,6 +38,6 @@ export function createDataLossGuard(checkpointer: Checkpointer, events: Pick<Fle
   }
 }
 
-/** Whether a resubmitted unit is scheduled again, or global and active. Until then its running copy stays protected. */
+/** Whether a resubmitted unit is scheduled again, or global and active. Until then its running instance stays protected. */
 const isWantedSomewhere = (unit: RegistryUnit | undefined): boolean =>
   unit !== undefined && (unit.machine !== undefined || (unit.requirements.global && unit.targetState !== 'inactive'))

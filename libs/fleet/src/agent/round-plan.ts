@@ -10,7 +10,7 @@ import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
-import { readyMembersOf, startAfterOf } from '../registry/ready-members.ts'
+import { readyInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
@@ -192,7 +192,7 @@ function* startsWithoutClaim(
 
 const startAfterReasonKind = 'start-after'
 
-/** Starts that would run a unit whose files are not here yet, or whose `StartAfter=` names a group without a ready member. */
+/** Starts that would run a unit whose files are not here yet, or whose `StartAfter=` names a group without a ready instance. */
 function* startsWithUnreadyUnits(
   steps: readonly AgentStep[],
   { wanted, fetching, runtimes, view, ownId }: AgentRoundInput,
@@ -200,8 +200,8 @@ function* startsWithUnreadyUnits(
   const starts = steps.filter(({ kind, unit }) => kind === 'restart' || (kind === 'start' && !isUp(runtimes, unit)))
   if (starts.length === 0) return
   const started = startedAlong(view, [...wanted])
-  const hasReadyMember = (name: string): boolean => {
-    for (const { unit, state } of readyMembersOf(view, name)) {
+  const hasReadyInstance = (name: string): boolean => {
+    for (const { unit, state } of readyInstancesOf(view, name)) {
       // After a reboot, the registry still has this machine's states from before.
       const { invocationId, activeState } = runtimes.get(unit) ?? {}
       const isCurrent = invocationId === state.report?.invocation && activeState === state.activeState
@@ -217,7 +217,7 @@ function* startsWithUnreadyUnits(
     for (const name of along) {
       if (!wanted.has(name) || (name !== unit && isUp(runtimes, name))) continue
       const awaited = startAfterOf(view.units.get(name)).filter(
-        (other) => !needsThisStart(other) && !hasReadyMember(other),
+        (other) => !needsThisStart(other) && !hasReadyInstance(other),
       )
       const [about] = awaited
       if (about !== undefined) {

@@ -2,7 +2,7 @@
  * Keeps the names in a file, from which the name server answers also while fleetd or the store is away. The file is
  * written only from a complete read of the store.
  */
-import type { ZoneMember } from '@cluster/dns/internal/zone'
+import type { ZoneInstance } from '@cluster/dns/internal/zone'
 import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
 import type { NameRecord } from '@cluster/rollout'
 import { servesName } from '@cluster/rollout'
@@ -42,15 +42,17 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
     const before = await file.read()
     if (hasStoreLostData) {
       const parsed = parseStoredJson(fileSchema, before ?? '', Number.POSITIVE_INFINITY)
-      for (const [name, members] of parsed.ok ? parsed.value.names : []) kept.set(name, JSON.stringify(members))
+      for (const [name, instances] of parsed.ok ? parsed.value.names : []) kept.set(name, JSON.stringify(instances))
       hasStoreLostData = false
     }
     const current = mirror.table.names().flatMap((name) => {
       const record = mirror.table.get(name)
       kept.delete(name)
-      return record ? [[name, getOrCreate(rendered, record, () => JSON.stringify(toZoneMembers(record)))] as const] : []
+      return record
+        ? [[name, getOrCreate(rendered, record, () => JSON.stringify(toZoneInstances(record)))] as const]
+        : []
     })
-    const entries = [...current, ...kept].map(([name, members]) => `${JSON.stringify(name)}:${members}`)
+    const entries = [...current, ...kept].map(([name, instances]) => `${JSON.stringify(name)}:${instances}`)
     const text = `{"names":{${entries.join(',')}}}\n`
     if (text !== before) {
       await file.write(text)
@@ -64,10 +66,10 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
     runReconcileLoop({ trigger, round, onFailure: events.zoneNotWritten, random }, signal)
 }
 
-function toZoneMembers({ members }: NameRecord): readonly ZoneMember[] {
-  const isServing = servesName(members)
-  return members.map((member) => {
-    const { label, addresses, ports } = member
-    return { label, addresses, ports, isReady: isServing(member) }
+function toZoneInstances({ instances }: NameRecord): readonly ZoneInstance[] {
+  const isServing = servesName(instances)
+  return instances.map((instance) => {
+    const { label, addresses, ports } = instance
+    return { label, addresses, ports, isReady: isServing(instance) }
   })
 }

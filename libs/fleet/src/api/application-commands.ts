@@ -22,12 +22,12 @@ import {
   encodeRevision,
   foreignUnitRefusals,
   groupOf,
-  isMemberAffected,
+  isInstanceAffected,
   missingSecretRefusals,
   newestNumber,
   promoteApplication,
   proposeSecretChange,
-  revisionMembers,
+  revisionInstances,
   revisionSecrets,
   sha256Hex,
   sharedResourceRefusals,
@@ -42,7 +42,7 @@ import { runYielding } from '../yielding.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
 import { blobQuotaReply } from './blobs.ts'
-import { checkMemberLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
+import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -220,7 +220,7 @@ async function planCommand(
   if (!proposed.ok) return proposed
   const { proposal, refusals = [] } = proposed.value
   // A count from `scale` outlives revisions, so it can take any command over the limits.
-  const tooLarge = checkMemberLimits(proposal.revision, proposal.scale)
+  const tooLarge = checkInstanceLimits(proposal.revision, proposal.scale)
   if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
   const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
@@ -309,7 +309,7 @@ async function writeProposal(
 }
 
 const stoppedUnits = ({ groups }: Plan): readonly string[] =>
-  groups.flatMap(({ members }) => members.filter(({ isStopped }) => isStopped).map(({ unit }) => unit))
+  groups.flatMap(({ instances }) => instances.filter(({ isStopped }) => isStopped).map(({ unit }) => unit))
 
 const commitIfChanged = async (
   { registry }: ApiContext,
@@ -349,7 +349,7 @@ function textsByUnit(
 ): ReadonlyMap<string, string> {
   const units = [
     ...(revision?.groups.map((group) => ({ ...group, group })) ?? []),
-    ...revisionMembers(revision, scale).values(),
+    ...revisionInstances(revision, scale).values(),
   ]
   return new Map(units.map(({ name, text, group }) => [name, `${group.targetState} ${group.replicas} ${text}`]))
 }
@@ -368,7 +368,7 @@ function authorizePlan(call: RouteRequest, { action, group }: Command, planned: 
   )
   const affected = [
     ...all.filter((unit) => before.get(unit) !== after.get(unit)),
-    ...plan.groups.flatMap(({ members }) => members.filter(isMemberAffected).map(({ unit }) => unit)),
+    ...plan.groups.flatMap(({ instances }) => instances.filter(isInstanceAffected).map(({ unit }) => unit)),
   ]
   return authorizeUnits(call, action, view, affected.length === 0 ? all : affected)
 }

@@ -1,4 +1,4 @@
-/** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where members fit. */
+/** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where instances fit. */
 
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { unitStatusOf } from '@cluster/fleet-api/browser'
@@ -14,9 +14,9 @@ import {
 import {
   groupOf,
   instanceName,
-  isMemberAffected,
+  isInstanceAffected,
   replicaCount,
-  revisionMembers,
+  revisionInstances,
   tiedGroups,
 } from '@cluster/rollout/internal'
 import { type ExplainOptions, explain, type Planner, type Unit } from '@cluster/scheduler'
@@ -43,7 +43,7 @@ const refusedGroupsMax = 10
 export const readForeignGroups = async ({ registry }: ApiContext, name: string, signal: AbortSignal) =>
   new Map([...(await registry.applications.readGroupOwners(signal))].filter(([, owner]) => owner !== name))
 
-/** Plans a proposal against the present view. With `isForced`, a member that fits nowhere is no refusal. `group` limits the plan to one group and those tied to it. */
+/** Plans a proposal against the present view. With `isForced`, an instance that fits nowhere is no refusal. `group` limits the plan to one group and those tied to it. */
 export async function planInCluster(
   context: ApiContext,
   { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
@@ -70,11 +70,11 @@ export async function planInCluster(
   const isPlanned = ({ name }: GroupPlan) => only === undefined || tiedGroups(proposal.revision, only).includes(name)
   const plan = { ...whole, groups: whole.groups.filter(isPlanned) }
   const affected = new Set(
-    plan.groups.flatMap(({ members }) => members.filter(isMemberAffected)).map(({ unit }) => unit),
+    plan.groups.flatMap(({ instances }) => instances.filter(isInstanceAffected)).map(({ unit }) => unit),
   )
   if (plan.refusals.length > 0 || affected.size === 0) return plan
 
-  const members = revisionMembers(proposal.revision, proposal.scale)
+  const instances = revisionInstances(proposal.revision, proposal.scale)
   const withSpare = new Set(plan.groups.filter(({ spare }) => spare !== undefined).map(({ name }) => name))
   const tiedTo = (group: string) => tiedGroups(proposal.revision, group)
   const spares = proposal.revision.groups
@@ -88,11 +88,11 @@ export async function planInCluster(
   const after = await context.registry.readViewWith(
     [
       ...spares.map((spare) => ({ ...spare, targetState: 'inactive' as const })),
-      ...Array.from(members.values(), ({ name, text, group }) => ({ name, text, targetState: group.targetState })),
+      ...Array.from(instances.values(), ({ name, text, group }) => ({ name, text, targetState: group.targetState })),
     ],
     signal,
   )
-  const tooManyRules = checkRuleLimits([...members.keys()].flatMap((name) => after.units.get(name) ?? []))
+  const tooManyRules = checkRuleLimits([...instances.keys()].flatMap((name) => after.units.get(name) ?? []))
   if (tooManyRules !== undefined) return { ...plan, refusals: [tooManyRules] }
   const withoutRoom = new Set<string>()
   if (spares.length > 0) await runYielding(planViewYielding(after, context.policy), signal)
@@ -108,7 +108,7 @@ export async function planInCluster(
   )
   if (isForced) return { ...plan, groups }
 
-  // A running member is never evicted for its needs, so only a new placement shows whether greater ones fit.
+  // A running instance is never evicted for its needs, so only a new placement shows whether greater ones fit.
   const state = toSchedulerState(after)
   const isOvercommitted = createOvercommitCheck(after)
   const needsMore = (unit: Unit): boolean => affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit)
@@ -116,9 +116,9 @@ export async function planInCluster(
     unit.machine !== undefined && needsMore(unit) && isOvercommitted(unit) ? { ...unit, machine: undefined } : unit,
   )
   const planner = await runYielding(createPlannerYielding({ ...state, units }, context.policy), signal)
-  // A member that waits already, and that the proposal leaves alone, must not block the update of the others.
+  // An instance that waits already, and that the proposal leaves alone, must not block the update of the others.
   const mustFit = (unit: string): boolean =>
-    members.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
+    instances.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
   const options = { textOf: (unit: string) => after.units.get(unit)?.text, rebooting: rebootingMachines(view) }
   const refusals: Refusal[] = []
   const findRefusals = forEachYielding(groups, 16, (group) => {
@@ -151,11 +151,11 @@ function createOvercommitCheck(view: ClusterView): (unit: Unit) => boolean {
 
 /** A global unit is not scheduled, so no rule keeps it off a machine. It is refused if all its machines are too small. */
 function oversizedGlobalRefusal(
-  { members, isGlobal, source }: GroupPlan,
+  { instances, isGlobal, source }: GroupPlan,
   planner: Planner,
   needsMore: (unit: Unit) => boolean,
 ): Refusal | undefined {
-  const unit = isGlobal ? planner.unitByName(members[0]?.unit ?? '') : undefined
+  const unit = isGlobal ? planner.unitByName(instances[0]?.unit ?? '') : undefined
   if (unit === undefined || !needsMore(unit)) return undefined
   const hosts = planner.machines().filter((machine) => matchesMetadata(unit, machine))
   for (const [resource, amount] of Object.entries(unit.needs ?? {})) {
@@ -173,16 +173,16 @@ function oversizedGlobalRefusal(
   return undefined
 }
 
-/** The refusal for the members of a group that fit on no machine, with the answer of `why` for the first. */
+/** The refusal for the instances of a group that fit on no machine, with the answer of `why` for the first. */
 function noMachineRefusal(
-  { members, isGlobal, source }: GroupPlan,
+  { instances, isGlobal, source }: GroupPlan,
   planner: Planner,
   mustFit: (unit: string) => boolean,
   options: ExplainOptions,
 ): Refusal | undefined {
   const fitsNowhere = (unit: string): boolean =>
     isGlobal ? !planner.ableToRun(unit).some(({ verdict }) => verdict.kind === 'fits') : planner.isUnplaced(unit)
-  const [first, ...others] = members.map(({ unit }) => unit).filter((unit) => mustFit(unit) && fitsNowhere(unit))
+  const [first, ...others] = instances.map(({ unit }) => unit).filter((unit) => mustFit(unit) && fitsNowhere(unit))
   if (first === undefined) return undefined
   const { machines, summary } = explain(planner, first, options)
   const verdicts = Array.from(

@@ -1,6 +1,6 @@
-/** The routes that read applications, an extension of fleet's API: the list, the status of each member, and the history. */
+/** The routes that read applications, an extension of fleet's API: the list, the status of each instance, and the history. */
 
-import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
+import type { ApplicationInstance, ApplicationStatus } from '@cluster/fleet-api'
 import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import {
@@ -12,7 +12,7 @@ import {
   type RevisionRecord,
   type StoredApplication,
 } from '@cluster/rollout'
-import { changedSources, groupOf, revisionMembers, wantedRecord, wantedRevision } from '@cluster/rollout/internal'
+import { changedSources, groupOf, revisionInstances, wantedRecord, wantedRevision } from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
@@ -38,14 +38,14 @@ export async function describeApplications(
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
     await nextTurn()
-    listed.push(withoutMembers(await runYielding(describeApplication(stored, application, view, nowMs()), signal)))
+    listed.push(withoutInstances(await runYielding(describeApplication(stored, application, view, nowMs()), signal)))
   }
   return listed
 }
 
-export const withoutMembers = (status: ApplicationStatus): ApplicationStatus => ({
+export const withoutInstances = (status: ApplicationStatus): ApplicationStatus => ({
   ...status,
-  groups: status.groups.map((group) => ({ ...group, members: [] })),
+  groups: status.groups.map((group) => ({ ...group, instances: [] })),
 })
 
 export const getApplication: RouteHandler<'getApplication'> = async (
@@ -83,8 +83,8 @@ const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<R
 /** The entries of `records.owner` by application, so that many applications need only one pass over all units. */
 const ownedByOwners = new WeakMap<object, ReadonlyMap<string, readonly (readonly [string, string])[]>>()
 
-/** Members, and groups, that are described between two yields. */
-const [membersPerYield, groupsPerYield] = [256, 32]
+/** Instances, and groups, that are described between two yields. */
+const [instancesPerYield, groupsPerYield] = [256, 32]
 
 export function* describeApplication(
   stored: StoredApplication,
@@ -98,14 +98,14 @@ export function* describeApplication(
   )
   const wanted = wantedRecord(application)?.number ?? newest.number
   const revision = state === 'destroying' ? undefined : wantedRevision(stored)
-  const members = revisionMembers(revision, scale)
+  const instances = revisionInstances(revision, scale)
   const { owner: owners } = view.records
   const owned = getOrCreate(ownedByOwners, owners, () => groupBy(owners, ([, owner]) => owner)).get(stored.name) ?? []
   const unitsByGroup = new Map<string, string[]>()
   const add = (unit: string) => getOrCreate(unitsByGroup, groupOf(unit), () => []).push(unit)
-  yield* forEachYielding(members.keys(), membersPerYield, add)
-  yield* forEachYielding(owned, membersPerYield, ([unit]) => {
-    if (!members.has(unit) && view.units.has(unit) && !parseFleetName(unit)?.isTemplate) add(unit)
+  yield* forEachYielding(instances.keys(), instancesPerYield, add)
+  yield* forEachYielding(owned, instancesPerYield, ([unit]) => {
+    if (!instances.has(unit) && view.units.has(unit) && !parseFleetName(unit)?.isTemplate) add(unit)
   })
   const wantedGroups = groupsOf(revision)
   const spares = new Set([...unitsByGroup.keys()].flatMap((name) => view.records.steps.get(name)?.standIns ?? []))
@@ -116,18 +116,20 @@ export function* describeApplication(
     const isGlobal = unitsByGroup.get(name)?.some((unit) => view.units.get(unit)?.requirements.global) ?? false
     const revisionOf = revisionsByHash(stored, name, wanted)
     const describeUnit = (unit: string) =>
-      memberStates(view, unit, group?.targetState).map(
-        ({ hash, ...member }): ApplicationMember => ({
-          ...member,
+      instanceStates(view, unit, group?.targetState).map(
+        ({ hash, ...instance }): ApplicationInstance => ({
+          ...instance,
           unit,
-          role: members.has(unit) ? 'member' : spares.has(unit) ? 'spare' : 'leaving',
+          role: instances.has(unit) ? 'regular' : spares.has(unit) ? 'spare' : 'leaving',
           revision: revisionOf.get(hash ?? ''),
-          step: steps.find((step) => step.unit === unit && (!isGlobal || step.machine === member.machine))?.kind,
+          step: steps.find((step) => step.unit === unit && (!isGlobal || step.machine === instance.machine))?.kind,
         }),
       )
-    const listed: ApplicationMember[] = []
-    yield* forEachYielding(unitsByGroup.get(name) ?? [], membersPerYield, (unit) => listed.push(...describeUnit(unit)))
-    const own = listed.filter(({ role }) => role === 'member')
+    const listed: ApplicationInstance[] = []
+    yield* forEachYielding(unitsByGroup.get(name) ?? [], instancesPerYield, (unit) =>
+      listed.push(...describeUnit(unit)),
+    )
+    const own = listed.filter(({ role }) => role === 'regular')
     const ready = own.filter(({ isReady }) => isReady).length
     return {
       name,
@@ -139,7 +141,7 @@ export function* describeApplication(
       steps: steps.length,
       waitsFor: waitsFor && described(waitsFor, describeWait, view),
       readyTimeoutMs,
-      members: listed,
+      instances: listed,
     }
   }
   const groups: ApplicationStatus['groups'][number][] = []
@@ -147,7 +149,7 @@ export function* describeApplication(
   for (const name of new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])) {
     const group = yield* describeGroup(name)
     groups.push(group)
-    weight += 1 / groupsPerYield + group.members.length / membersPerYield
+    weight += 1 / groupsPerYield + group.instances.length / instancesPerYield
     if (weight < 1) continue
     weight = 0
     yield
@@ -160,13 +162,13 @@ export function* describeApplication(
 function isStuck({ state, newest, groups }: ApplicationStatus, { states }: ClusterView, nowMs: number): boolean {
   if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
     return false
-  return groups.every(({ steps, waitsFor, readyTimeoutMs, members }) => {
-    const isBusy = ({ unit, machine = '', status, role }: ApplicationMember): boolean =>
+  return groups.every(({ steps, waitsFor, readyTimeoutMs, instances }) => {
+    const isBusy = ({ unit, machine = '', status, role }: ApplicationInstance): boolean =>
       status.kind === 'pulling' ||
       (role === 'spare' && !status.isReady && status.endedBy === undefined && machine !== '') ||
       (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
-    return hasWaited && !members.some(isBusy)
+    return hasWaited && !instances.some(isBusy)
   })
 }
 
@@ -193,16 +195,16 @@ function revisionsByHash({ application, revisions }: StoredApplication, name: st
   return byHash
 }
 
-type MemberState = Pick<ApplicationMember, 'machine' | 'status' | 'isReady'> & {
+type InstanceState = Pick<ApplicationInstance, 'machine' | 'status' | 'isReady'> & {
   readonly hash?: string | undefined
 }
 
 /** The state of a unit; of a global unit, one for each machine that has it. */
-function memberStates(
+function instanceStates(
   view: ClusterView,
   name: string,
   wanted: RevisionGroup['targetState'] | undefined,
-): readonly MemberState[] {
+): readonly InstanceState[] {
   const unit = view.units.get(name)
   if (unit === undefined) {
     const text = view.unreadableUnits.get(name)?.problem

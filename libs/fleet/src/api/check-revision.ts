@@ -1,7 +1,7 @@
 /** Validates a revision that a client has sent. fleetctl makes no invalid one, but the API trusts no client. */
 import {
   type FileEntry,
-  groupMembers,
+  groupInstances,
   type Proposal,
   type Refusal,
   type Revision,
@@ -15,7 +15,7 @@ import type { RegistryUnit } from '../registry/cluster-view.ts'
 import type { YieldingComputation } from '../yielding.ts'
 import { validateUnitContent } from './unit-request.ts'
 
-const membersMax = 10_000
+const instancesMax = 10_000
 const rulesMax = { unit: 1000, total: 100_000 } as const
 const globsMax = 1000
 /** A longer glob counts as several. */
@@ -26,13 +26,13 @@ const checkedLengthPerYield = 4096
 const invalid = (text: string, hint: string, source?: string): Refusal => ({ kind: 'invalid', text, hint, source })
 const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
 
-/** Refuses more members, or more text in all of them, than the API and the leader can parse. `scale` has counts by group. */
-export function checkMemberLimits({ groups }: Revision, scale: Proposal['scale'] = {}): Refusal | undefined {
+/** Refuses more instances, or more text in all of them, than the API and the leader can parse. `scale` has counts by group. */
+export function checkInstanceLimits({ groups }: Revision, scale: Proposal['scale'] = {}): Refusal | undefined {
   const countOf = ({ name, replicas, instances = [] }: RevisionGroup): number =>
     (replicas === undefined ? 1 : (scale[name] ?? replicas)) + instances.length
-  const members = groups.reduce((sum, group) => sum + countOf(group), 0)
-  if (members > membersMax)
-    return invalid(`${members} units are more than ${membersMax}`, 'use fewer instances, or split the application')
+  const instances = groups.reduce((sum, group) => sum + countOf(group), 0)
+  if (instances > instancesMax)
+    return invalid(`${instances} units are more than ${instancesMax}`, 'use fewer instances, or split the application')
   const { totalBytesMax } = revisionLimits
   if (groups.reduce((sum, group) => sum + group.text.length * countOf(group), 0) <= totalBytesMax) return undefined
   return invalid(
@@ -42,14 +42,14 @@ export function checkMemberLimits({ groups }: Revision, scale: Proposal['scale']
 }
 
 /** Refuses more placement rules than the scheduler can index. It may test each glob with wildcards against every unit. */
-export function checkRuleLimits(members: readonly RegistryUnit[]): Refusal | undefined {
+export function checkRuleLimits(instances: readonly RegistryUnit[]): Refusal | undefined {
   const tooMany = (subject: string, count: number, limit: number): Refusal =>
     invalid(
       `${subject} ${count} values of Conflicts=, Replaces=, MachineOf=, MachineMetadata= and Port=, and at most ${limit} are allowed`,
       'use one pattern for several names, or fewer instances',
     )
   let total = 0
-  for (const { name, requirements, settings } of members) {
+  for (const { name, requirements, settings } of instances) {
     const { conflicts, replaces, machineOf, metadata } = requirements
     const lists = [conflicts, replaces, machineOf, ...metadata.values(), settings?.ports ?? []]
     const count = lists.reduce((sum, { length }) => sum + length, 0)
@@ -57,7 +57,7 @@ export function checkRuleLimits(members: readonly RegistryUnit[]): Refusal | und
     total += count
   }
   if (total > rulesMax.total) return tooMany('all instances have', total, rulesMax.total)
-  const globs = new Set(members.flatMap(({ requirements: { conflicts, replaces } }) => [...conflicts, ...replaces]))
+  const globs = new Set(instances.flatMap(({ requirements: { conflicts, replaces } }) => [...conflicts, ...replaces]))
   const count = [...globs].reduce(
     (sum, glob) => sum + (/[*?[\\]/.test(glob) ? Math.ceil(glob.length / globLength) : 0),
     0,
@@ -72,7 +72,7 @@ export function checkRuleLimits(members: readonly RegistryUnit[]): Refusal | und
 /** The faults of a revision: invalid units, and exceeded size limits. Pure. */
 export function* checkRevisionUnits(revision: Revision): YieldingComputation<readonly Refusal[]> {
   const { groups } = revision
-  const tooLarge = checkMemberLimits(revision)
+  const tooLarge = checkInstanceLimits(revision)
   if (tooLarge !== undefined) return [tooLarge]
   const [sizeBytes, { fileBytesMax }] = [encodeRevision(revision).length, revisionLimits]
   if (sizeBytes > fileBytesMax) {
@@ -101,19 +101,19 @@ function* checkGroup(
   if (!isTemplate && (replicas !== undefined || instances.length > 0)) return refuse('only a template has instances')
   // The longest name that `scale` can make stands for all numbered instances.
   const numbered = isTemplate ? [{ name: instanceName(name, 9999), text: group.text }] : []
-  for (const member of [...numbered, ...groupMembers({ ...group, replicas: undefined }, {})]) {
-    progress.checkedLength += member.name.length + member.text.length
+  for (const instance of [...numbered, ...groupInstances({ ...group, replicas: undefined }, {})]) {
+    progress.checkedLength += instance.name.length + instance.text.length
     if (progress.checkedLength > checkedLengthPerYield) {
       progress.checkedLength = 0
       yield
     }
-    if (groupOf(member.name) !== name || (isTemplate && member.name === name))
-      return refuse(`${member.name} is no instance`)
-    const checked = checkUnit(member.name, [{ path: name, text: member.text }])
+    if (groupOf(instance.name) !== name || (isTemplate && instance.name === name))
+      return refuse(`${instance.name} is no instance`)
+    const checked = checkUnit(instance.name, [{ path: name, text: instance.text }])
     if (!checked.ok) return refuse(checked.error.message, checked.error.remedy)
-    const storable = validateUnitContent(member.name, readOptionsOrEmpty(member.text))
+    const storable = validateUnitContent(instance.name, readOptionsOrEmpty(instance.text))
     if (!storable.ok) return refuse(storable.error.message)
-    const settings = readFleetSettings(member.name, checked.value.options)
+    const settings = readFleetSettings(instance.name, checked.value.options)
     if (settings.replicas !== undefined) return refuse('Replicas= belongs in "replicas", not in the text')
     if (settings.files.length > 0 && settings.fileSet === undefined) return refuse('it has File=, but no FileSet=')
     if (checked.value.requirements.global && replicas !== undefined) return refuse('a global unit has no Replicas=')

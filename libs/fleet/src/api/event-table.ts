@@ -67,10 +67,10 @@ function keyOf(event: ServerEvent): string {
       return `application/${event.application.name}`
     case 'application-gone':
       return `application/${event.name}`
-    case 'member':
-      return `member/${event.application}/${event.member.unit}/${event.member.machine}`
-    case 'member-gone':
-      return `member/${event.application}/${event.unit}/${event.machine}`
+    case 'instance':
+      return `instance/${event.application}/${event.instance.unit}/${event.instance.machine}`
+    case 'instance-gone':
+      return `instance/${event.application}/${event.unit}/${event.machine}`
     default:
       return event.kind
   }

@@ -10,15 +10,15 @@ import { type ErrorReply, errorReply } from './reply.ts'
 export const listNames: RouteHandler<'listNames'> = async ({ registry }, { signal }) => {
   const table = await registry.names.readAll(signal)
   return table.names().map((name) => {
-    const { groups = [], members = [], ...record } = table.get(name) ?? {}
-    const isServing = servesName(members)
+    const { groups = [], instances = [], ...record } = table.get(name) ?? {}
+    const isServing = servesName(instances)
     return {
       name: `${name}.${clusterDomain}`,
       groups,
       ...record,
-      members: members.map((member) => {
-        const { machine: machineId, ...fields } = member
-        return { ...fields, machineId, isServing: isServing(member) }
+      instances: instances.map((instance) => {
+        const { machine: machineId, ...fields } = instance
+        return { ...fields, machineId, isServing: isServing(instance) }
       }),
     }
   })

@@ -84,25 +84,25 @@ function plannerWithout(view: ClusterView, policy: Policy, group: readonly strin
   )
   return {
     planner: createPlanner({ ...state, units }, policy),
-    members: state.units.filter(({ name }) => group.includes(name)).map(free),
+    instances: state.units.filter(({ name }) => group.includes(name)).map(free),
   }
 }
 
 /** The machine other than `from` on which most of the unit's companions would run with it, if all were started. */
 function findNewHome(view: ClusterView, policy: Policy, name: string, from: string, to: string | undefined) {
   const group = [name, ...companionsOf(view, name)]
-  const { planner, members } = plannerWithout(view, policy, group)
+  const { planner, instances } = plannerWithout(view, policy, group)
   let best: { readonly machine: string; readonly placed: number } | undefined
   for (const candidate of to === undefined ? [undefined, ...view.machines.keys()] : [to]) {
     const constraints = { move: { from, to: candidate } }
-    const changes = members.map(
+    const changes = instances.map(
       (unit): ClusterChange => ({ kind: 'put-unit', unit: { ...unit, targetState: 'launched', constraints } }),
     )
     const moves = planner.attempt(changes).moves.filter(({ unit }) => group.includes(unit))
     const machine = moves.find(({ unit }) => unit === name)?.to
     if (machine === undefined || machine === from || (candidate !== undefined && machine !== candidate)) continue
     if (moves.length > (best?.placed ?? 0)) best = { machine, placed: moves.length }
-    if (moves.length === members.length) break
+    if (moves.length === instances.length) break
   }
   return best?.machine
 }

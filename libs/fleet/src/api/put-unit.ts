@@ -20,7 +20,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeUnitSubmit, refuseMember } from './units.ts'
+import { authorizeUnitSubmit, refuseOwnedUnit } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -112,7 +112,7 @@ async function writeUnit(
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
   const refusal =
-    (await refuseMember(registry, name, stored, signal)) ??
+    (await refuseOwnedUnit(registry, name, stored, signal)) ??
     refuseApplyOnlyKey(options) ??
     (await refuseTakenName(context, { name, options }, signal))
   if (refusal !== undefined) return err(refusal)

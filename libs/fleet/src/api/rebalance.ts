@@ -107,7 +107,7 @@ function createObjections(view: ClusterView): (unit: string) => string | undefin
   }
   const isUnready = (unit: RegistryUnit): boolean =>
     unit.targetState === 'launched' && !['ready', 'succeeded'].includes(runOn(unit)?.status ?? '')
-  /** The first member of each group that uses up its budget. A move in such a group could wait for ever. */
+  /** The first instance of each group that uses up its budget. A move in such a group could wait for ever. */
   const unavailable = new Map<string, string>()
   for (const unit of units.values()) {
     if (unit.settings?.hasBudget && isUnready(unit) && runOn(unit)?.status !== 'stopped')

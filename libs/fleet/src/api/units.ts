@@ -65,7 +65,7 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return unitNotFoundReply()
   const denial = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
-  const refusal = denial ?? (await refuseMember(registry, name, stored, signal))
+  const refusal = denial ?? (await refuseOwnedUnit(registry, name, stored, signal))
   if (refusal !== undefined) return refusal
   noteRequest('unit', name, 'destroy')
   // A new unit of this name must not inherit the request.
@@ -75,12 +75,12 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
 }
 
 /**
- * Refuses to destroy or replace a member of an application, and to create an instance of one of its templates. The
+ * Refuses to destroy or replace a unit of an application, and to create an instance of one of its templates. The
  * leader would undo it.
  *
  * @param stored the view of the unit; `undefined` if it does not exist
  */
-export async function refuseMember(
+export async function refuseOwnedUnit(
   { applications }: Registry,
   name: string,
   stored: ClusterView | undefined,

@@ -8,7 +8,7 @@ import type { StoredApplication } from '@cluster/rollout'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
 import type { YieldingComputation } from '../yielding.ts'
-import { describeApplication, withoutMembers } from './application-status.ts'
+import { describeApplication, withoutInstances } from './application-status.ts'
 import { knownMachines } from './inventory.ts'
 import { toFleetUnitState } from './states.ts'
 import { toHomes, toSteps } from './steps.ts'
@@ -133,13 +133,13 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
   function* emitApplication({ view, nowMs, applications }: ViewEventsInput, name: string): YieldingComputation<void> {
     const stored = applications.get(name)
     const status = stored?.application && (yield* describeApplication(stored, stored.application, view, nowMs))
-    const [before, after] = [membersOf(statuses.get(name)), membersOf(status)]
+    const [before, after] = [instancesOf(statuses.get(name)), instancesOf(status)]
     setOrDelete(statuses, name, status)
-    emit(status ? { kind: 'application', application: withoutMembers(status) } : { kind: 'application-gone', name })
-    for (const [key, { group, member }] of before)
-      if (!after.has(key)) emit({ kind: 'member-gone', application: name, group, ...member })
-    for (const { group, member } of after.values()) {
-      emit({ kind: 'member', application: name, group, member })
+    emit(status ? { kind: 'application', application: withoutInstances(status) } : { kind: 'application-gone', name })
+    for (const [key, { group, instance }] of before)
+      if (!after.has(key)) emit({ kind: 'instance-gone', application: name, group, ...instance })
+    for (const { group, instance } of after.values()) {
+      emit({ kind: 'instance', application: name, group, instance })
       yield* pause()
     }
   }
@@ -223,9 +223,9 @@ function unitsOnMachines({ units, states }: ClusterView, machines: ReadonlySet<s
   ]
 }
 
-const membersOf = (status: ApplicationStatus | undefined) =>
+const instancesOf = (status: ApplicationStatus | undefined) =>
   new Map(
-    status?.groups.flatMap(({ name: group, members }) =>
-      members.map((member) => [`${member.unit}/${member.machine}`, { group, member }] as const),
+    status?.groups.flatMap(({ name: group, instances }) =>
+      instances.map((instance) => [`${instance.unit}/${instance.machine}`, { group, instance }] as const),
     ),
   )

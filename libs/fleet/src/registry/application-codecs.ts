@@ -81,7 +81,7 @@ export const groupSteps = jsonCodec<GroupSteps>(
     recoveries: v.optional(
       v.array(
         v.object({
-          member: v.string(),
+          instance: v.string(),
           hash: v.string(),
           attempts: count,
           restartedOn: optionalText,

@@ -379,7 +379,7 @@ export function decodeLease(value: string): EngineLease {
 /** Marks a machine as unschedulable. With `drain`, its units also move away if they fit elsewhere. Not in fleet. */
 export type Cordon = {
   readonly drain: boolean
-  /** `drain --force`: members that are unavailable already do not count against a budget. */
+  /** `drain --force`: instances that are unavailable already do not count against a budget. */
   readonly isForced?: true | undefined
   /** The user who asked for it, and when. An agent can write its own cordon, so neither is evidence. */
   readonly by?: string | undefined

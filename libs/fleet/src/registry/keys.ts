@@ -386,7 +386,7 @@ export const registryKeys = {
   blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */
   eventLog: { kind: 'event-log', path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
-  /** The members of a DNS name: see `name-store.ts`. It has no TTL, so that an outage empties no name. */
+  /** The instances of a DNS name: see `name-store.ts`. It has no TTL, so that an outage empties no name. */
   namePage: { kind: 'name-page', path: '-data/names/{page}', codec: namePageCodec, writers: ['engine'] },
   /** The size of a blob, or a mark that it is being written or deleted: see `blobs.ts`. */
   blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },

@@ -7,7 +7,7 @@ const schema: v.GenericSchema<unknown, NameRecord> = v.object({
   groups: v.array(v.string()),
   application: v.optional(v.string()),
   conflicts: v.optional(v.array(v.string())),
-  members: v.array(
+  instances: v.array(
     v.object({
       label: v.pipe(v.string(), v.regex(/^[a-z\d-]{1,63}$/)),
       unit: v.string(),

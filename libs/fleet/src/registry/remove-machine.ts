@@ -189,7 +189,7 @@ async function shortenClaims(
     if (claim.kind !== 'claim' || claim.machine !== machine) continue
     const text = await readUnitText(kv, keyspace, claim.unit, signal)
     const rules = text === undefined ? undefined : readAtMostOneFromText(claim.unit, text)
-    // The stop timeout of a destroyed unit is unknown, and its old copy may still run.
+    // The stop timeout of a destroyed unit is unknown, and its old instance may still run.
     const limit = rules === undefined ? claimSecondsMax : claimTtlSeconds(fencingTimeoutMs, rules.graceMs)
     if (ttlSeconds > limit) await kv.put(key, value, { onlyIf: { kind: 'value', value }, ttlSeconds: limit, signal })
     remaining.push({ unit: claim.unit, ttlSeconds: Math.min(ttlSeconds, limit) })

@@ -171,12 +171,12 @@ function toGroups(
   problems: SourceProblem[],
 ): readonly RevisionGroup[] {
   const loadOnly = findLoadOnlyUnits(drafts, drafts.find(({ path }) => path === only)?.name)
-  const members = groupBy(
+  const instances = groupBy(
     sortedBy(drafts, ({ name }) => name),
     ({ name }) => groupOf(name),
   )
   const ownInstancesOf = (group: string): Instances => {
-    const all = members.get(group) ?? []
+    const all = instances.get(group) ?? []
     const template = all.find(({ name }) => name === group)
     return {
       replicas: template && readFleetSettings(group, template.options).replicas,
@@ -184,7 +184,7 @@ function toGroups(
     }
   }
   const hasAny = ({ replicas, named }: Instances): boolean => replicas !== undefined || named.length > 0
-  return sortedBy(members, ([name]) => name).flatMap(([name, all]) => {
+  return sortedBy(instances, ([name]) => name).flatMap(([name, all]) => {
     const main = all.find((draft) => draft.name === name) ?? all[0]
     if (main === undefined) return []
     // A template without instances of its own, such as a sidekick or the service of a timer, gets those of its peer.

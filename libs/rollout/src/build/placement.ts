@@ -47,9 +47,9 @@ type Groups = ReadonlyMap<string, Draft>
 
 export function placeDrafts(given: readonly Draft[], context: PlacementContext): readonly PlacedDraft[] {
   const drafts = inlineInstanceResources(given)
-  const members = groupBy(drafts, ({ name }) => groupOf(name))
+  const instances = groupBy(drafts, ({ name }) => groupOf(name))
   const groups: Groups = new Map(
-    Array.from(members, ([name, all]) => {
+    Array.from(instances, ([name, all]) => {
       const main = all.find((each) => each.name === name) ?? all.reduce((first) => first)
       return [name, { ...main, name, needs: all.flatMap(({ needs }) => needs) }]
     }),
@@ -61,7 +61,7 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
     ...findCompanions(groups, global).flatMap((tied) => placeTogether(tied, groups, withData, context)),
   ]
   return placed.flatMap(({ name, lines, sticky, ...facts }) =>
-    (members.get(name) ?? []).map((draft): PlacedDraft => {
+    (instances.get(name) ?? []).map((draft): PlacedDraft => {
       // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
       const isOwn = draft.name !== name && !global.has(name) && (sticky.length === 0 || hasFleetKey(draft, 'Sticky'))
       if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
@@ -77,7 +77,7 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
   )
 }
 
-/** The facts of a group, and the lines that all its members get. */
+/** The facts of a group, and the lines that all its instances get. */
 type GroupPlacement = Omit<PlacedDraft, keyof Draft> & {
   readonly name: string
   readonly lines: readonly string[]

@@ -3,7 +3,7 @@ import { createFakeCluster, group } from '../../test/fake-cluster.ts'
 import type { StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
 import { admitSteps } from './admission.ts'
-import { observeMembers } from './members.ts'
+import { observeInstances } from './instances.ts'
 import type { Observation, ObservedMachine, Run } from './observation.ts'
 
 type Facts = {
@@ -41,13 +41,18 @@ function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], plann
   }
   const plannedSteps = new Map(planned && [['db.service', planned]])
   const round = { cluster, timers: new Map(), nowMs: 0, wallMs: 0, plannedSteps }
-  const members = [...observeMembers(round, 'web@.service')]
-  const spares = hasSpare ? members.splice(2) : []
-  const candidates = members.slice(0, 2).map((member) => {
-    const step: Step = { kind: 'restart', unit: member.unit.name, machine: member.machine, cause: { kind: 'restart' } }
-    return { member, step, isForced }
+  const instances = [...observeInstances(round, 'web@.service')]
+  const spares = hasSpare ? instances.splice(2) : []
+  const candidates = instances.slice(0, 2).map((instance) => {
+    const step: Step = {
+      kind: 'restart',
+      unit: instance.unit.name,
+      machine: instance.machine,
+      cause: { kind: 'restart' },
+    }
+    return { instance, step, isForced }
   })
-  const input = { group: 'web@.service', members, steps: [], spares, spareWait }
+  const input = { group: 'web@.service', instances, steps: [], spares, spareWait }
   return admitSteps(round, input, candidates).admitted.map(({ step }) => step)
 }
 
@@ -55,7 +60,7 @@ const interrupting = (unit: string, kind: Step['kind'] = 'restart'): readonly St
   { kind, unit: 'db.service', interrupts: [unit], cause: { kind: 'restart' } },
 ]
 
-describe('another member', () => {
+describe('another instance', () => {
   it.each<[string, Facts]>([
     ['is not ready', { run: { status: 'unready' } }],
     ['is about to restart', { run: { isOutdated: true } }],
@@ -85,19 +90,19 @@ describe('another member', () => {
 describe('a spare', () => {
   const spare = { budget: '0', hasSpare: true }
 
-  it('stands in for one member', () => expect(admit(spare)).toHaveLength(1))
+  it('stands in for one instance', () => expect(admit(spare)).toHaveLength(1))
 
   it.each<[string, Facts]>([
     ['it has not passed', { run: { status: 'unready' } }],
     ['its machine is cleared for a reboot', { machine: { isRebooting: true } }],
     ['a step interrupts it', { stored: interrupting('web@3.service') }],
-  ])('stands in for no member while %s', (_, facts) => expect(admit({ ...spare, ...facts })).toEqual([]))
+  ])('stands in for no instance while %s', (_, facts) => expect(admit({ ...spare, ...facts })).toEqual([]))
 
   it('is awaited although the budget allows a step', () =>
     expect(admit({ spareWait: { kind: 'spare-starting' } })).toEqual([]))
 })
 
-it('a member that moves with another unit takes no step of its own', () =>
+it('an instance that moves with another unit takes no step of its own', () =>
   expect(admit({ budget: '3', stored: interrupting('web@1.service', 'move') })).toMatchObject([
     { unit: 'web@2.service' },
   ]))

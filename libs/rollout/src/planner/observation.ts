@@ -54,7 +54,7 @@ export type ObservedMachine = {
   readonly apiMetadata?: Readonly<Record<string, string>> | undefined
   /** Why it is `draining`. Default `drain`. */
   readonly drainCause?: 'drain' | 'reboot' | undefined
-  /** It is cleared for a reboot, so its members may go down at any moment. */
+  /** It is cleared for a reboot, so its instances may go down at any moment. */
   readonly isRebooting?: boolean | undefined
   /** `drain --force`, `reboot --force`. */
   readonly isDrainForced?: boolean | undefined

@@ -3,7 +3,7 @@ import { getOrCreate } from '@cluster/prelude/internal'
 import { readRequirements, triggeredUnitName } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Revision, RevisionGroup } from '../revision.ts'
-import { groupMembers, tiedGroups } from '../revision-members.ts'
+import { groupInstances, tiedGroups } from '../revision-instances.ts'
 import { groupOf } from '../steps.ts'
 import { type GroupOrder, orderGroups } from './group-order.ts'
 import type { UnitText } from './observation.ts'
@@ -13,7 +13,7 @@ import { parseUnitText } from './unit-text.ts'
 export type GroupSpec = Pick<RevisionGroup, 'name' | 'targetState' | 'replicas'> & {
   /** The text of the single unit or of the template. */
   readonly text: UnitText
-  readonly members: ReadonlyMap<string, UnitText>
+  readonly instances: ReadonlyMap<string, UnitText>
   /** Another group cannot start until this one is loaded beside it: it names it in `MachineOf=`, or triggers it. */
   readonly isAnchor: boolean
   /** The other templates that are tied to this one instance by instance. */
@@ -31,7 +31,7 @@ export function parseRevision(revision: Revision, scale: Application['scale']): 
   const texts = new Map<string, UnitText>()
   const textOf = (source: string): UnitText => getOrCreate(texts, source, () => parseUnitText(source))
   const files = revision.groups.flatMap((group) =>
-    groupMembers({ ...group, replicas: group.replicas === undefined ? undefined : 1 }, {}).map(({ name, text }) => ({
+    groupInstances({ ...group, replicas: group.replicas === undefined ? undefined : 1 }, {}).map(({ name, text }) => ({
       name,
       ...textOf(text),
     })),
@@ -50,7 +50,7 @@ export function parseRevision(revision: Revision, scale: Application['scale']): 
       targetState: group.targetState,
       replicas: group.replicas,
       text: textOf(group.text),
-      members: new Map(groupMembers(group, scale).map(({ name, text }) => [name, textOf(text)])),
+      instances: new Map(groupInstances(group, scale).map(({ name, text }) => [name, textOf(text)])),
       isAnchor: anchors.has(group.name),
       tied: tiedGroups(revision, group.name).filter((other) => other !== group.name),
     }),

@@ -71,7 +71,7 @@ export function planApplication(
     if (context.isRollback && goal !== undefined && isJob(goal.text)) return undefined
     return [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
   }
-  // These writes change which members count, so budgets are spent only after them.
+  // These writes change which instances count, so budgets are spent only after them.
   const preparations = groups.flatMap((group) => prepareGroup(round, context, group, blockerOf(group)))
   if (preparations.length > 0) return only(...preparations)
 
@@ -172,7 +172,7 @@ function mayRollBack({ revisions, good = 0 }: Application, contents: Contents, g
 const namesOf = ({ name, goal, good, failed }: GroupSpecs): ReadonlySet<string> =>
   new Set([
     name,
-    ...(goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.members.keys() ?? [])]),
+    ...(goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])]),
   ])
 
 /** The first application that claims a name keeps it for as long as it exists. The other leaves the whole group alone. */
@@ -185,7 +185,7 @@ function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs)
   return []
 }
 
-/** Claims the name of the group, and takes over the members that exist. A failed update takes nothing more. */
+/** Claims the name of the group, and takes over the instances that exist. A failed update takes nothing more. */
 function claimUnits({ cluster }: Round, application: string, group: GroupProgress): readonly Write[] {
   const names = group.goal === undefined && group.good === undefined ? [] : [...namesOf(group)]
   return names
@@ -193,16 +193,16 @@ function claimUnits({ cluster }: Round, application: string, group: GroupProgres
     .map((unit) => ({ kind: 'owner', unit, before: cluster.owner(unit), after: application }))
 }
 
-/** Notes what the update finds when it begins. A member that an operator stops from now on stays stopped. */
+/** Notes what the update finds when it begins. An instance that an operator stops from now on stays stopped. */
 function begin(
   { cluster }: Round,
   name: string,
   application: Application,
   groups: readonly GroupProgress[],
 ): Application {
-  const unitsToStart = groups.flatMap(({ goal, members }) => {
-    const idle = new Set(members.filter(needsStart).map(({ unit }) => unit.name))
-    return [...(goal?.members.keys() ?? [])].filter((unitName) => {
+  const unitsToStart = groups.flatMap(({ goal, instances }) => {
+    const idle = new Set(instances.filter(needsStart).map(({ unit }) => unit.name))
+    return [...(goal?.instances.keys() ?? [])].filter((unitName) => {
       const unit = cluster.unit(unitName)
       return unit === undefined
         ? goal?.isAnchor && goal.targetState === 'launched'
@@ -211,9 +211,9 @@ function begin(
   })
   const takenOver = groups
     .filter(
-      ({ good, members, memberNames }) =>
+      ({ good, instances, instanceNames }) =>
         good === undefined &&
-        members.some(({ unit }) => memberNames.has(unit.name) && cluster.owner(unit.name) !== name),
+        instances.some(({ unit }) => instanceNames.has(unit.name) && cluster.owner(unit.name) !== name),
     )
     .map((group) => group.name)
   return { ...(takenOver.length === 0 ? application : withLastRecord(application, { takenOver })), unitsToStart }
@@ -232,7 +232,7 @@ function fail(application: Application, contents: Contents, group: string, failu
     ({ name, targetState }) => last.groups.get(name)?.targetState !== targetState,
   )
   const unitsToStart = [
-    ...new Set([...(application.unitsToStart ?? []), ...changed.flatMap(({ members }) => [...members.keys()])]),
+    ...new Set([...(application.unitsToStart ?? []), ...changed.flatMap(({ instances }) => [...instances.keys()])]),
   ]
   return { ...withLastRecord(application, { failure }), state: 'rolling-back', unitsToStart }
 }

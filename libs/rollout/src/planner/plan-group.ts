@@ -7,7 +7,7 @@ import { factKey } from '../facts/fact.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { type GroupSteps, groupOf, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
-import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
+import { type Instance, isDown, keepTimers, observeInstances } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
 import { cannotMove, leaveCandidates, planMoveRequests } from './requested-steps.ts'
@@ -17,28 +17,28 @@ import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 
 /** What an application adds to the planning of its group. */
 export type GroupDemands = {
-  /** The members without the instances above the count. */
-  readonly members: readonly Member[]
-  readonly surplus: readonly Member[]
+  /** The instances, without those above the count. */
+  readonly instances: readonly Instance[]
+  readonly surplus: readonly Instance[]
   /** The instances above the count that must stay for now, and so have to leave a draining machine. */
-  readonly retained: readonly Member[]
+  readonly retained: readonly Instance[]
   /** The templates of which a spare has an instance beside it. */
   readonly tied?: readonly string[] | undefined
   readonly surplusOf?: AdmissionInput['surplusOf']
-  /** The text that a member is being updated to. */
-  readonly goalOf: (member: Member) => UnitText | undefined
+  /** The text that an instance is being updated to. */
+  readonly goalOf: (instance: Instance) => UnitText | undefined
   readonly candidates: readonly Candidate[]
-  /** Whether a failure of the member fails the update, instead of being recovered. */
-  readonly isJudged: (member: Member) => boolean
+  /** Whether a failure of the instance fails the update, instead of being recovered. */
+  readonly isJudged: (instance: Instance) => boolean
   readonly planSpares: (need: SpareNeed) => SparesPlan
   readonly waitsFor?: StepWait | undefined
 }
 
 /** Plans a group that no application updates: its requests, drains and recoveries. */
 export function planGroup(round: Round, group: string): Decision {
-  const members = observeMembers(round, group)
+  const instances = observeInstances(round, group)
   const { writes, wakeAtMs } = planSteps(round, group, {
-    members,
+    instances,
     surplus: [],
     retained: [],
     goalOf: () => undefined,
@@ -46,32 +46,33 @@ export function planGroup(round: Round, group: string): Decision {
     isJudged: () => false,
     planSpares: () => ({ spares: [], writes: [] }),
   })
-  const needsTimers = members.some(
+  const needsTimers = instances.some(
     ({ unit, step, settings }) => (step ?? round.cluster.request(unit.name)) !== undefined || settings.recover !== 'no',
   )
-  keepTimers(round, group, needsTimers ? members : [])
+  keepTimers(round, group, needsTimers ? instances : [])
   return { writes, wakeAtMs: needsTimers ? wakeAtMs : Number.POSITIVE_INFINITY }
 }
 
 /** Plans the steps of a group. */
 export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
-  const { members, surplus } = demands
-  const goalOf = (member: Member) => demands.goalOf(member) ?? requestedText(round, member.unit.name)
-  const all = [...members, ...surplus]
+  const { instances, surplus } = demands
+  const goalOf = (instance: Instance) => demands.goalOf(instance) ?? requestedText(round, instance.unit.name)
+  const all = [...instances, ...surplus]
   const before = round.cluster.steps(group)
-  const going = new Map<Member, Step>()
-  for (const member of all) {
-    if (member.step !== undefined && !isOver(round, member, member.step, goalOf(member))) going.set(member, member.step)
+  const going = new Map<Instance, Step>()
+  for (const instance of all) {
+    if (instance.step !== undefined && !isOver(round, instance, instance.step, goalOf(instance)))
+      going.set(instance, instance.step)
   }
 
   const rolling = planRollingRequests(round, group, demands, going)
   const requests = planMoveRequests(round, group, all, [...going.values()])
-  const asked = onePerMember(
+  const asked = onePerInstance(
     [
       ...demands.candidates,
       ...requests.candidates,
       ...rolling.candidates,
-      ...leaveCandidates(round, [...members, ...demands.retained]),
+      ...leaveCandidates(round, [...instances, ...demands.retained]),
     ],
     going,
   )
@@ -81,36 +82,39 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     removalWait,
     writes: spareWrites,
   } = demands.planSpares({
-    doStepsWait: asked.some(({ member }) => !isDown(member) && !surplus.includes(member)),
-    areStepsUnderWay: [...going.keys(), ...asked.map(({ member }) => member)].some(
-      (member) => !surplus.includes(member),
+    doStepsWait: asked.some(({ instance }) => !isDown(instance) && !surplus.includes(instance)),
+    areStepsUnderWay: [...going.keys(), ...asked.map(({ instance }) => instance)].some(
+      (instance) => !surplus.includes(instance),
     ),
-    isMemberInStep: [...going.keys()].some((member) => !surplus.includes(member)),
+    isInstanceInStep: [...going.keys()].some((instance) => !surplus.includes(instance)),
   })
-  const busy = new Set([...going.keys(), ...asked.filter(({ member }) => isDown(member)).map(({ member }) => member)])
-  const eligible = [...members, ...spares].filter(
-    (member) => !busy.has(member) && member.step === undefined && !demands.isJudged(member),
+  const busy = new Set([
+    ...going.keys(),
+    ...asked.filter(({ instance }) => isDown(instance)).map(({ instance }) => instance),
+  ])
+  const eligible = [...instances, ...spares].filter(
+    (instance) => !busy.has(instance) && instance.step === undefined && !demands.isJudged(instance),
   )
   const recovery = planRecovery(round, all, eligible, before?.recoveries ?? [])
-  // A spare stands in for a member, so it is not interrupted on request.
-  const candidates = onePerMember(
-    [...asked.filter(({ member }) => !spares.includes(member)), ...recovery.candidates],
+  // A spare stands in for an instance, so it is not interrupted on request.
+  const candidates = onePerInstance(
+    [...asked.filter(({ instance }) => !spares.includes(instance)), ...recovery.candidates],
     going,
   )
   const { admitted, waitsFor } = admitSteps(
     round,
-    { group, members, steps: [...going.values()], spares, spareWait, surplusOf: demands.surplusOf },
+    { group, instances, steps: [...going.values()], spares, spareWait, surplusOf: demands.surplusOf },
     candidates,
   )
-  for (const { member, step } of admitted) {
+  for (const { instance, step } of admitted) {
     // An application reports the progress of its own update.
     const isRevision = step.kind === 'update' && step.cause.kind !== 'replace'
-    const isOrderly = !isRevision && member.availability === 'ready' && member.failing === undefined
-    going.set(member, isOrderly ? { ...step, interruptedAtMs: round.wallMs } : step)
+    const isOrderly = !isRevision && instance.availability === 'ready' && instance.failing === undefined
+    going.set(instance, isOrderly ? { ...step, interruptedAtMs: round.wallMs } : step)
   }
   const records = new Map(recovery.records)
-  for (const { member, step, record } of recovery.candidates) {
-    if (going.get(member)?.cause === step.cause) records.set(member.key, record)
+  for (const { instance, step, record } of recovery.candidates) {
+    if (going.get(instance)?.cause === step.cause) records.set(instance.key, record)
   }
 
   const steps = [...going.values()]
@@ -133,7 +137,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const writes: readonly Write[] = [
     ...rolling.writes,
     ...(isSame(before, after) ? [] : [{ kind: 'steps', group, before, after } as const]),
-    ...[...going].flatMap(([member, step]) => actionOf(round, member, step, goalOf(member))),
+    ...[...going].flatMap(([instance, step]) => actionOf(round, instance, step, goalOf(instance))),
     ...requests.writes,
     ...spareWrites,
   ]
@@ -144,39 +148,39 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   }
 }
 
-/** A step ends when its member has passed or is failing, and when its action is no longer wanted or possible. */
-function isOver(round: Round, member: Member, step: Step, goal: UnitText | undefined): boolean {
-  const { unit, machine, hash, availability, isCurrent } = member
-  if (isStepHalted(round, member)) return true
+/** A step ends when its instance has passed or is failing, and when its action is no longer wanted or possible. */
+function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | undefined): boolean {
+  const { unit, machine, hash, availability, isCurrent } = instance
+  if (isStepHalted(round, instance)) return true
   if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
   if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
   if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
   // A restart on a lost machine is pointless, and its order would be written again for ever.
   if (step.kind === 'restart' && availability === 'lost') return true
-  return member.hasPassed || member.failing !== undefined || member.isStuck
+  return instance.hasPassed || instance.failing !== undefined || instance.isStuck
 }
 
-/** The first candidate of each member. A member in a step takes only an update, or a move instead of a restart. */
-function onePerMember(candidates: readonly Candidate[], going: ReadonlyMap<Member, Step>): readonly Candidate[] {
-  const chosen = new Map<Member, Candidate>()
+/** The first candidate of each instance. An instance in a step takes only an update, or a move instead of a restart. */
+function onePerInstance(candidates: readonly Candidate[], going: ReadonlyMap<Instance, Step>): readonly Candidate[] {
+  const chosen = new Map<Instance, Candidate>()
   for (const candidate of candidates) {
-    const { member, step } = candidate
-    const current = going.get(member)
-    const isWaitingToMove = current?.kind === 'move' && current.machine === member.machine
+    const { instance, step } = candidate
+    const current = going.get(instance)
+    const isWaitingToMove = current?.kind === 'move' && current.machine === instance.machine
     const mayReplace =
       step.kind === 'update'
         ? current?.hash !== step.hash && !isWaitingToMove
         : step.kind === 'move' && current?.kind === 'restart'
-    if (!chosen.has(member) && (current === undefined || mayReplace)) chosen.set(member, candidate)
+    if (!chosen.has(instance) && (current === undefined || mayReplace)) chosen.set(instance, candidate)
   }
   return [...chosen.values()]
 }
 
 /** The write that carries out a step, if it is still to be made. The engine carries out a move. */
-function actionOf({ cluster }: Round, member: Member, step: Step, goal: UnitText | undefined): readonly Write[] {
-  const { unit, machine, hash, run } = member
+function actionOf({ cluster }: Round, instance: Instance, step: Step, goal: UnitText | undefined): readonly Write[] {
+  const { unit, machine, hash, run } = instance
   if (step.kind === 'update')
-    return hash === step.hash || goal === undefined ? [] : [giveText(member, goal, cluster.machineTexts(unit.name))]
+    return hash === step.hash || goal === undefined ? [] : [giveText(instance, goal, cluster.machineTexts(unit.name))]
   if (step.kind === 'move') {
     const hasLeft = machine !== undefined && machine !== step.machine
     return hasLeft && step.avoid !== undefined && unit.ended?.machine === step.machine
@@ -189,8 +193,12 @@ function actionOf({ cluster }: Round, member: Member, step: Step, goal: UnitText
   return isGiven ? [] : [{ kind: 'restart', unit: unit.name, machine, order }]
 }
 
-/** The write that gives one member a text. */
-export function giveText({ unit, machine }: Member, after: UnitText, machineTexts: ReadonlyMap<string, string>): Write {
+/** The write that gives one instance a text. */
+export function giveText(
+  { unit, machine }: Instance,
+  after: UnitText,
+  machineTexts: ReadonlyMap<string, string>,
+): Write {
   if (!unit.requirements.global || machine === undefined)
     return { kind: 'text', unit: unit.name, before: unit.hash, after }
   const before = machineTexts.get(machine)
@@ -230,5 +238,5 @@ const summaryOf = ({ waitsFor, spares, standIns, recoveries = [] }: GroupSteps):
     factKey(waitsFor),
     spares,
     standIns,
-    recoveries.map(({ member, attempts, failedOn }) => [member, attempts, failedOn.length]),
+    recoveries.map(({ instance, attempts, failedOn }) => [instance, attempts, failedOn.length]),
   ])

@@ -27,7 +27,7 @@ it('a new text begins with the shortest pause', () => {
   expect(pass(3)).toEqual(['start api dies-too', 'start api dies-too'])
 })
 
-it('the attempts are forgotten when the member has been ready for ten minutes', () => {
+it('the attempts are forgotten when the instance has been ready for ten minutes', () => {
   const { pass, sick, stored } = clusterWith('v1')
   sick.add('api.service')
   pass(15)
@@ -38,7 +38,7 @@ it('the attempts are forgotten when the member has been ready for ten minutes', 
   expect(stored()).toBeUndefined()
 })
 
-it('a member that gets ready at the end of its pause is not restarted', () => {
+it('an instance that gets ready at the end of its pause is not restarted', () => {
   const { pass, sick } = clusterWith('v1', 'Recover=restart', 'MinReadySec=30')
   sick.add('api.service')
   expect(pass(27)).toHaveLength(2)
@@ -46,7 +46,7 @@ it('a member that gets ready at the end of its pause is not restarted', () => {
   expect(pass(60)).toEqual([])
 })
 
-it('failing members are restarted together while another one serves', () => {
+it('failing instances are restarted together while another one serves', () => {
   const { put, pass } = createFakeCluster()
   put('web@1', group('web@', 'v1'))
   for (const name of ['web@2', 'web@3']) put(name, group('web@', 'bad', 'Recover=restart', 'ReadyTimeoutSec=10'))

@@ -4,13 +4,13 @@ import { isUpdating } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
 import type { Candidate } from './admission.ts'
-import type { Member } from './members.ts'
+import type { Instance } from './instances.ts'
 import type { Round, Write } from './round.ts'
 
-/** A step that restarts a member where it is. */
+/** A step that restarts an instance where it is. */
 export const restartStep = (
   { cluster }: Round,
-  { unit, machine }: Member,
+  { unit, machine }: Instance,
   cause: StepCause,
   order = cluster.nextOrder(unit.name),
 ): Step => ({
@@ -25,16 +25,16 @@ export const restartStep = (
 export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
   !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
 
-/** A move for each member with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
-export function leaveCandidates({ cluster }: Round, members: readonly Member[]): readonly Candidate[] {
-  return members.flatMap((member) => {
-    const { unit, machine, settings, step } = member
+/** A move for each instance with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
+export function leaveCandidates({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] {
+  return instances.flatMap((instance) => {
+    const { unit, machine, settings, step } = instance
     if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
     const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
     if (status === 'lost' || status === 'missing' || step?.kind === 'move') return []
     const cause = status === 'draining' ? { kind: drainCause, machine } : cluster.reasonToLeave(unit.name, machine)
     if (cause === undefined || !cluster.canMove(unit.name, {})) return []
-    return [{ member, step: { kind: 'move', unit: unit.name, machine, cause }, isForced: isDrainForced }]
+    return [{ instance, step: { kind: 'move', unit: unit.name, machine, cause }, isForced: isDrainForced }]
   })
 }
 
@@ -42,20 +42,24 @@ export function leaveCandidates({ cluster }: Round, members: readonly Member[]):
  * The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
  * @param going the group's steps that go on
  */
-export function planMoveRequests(round: Round, group: string, members: readonly Member[], going: readonly Step[]) {
+export function planMoveRequests(round: Round, group: string, instances: readonly Instance[], going: readonly Step[]) {
   const candidates: Candidate[] = []
   const writes: Write[] = []
   for (const unit of round.cluster.unitsOf(group)) {
     const before = round.cluster.request(unit)
     if (before?.kind !== 'move') continue
     const { kind, to, isForced, cause = kind } = before
-    const member = members.find((each) => each.unit.name === unit)
+    const instance = instances.find((each) => each.unit.name === unit)
     // Whether a move fits is known only when the moves before it have made room.
-    if (member !== undefined && isQueued(round, before, group, going)) continue
-    if (member === undefined || !isOpen(round, before, member))
+    if (instance !== undefined && isQueued(round, before, group, going)) continue
+    if (instance === undefined || !isOpen(round, before, instance))
       writes.push({ kind: 'request', unit, before, after: undefined })
     else if (round.cluster.canMove(unit, { to }))
-      candidates.push({ member, step: { kind, unit, machine: member.machine, to, cause: { kind: cause } }, isForced })
+      candidates.push({
+        instance,
+        step: { kind, unit, machine: instance.machine, to, cause: { kind: cause } },
+        isForced,
+      })
   }
   return { candidates, writes }
 }
@@ -78,7 +82,7 @@ const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
     return isUpdating(state) || cluster.run(name, machine)?.isActivating === true
   })
 
-function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Member): boolean {
+function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Instance): boolean {
   if (machine === undefined) return false
   if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
   if (request.cause === rebalanceCause && isBusy(round, unit.name, machine)) return false

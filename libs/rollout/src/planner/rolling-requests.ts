@@ -8,14 +8,14 @@ import type { StepWait } from '../facts/wait.ts'
 import type { Step, StepRequest } from '../steps.ts'
 import { type Candidate, compareByTurn } from './admission.ts'
 import { isLeaving } from './group-progress.ts'
-import { isDown, type Member, waitForInstance, withProblem } from './members.ts'
+import { type Instance, isDown, waitForInstance, withProblem } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Round, Write } from './round.ts'
 import { isServer } from './unit-text.ts'
 
 /** A unit's request, with the instances that it covers. */
-type Rolling = { readonly unit: string; readonly request: StepRequest; readonly instances: readonly Member[] }
+type Rolling = { readonly unit: string; readonly request: StepRequest; readonly instances: readonly Instance[] }
 
 type RollingPlan = {
   readonly candidates: readonly Candidate[]
@@ -33,7 +33,7 @@ export function requestedText({ cluster }: Round, unit: string): UnitText | unde
 }
 
 /** Whether the instance's step belongs to a request that has halted. */
-export function isStepHalted({ cluster }: Round, { unit, step }: Member): boolean {
+export function isStepHalted({ cluster }: Round, { unit, step }: Instance): boolean {
   const request = cluster.request(unit.name)
   return request?.failure !== undefined && isStepOf(request, step)
 }
@@ -45,10 +45,10 @@ export function isStepHalted({ cluster }: Round, { unit, step }: Member): boolea
 export function planRollingRequests(
   round: Round,
   group: string,
-  { members, surplus }: Readonly<Record<'members' | 'surplus', readonly Member[]>>,
-  going: ReadonlyMap<Member, Step>,
+  { instances, surplus }: Readonly<Record<'instances' | 'surplus', readonly Instance[]>>,
+  going: ReadonlyMap<Instance, Step>,
 ): RollingPlan {
-  const all = [...members, ...surplus]
+  const all = [...instances, ...surplus]
   const requests = observeRequests(round, group, all)
   if (requests.length === 0) return { candidates: [], writes: [] }
   const active = requests.filter(({ request }) => request.failure === undefined)
@@ -59,26 +59,26 @@ export function planRollingRequests(
   const covered = new Map(active.flatMap(({ request, instances }) => instances.map((each) => [each, request] as const)))
   const busy = [...going.keys()].filter((each) => covered.has(each) && each.availability !== 'lost')
   // An instance that is in a step may get a newer text at once.
-  const inTurn = busy.length > 0 ? busy : [...members.toSorted(compareByTurn), ...surplus]
+  const inTurn = busy.length > 0 ? busy : [...instances.toSorted(compareByTurn), ...surplus]
   // A forced request does not queue behind one that waits for the budget.
   const forced = inTurn.filter((each) => covered.get(each)?.isForced)
-  for (const member of [...forced, ...inTurn]) {
-    const request = covered.get(member)
-    if (request === undefined || hasBegun(request, member)) continue
+  for (const instance of [...forced, ...inTurn]) {
+    const request = covered.get(instance)
+    if (request === undefined || hasBegun(request, instance)) continue
     const { kind, hash, order, isForced } = request
     if (kind === 'restart' && order === undefined) break
-    const suspect = isForced || isDown(member) ? undefined : all.find((each) => isSuspect(round, request, each))
+    const suspect = isForced || isDown(instance) ? undefined : all.find((each) => isSuspect(round, request, each))
     if (suspect !== undefined) return { candidates: [], writes, waitsFor: waitForInstance(round, suspect) }
     const step: Step =
       kind === 'restart'
-        ? restartStep(round, member, { kind }, order)
-        : { kind, unit: member.unit.name, machine: member.machine, hash, cause: { kind: 'replace' } }
-    return { candidates: [{ member, step, isForced }], writes }
+        ? restartStep(round, instance, { kind }, order)
+        : { kind, unit: instance.unit.name, machine: instance.machine, hash, cause: { kind: 'replace' } }
+    return { candidates: [{ instance, step, isForced }], writes }
   }
   return { candidates: [], writes }
 }
 
-function observeRequests(round: Round, group: string, all: readonly Member[]): readonly Rolling[] {
+function observeRequests(round: Round, group: string, all: readonly Instance[]): readonly Rolling[] {
   const byUnit = groupBy(all, ({ unit }) => unit.name)
   return [...round.cluster.unitsOf(group)].flatMap((unit) => {
     const request = round.cluster.request(unit)
@@ -87,12 +87,12 @@ function observeRequests(round: Round, group: string, all: readonly Member[]): r
   })
 }
 
-function covers(round: Round, request: StepRequest, member: Member): boolean {
-  const { unit, machine, availability } = member
+function covers(round: Round, request: StepRequest, instance: Instance): boolean {
+  const { unit, machine, availability } = instance
   if (unit.targetState !== 'launched') return false
   if (request.kind === 'update') {
     const text = requestedText(round, unit.name)
-    return text !== undefined && !isLeaving(round, member, text)
+    return text !== undefined && !isLeaving(round, instance, text)
   }
   if (unit.requirements.global) return machine === (request.machine ?? machine)
   return machine !== undefined && availability !== 'lost'
@@ -102,20 +102,20 @@ const isStepOf = ({ kind, hash, order }: StepRequest, step: Step | undefined): b
   step?.kind === kind && step.hash === hash && step.order === order
 
 /** Whether the instance is in its step for this request, or has had it. */
-const hasBegun = (request: StepRequest, { step, hash, run }: Member): boolean =>
+const hasBegun = (request: StepRequest, { step, hash, run }: Instance): boolean =>
   isStepOf(request, step) ||
   hash === request.hash ||
   (request.order !== undefined && (run?.order ?? '') >= request.order)
 
 /** Whether an instance must pass before the next goes down. Otherwise each retry of a bad version would cost one more. */
-function isSuspect({ cluster }: Round, request: StepRequest, member: Member): boolean {
-  if (member.hasPassed) return false
-  const own = cluster.request(member.unit.name)
-  if (own?.hash === request.hash && isAbout(own?.failure, member)) return true
-  return member.hash === request.hash && (member.availability === 'ready' || member.availability === 'unready')
+function isSuspect({ cluster }: Round, request: StepRequest, instance: Instance): boolean {
+  if (instance.hasPassed) return false
+  const own = cluster.request(instance.unit.name)
+  if (own?.hash === request.hash && isAbout(own?.failure, instance)) return true
+  return instance.hash === request.hash && (instance.availability === 'ready' || instance.availability === 'unready')
 }
 
-const isAbout = (failure: UpdateFailure | undefined, { unit, machine }: Member): boolean =>
+const isAbout = (failure: UpdateFailure | undefined, { unit, machine }: Instance): boolean =>
   unit.name === failure?.unit && (!unit.requirements.global || machine === failure.machine)
 
 /** The failed unit comes last: until then, a new leader finds the failure again. */
@@ -131,7 +131,7 @@ const halt = (active: readonly Rolling[], failure: UpdateFailure): readonly Writ
 function inheritedFailure(
   requests: readonly Rolling[],
   active: readonly Rolling[],
-  all: readonly Member[],
+  all: readonly Instance[],
 ): UpdateFailure | undefined {
   for (const { unit, request } of requests) {
     const { hash, failure } = request
@@ -142,24 +142,24 @@ function inheritedFailure(
   return undefined
 }
 
-function findFailure(round: Round, active: readonly Rolling[], all: readonly Member[]): UpdateFailure | undefined {
+function findFailure(round: Round, active: readonly Rolling[], all: readonly Instance[]): UpdateFailure | undefined {
   const unforcedTexts = new Set(active.flatMap(({ request }) => (request.isForced ? [] : (request.hash ?? []))))
   const inStep = active.flatMap(({ request, instances }) => instances.filter(({ step }) => isStepOf(request, step)))
   // An instance that has got the text earlier counts if it crashes again, or if its global unit is still halfway.
   const earlier = all.filter(
     ({ hash, unit, timer }) => unforcedTexts.has(hash) && (timer?.restartedAtMs === round.nowMs || hash !== unit.hash),
   )
-  for (const member of [...inStep, ...earlier]) {
-    const found = failureOf(round, member)
+  for (const instance of [...inStep, ...earlier]) {
+    const found = failureOf(round, instance)
     if (found !== undefined)
-      return { unit: member.unit.name, machine: member.machine, reason: found.reason, log: found.log }
+      return { unit: instance.unit.name, machine: instance.machine, reason: found.reason, log: found.log }
   }
   return undefined
 }
 
 /** Stricter than in the update of an application, because nothing rolls a bad version back. */
-function failureOf({ cluster }: Round, member: Member): Member['failure'] {
-  const { unit, hash, step, run, timer, availability, isCurrent, settings, failure } = member
+function failureOf({ cluster }: Round, instance: Instance): Instance['failure'] {
+  const { unit, hash, step, run, timer, availability, isCurrent, settings, failure } = instance
   if (step?.kind === 'update' && hash !== step.hash) return undefined
   if (failure !== undefined) return failure
   const { now = 0, atPass = 0 } = timer?.restarts ?? {}
@@ -176,8 +176,8 @@ function failureOf({ cluster }: Round, member: Member): Member['failure'] {
 function advanceRequest(
   round: Round,
   { unit, request, instances }: Rolling,
-  all: readonly Member[],
-  going: ReadonlyMap<Member, Step>,
+  all: readonly Instance[],
+  going: ReadonlyMap<Instance, Step>,
 ): readonly Write[] {
   const change = (after: StepRequest | undefined): Write => ({ kind: 'request', unit, before: request, after })
   if (request.failure !== undefined) {
@@ -188,7 +188,7 @@ function advanceRequest(
   // The ID of the order tells every leader which instances have been restarted for this request.
   if (request.kind === 'restart' && request.order === undefined && instances.length > 0)
     return [change({ ...request, order: round.cluster.nextOrder(unit) })]
-  const isThrough = (each: Member): boolean =>
+  const isThrough = (each: Instance): boolean =>
     hasBegun(request, each) && (!isStepOf(request, going.get(each)) || each.availability === 'lost')
   return instances.every(isThrough) ? [...finishUpdate(round, unit), change(undefined)] : []
 }

@@ -2,7 +2,7 @@
 import type { TargetState } from '@cluster/scheduler'
 import type { Application } from '../application.ts'
 import type { GroupSteps, Step, StepRequest } from '../steps.ts'
-import type { MemberTimer } from './member-timer.ts'
+import type { InstanceTimer } from './instance-timer.ts'
 import type { Observation, UnitText } from './observation.ts'
 
 /**
@@ -57,8 +57,8 @@ export type Write =
   /** Deletes the unit and its owner. `before` is its hash; `undefined` if only other keys of it are left. */
   | { readonly kind: 'destroy'; readonly unit: string; readonly before: string | undefined }
 
-/** The leader's timers, by group and member. The planner updates them. Begin with an empty map after an outage. */
-export type Timers = Map<string, ReadonlyMap<string, MemberTimer>>
+/** The leader's timers, by group and instance. The planner updates them. Begin with an empty map after an outage. */
+export type Timers = Map<string, ReadonlyMap<string, InstanceTimer>>
 
 /** The input of one planning round: a view of the cluster, the time, and the timers that outlive the round. */
 export type Round = {

@@ -13,7 +13,7 @@ function clusterWith(...groups: RevisionGroup[]) {
   return cluster
 }
 
-it('a member is replaced only when its spare has passed, and the spare stays until the member has', () => {
+it('an instance is replaced only when its spare has passed, and the spare stays until the instance has', () => {
   const { commit, pass } = clusterWith(web('v1'))
   commit([web('v2')])
   expect(pass(7)).toEqual(['start web@2 v2'])
@@ -37,7 +37,7 @@ it('an update does not go without a spare while a missing machine may have room 
   expect(pass(1)).toEqual(['start web@1 v2'])
 })
 
-it('a spare on a draining machine is replaced before a member is touched', () => {
+it('a spare on a draining machine is replaced before an instance is touched', () => {
   const { commit, pass, machines } = clusterWith(web('v1'))
   commit([web('v2')])
   pass(3)
@@ -45,7 +45,7 @@ it('a spare on a draining machine is replaced before a member is touched', () =>
   expect(pass(7)).toEqual(['start web@3 v2'])
 })
 
-it('a spare gives its machine to a member that fits nowhere else', () => {
+it('a spare gives its machine to an instance that fits nowhere else', () => {
   const { commit, pass, machines, state } = clusterWith(web('v1'))
   commit([web('v2')])
   pass(3)

@@ -1,12 +1,12 @@
 /**
  * The instances above a group's count. While steps wait, `MaxSurge=` of them are spares: they try the text first, and stand
- * in for members. The others are removed when the group can do without them, which is also how `scale` goes down.
+ * in for instances. The others are removed when the group can do without them, which is also how `scale` goes down.
  */
 
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { StepWait } from '../facts/wait.ts'
-import { instanceName } from '../revision-members.ts'
-import { asBlocker, isDown, type Member, waitForInstance } from './members.ts'
+import { instanceName } from '../revision-instances.ts'
+import { asBlocker, type Instance, isDown, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import type { Round, Write } from './round.ts'
@@ -15,28 +15,28 @@ import { settingsOf } from './unit-text.ts'
 type SparesInput = {
   readonly application: string
   readonly group: string
-  readonly members: readonly Member[]
-  /** The names of all members, also of those that do not exist yet. */
-  readonly memberNames: ReadonlySet<string>
-  readonly surplus: readonly Member[]
+  readonly instances: readonly Instance[]
+  /** The names of all instances, also of those that do not exist yet. */
+  readonly instanceNames: ReadonlySet<string>
+  readonly surplus: readonly Instance[]
   /** The text of a spare. Absent if the group has no numbered instances. */
   readonly text: UnitText | undefined
   /** The templates of which a spare has an instance beside it. */
   readonly tied: readonly GroupSpec[]
   /** The instances that must stay even if they are no spares. */
-  readonly retained: readonly Member[]
+  readonly retained: readonly Instance[]
 }
 
 export type SpareNeed = {
-  /** A member that serves waits for a step. */
+  /** An instance that serves waits for a step. */
   readonly doStepsWait: boolean
-  /** A member is in a step, or waits for one. */
+  /** An instance is in a step, or waits for one. */
   readonly areStepsUnderWay: boolean
-  readonly isMemberInStep: boolean
+  readonly isInstanceInStep: boolean
 }
 
 export type SparesPlan = {
-  readonly spares: readonly Member[]
+  readonly spares: readonly Instance[]
   readonly writes: readonly Write[]
   /** Set while steps must wait for a spare. */
   readonly spareWait?: StepWait | undefined
@@ -60,31 +60,31 @@ export const createUnit = (
 
 /** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
 export function planSpares(round: Round, input: SparesInput, need: SpareNeed): SparesPlan {
-  const { doStepsWait, areStepsUnderWay, isMemberInStep } = need
+  const { doStepsWait, areStepsUnderWay, isInstanceInStep } = need
   const { cluster } = round
-  const { members, surplus, text } = input
+  const { instances, surplus, text } = input
   const count = text !== undefined && (doStepsWait || areStepsUnderWay) ? settingsOf(text).maxSurge : 0
   if (count === 0 && surplus.length === 0) return { spares: [], writes: [] }
   const isSure = !cluster.isAnyMachineMissing()
-  const isStranded = ({ unit, availability }: Member): boolean =>
+  const isStranded = ({ unit, availability }: Instance): boolean =>
     isSure && (availability === 'unplaced' || availability === 'lost') && !cluster.canPlace(unit.name, unit)
-  const isUsable = (instance: Member): boolean =>
+  const isUsable = (instance: Instance): boolean =>
     instance.hash === text?.hash &&
     instance.availability !== 'stopped' &&
     !isStranded(instance) &&
     !isDraining(round, instance)
   const spares = surplus.filter(isUsable).slice(0, count)
 
-  // A member that fits nowhere gets the machine of an instance above the count.
-  const isMemberStranded = members.some(isStranded)
-  const yielding = isMemberStranded
+  // An instance that fits nowhere gets the machine of one above the count.
+  const isInstanceStranded = instances.some(isStranded)
+  const yielding = isInstanceStranded
     ? surplus.findLast((each) => each.machine !== undefined && each.availability !== 'lost')
     : undefined
   if (yielding !== undefined)
     return { spares: [], writes: [destroy(yielding)], spareWait: { kind: 'spare-yields', unit: yielding.unit.name } }
 
-  const needed = members.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
-  const doAllServe = needed === undefined && !isMemberInStep && [...input.memberNames].every(cluster.unit)
+  const needed = instances.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
+  const doAllServe = needed === undefined && !isInstanceInStep && [...input.instanceNames].every(cluster.unit)
   const isComplete = doAllServe && !areStepsUnderWay
   const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.retained.includes(instance))
   const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
@@ -101,7 +101,7 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
   // A failing spare fails an update. Other steps go on without it.
   const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
   const spareWait: StepWait | undefined = pending && { kind: 'spare', blocker: asBlocker(round, pending) }
-  if (text === undefined || !doStepsWait || spares.length >= count || isMemberStranded) return { ...plan, spareWait }
+  if (text === undefined || !doStepsWait || spares.length >= count || isInstanceStranded) return { ...plan, spareWait }
   // One change at a time: the next round sees which names and machines are free.
   if (removed.length > 0 || spares.some(({ machine }) => machine === undefined))
     return { ...plan, spareWait: spareWait ?? { kind: 'spare-starting' } }
@@ -136,8 +136,8 @@ const createCompanions = (round: Round, input: SparesInput, spare: string): read
 /** What the plan of one group says about its instances above the count. */
 export type SurplusPlan = {
   readonly tied: readonly string[]
-  readonly surplus: readonly Member[]
-  readonly spares: readonly Member[]
+  readonly surplus: readonly Instance[]
+  readonly spares: readonly Instance[]
   readonly writes: readonly Write[]
 }
 
@@ -156,24 +156,24 @@ export function heldCompanions(plans: readonly SurplusPlan[]): ReadonlySet<strin
   )
   return new Set(
     plans.flatMap(({ tied, surplus, spares }) => {
-      const beside = ({ unit }: Member) => tied.map((template) => counterpart(unit.name, template))
+      const beside = ({ unit }: Instance) => tied.map((template) => counterpart(unit.name, template))
       const kept = surplus.filter(({ unit }) => working.has(unit.name) && !removed.has(unit.name))
       return [...spares.flatMap(beside), ...kept.flatMap(beside).filter((unit) => working.has(unit))]
     }),
   )
 }
 
-const destroy = ({ unit }: Member): Write => ({ kind: 'destroy', unit: unit.name, before: unit.hash })
+const destroy = ({ unit }: Instance): Write => ({ kind: 'destroy', unit: unit.name, before: unit.hash })
 
-const isDraining = ({ cluster }: Round, { machine }: Member): boolean =>
+const isDraining = ({ cluster }: Round, { machine }: Instance): boolean =>
   machine !== undefined && cluster.machine(machine).status === 'draining'
 
 /** The lowest number that is free. A name that a machine still reports is not, because that state would mislead. */
-function freeInstanceName({ cluster }: Round, { group, memberNames, tied }: SparesInput): string {
+function freeInstanceName({ cluster }: Round, { group, instanceNames, tied }: SparesInput): string {
   const isFree = (unit: string): boolean => cluster.unit(unit) === undefined && !cluster.isLoaded(unit)
   for (let number = 1; ; number++) {
     const name = instanceName(group, number)
-    if (!memberNames.has(name) && isFree(name) && tied.every((spec) => isFree(instanceName(spec.name, number))))
+    if (!instanceNames.has(name) && isFree(name) && tied.every((spec) => isFree(instanceName(spec.name, number))))
       return name
   }
 }

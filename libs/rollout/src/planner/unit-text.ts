@@ -1,4 +1,4 @@
-/** What the planner reads from unit files. Each result is cached, because all members of a group share one text. */
+/** What the planner reads from unit files. Each result is cached, because all instances of a group share one text. */
 import { getOrCreate } from '@cluster/prelude/internal'
 import {
   type FleetRequirements,
@@ -29,7 +29,7 @@ export function parseUnitText(source: string): UnitText {
 export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings =>
   getOrCreate(settings, options, () => readFleetSettings('', options))
 
-/** Whether a member needs a step to get from one text to the other. An unknown text counts as different. */
+/** Whether an instance needs a step to get from one text to the other. An unknown text counts as different. */
 export function needsStep(before: UnitText | undefined, after: UnitText): boolean {
   if (before === undefined) return true
   if (before.hash === after.hash) return false

@@ -45,13 +45,13 @@ it('a revision with fewer replicas removes none if another group fails', () => {
   ])
 })
 
-it('a halted update keeps the groups that its revision drops, and updates no further member', () => {
+it('a halted update keeps the groups that its revision drops, and updates no further instance', () => {
   const { apply, pass } = clusterWith(group('db@', 'v1'), group('mail', 'v1'))
   expect(apply(group('db@', 'dies', 'AutoRollback=no'))).toEqual(['start db@1 dies'])
   expect(pass(20)).toEqual([])
 })
 
-it('a member that the update has not changed does not fail it', () => {
+it('an instance that the update has not changed does not fail it', () => {
   const mail = group('mail', 'v1', 'ReadyTimeoutSec=10')
   const { apply, sick, application } = clusterWith(mail, group('web@', 'v1'))
   sick.add(mail.name)

@@ -2,7 +2,7 @@
 import { createsResource } from '@cluster/quadlet/internal'
 import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
-import { isDown, type Member } from './members.ts'
+import { type Instance, isDown } from './instances.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import { type GroupDemands, giveText, planSteps } from './plan-group.ts'
@@ -22,7 +22,7 @@ type GroupTurn = {
   readonly companionSpecOf: (group: string) => GroupSpec | undefined
 }
 
-/** The writes that need no step: new units, texts that interrupt no member, and target states. */
+/** The writes that need no step: new units, texts that interrupt no instance, and target states. */
 export function prepareGroup(
   round: Round,
   context: ApplicationContext,
@@ -44,23 +44,23 @@ export function updateGroup(
   group: GroupProgress,
   { blockedBy, isRemovalDue, surplusOf, companionSpecOf }: GroupTurn,
 ): Decision & SurplusPlan & { readonly started: readonly string[] } {
-  const { name, goal, good, members, surplus, memberNames, outdated } = group
+  const { name, goal, good, instances, surplus, instanceNames, outdated } = group
   const isOpen = isGroupOpen(group, blockedBy)
   const starts = planStarts(round, context, isOpen ? group : undefined)
   const updates = updateCandidates(context, group, isOpen)
   const isTryingGoal =
-    updates.length > 0 || (goal !== undefined && members.some(({ step }) => step?.hash === goal.text.hash))
+    updates.length > 0 || (goal !== undefined && instances.some(({ step }) => step?.hash === goal.text.hash))
   const spec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
   const text = spec?.replicas !== undefined && spec.targetState === 'launched' ? spec.text : undefined
   // A rollback would need the instance, or the steps that wait for an earlier group will need it as their spare.
   const retained = (context.isRolling ? surplus : []).filter(
     ({ unit, hash }) =>
-      (!isRemovalDue && good?.members.has(unit.name)) || (!isOpen && outdated.length > 0 && hash === goal?.text.hash),
+      (!isRemovalDue && good?.instances.has(unit.name)) || (!isOpen && outdated.length > 0 && hash === goal?.text.hash),
   )
   const tied = spec?.tied.flatMap((other) => companionSpecOf(other) ?? []) ?? []
-  const instances = { application: context.name, group: name, members, memberNames, surplus, retained, text, tied }
+  const input = { application: context.name, group: name, instances, instanceNames, surplus, retained, text, tied }
   const { writes, wakeAtMs, spares } = planSteps(round, name, {
-    members,
+    instances,
     surplus,
     retained,
     tied: spec?.tied,
@@ -70,7 +70,7 @@ export function updateGroup(
     candidates: [...updates, ...starts.candidates],
     waitsFor:
       blockedBy !== undefined && !group.isUpdated ? { kind: 'earlier-group', group: blockedBy } : group.waitsFor,
-    planSpares: (need) => planSpares(round, instances, need),
+    planSpares: (need) => planSpares(round, input, need),
   })
   return {
     writes: [...writes, ...leftovers(round, context, group)],
@@ -89,45 +89,45 @@ export function companionSpec(group: GroupProgress, blockedBy: string | undefine
 }
 
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
-function specOfNewUnits({ goal, good, failed, canaryRoom, members }: GroupProgress, isOpen: boolean) {
+function specOfNewUnits({ goal, good, failed, canaryRoom, instances }: GroupProgress, isOpen: boolean) {
   if (isOpen && canaryRoom === Number.POSITIVE_INFINITY) return goal
   // A group that the failed update has not reached stays absent.
-  return good ?? (members.length > 0 ? failed : undefined)
+  return good ?? (instances.length > 0 ? failed : undefined)
 }
 
 function creations(round: Round, context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Write[] {
-  const { name, goal, memberNames } = group
+  const { name, goal, instanceNames } = group
   const spec = specOfNewUnits(group, isOpen)
-  return [...new Set([name, ...memberNames])].flatMap((unit) => {
+  return [...new Set([name, ...instanceNames])].flatMap((unit) => {
     if (round.cluster.unit(unit) !== undefined) return []
-    if (!memberNames.has(unit))
+    if (!instanceNames.has(unit))
       return spec === undefined ? [] : createUnit(round, context.name, unit, spec.text, 'inactive')
-    const text = spec?.members.get(unit)
+    const text = spec?.instances.get(unit)
     if (spec !== undefined && text !== undefined) return createUnit(round, context.name, unit, text, spec.targetState)
     // An earlier group may need this unit beside it, so it is loaded before its turn.
     const early =
       goal !== undefined &&
       (goal.targetState === 'loaded' || (goal.isAnchor && context.application.unitsToStart?.includes(unit)))
-        ? goal.members.get(unit)
+        ? goal.instances.get(unit)
         : undefined
     return early === undefined ? [] : createUnit(round, context.name, unit, early, 'loaded')
   })
 }
 
-/** The changes of text that interrupt no member, and the last write of a global unit's update. */
+/** The changes of text that interrupt no instance, and the last write of a global unit's update. */
 function directWrites(round: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
   const { cluster } = round
-  const { name, goal, memberNames, outdated } = group
-  const template = memberNames.has(name) ? undefined : cluster.unit(name)
+  const { name, goal, instanceNames, outdated } = group
+  const template = instanceNames.has(name) ? undefined : cluster.unit(name)
   const isThrough =
-    outdated.every(({ member }) => member.availability === 'stopped') &&
+    outdated.every(({ instance }) => instance.availability === 'stopped') &&
     group.isProven &&
     group.canaryRoom === Number.POSITIVE_INFINITY
   const writes: Write[] = []
   if (template !== undefined && goal !== undefined && template.hash !== goal.text.hash && isThrough) {
     writes.push({ kind: 'text', unit: name, before: template.hash, after: goal.text })
   }
-  for (const [unitName, after] of goal?.members ?? []) {
+  for (const [unitName, after] of goal?.instances ?? []) {
     const unit = cluster.unit(unitName)
     if (unit === undefined || unit.hash === after.hash) continue
     const { global } = unit.requirements
@@ -139,95 +139,97 @@ function directWrites(round: Round, context: ApplicationContext, group: GroupPro
       writes.push({ kind: 'text', unit: unitName, before: unit.hash, after, skipsRun })
     }
   }
-  for (const { member, text } of outdated) {
-    if (member.hash === member.unit.hash || needsStep(textOf(member, group), text)) continue
-    writes.push(giveText(member, text, cluster.machineTexts(member.unit.name)))
+  for (const { instance, text } of outdated) {
+    if (instance.hash === instance.unit.hash || needsStep(textOf(instance, group), text)) continue
+    writes.push(giveText(instance, text, cluster.machineTexts(instance.unit.name)))
   }
   return writes
 }
 
-function textOf({ unit, hash }: Member, { good }: GroupProgress): UnitText | undefined {
-  return [unit, good?.members.get(unit.name)].find((text) => text?.hash === hash)
+function textOf({ unit, hash }: Instance, { good }: GroupProgress): UnitText | undefined {
+  return [unit, good?.instances.get(unit.name)].find((text) => text?.hash === hash)
 }
 
 function updateCandidates(context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Candidate[] {
   const { cause, application, isRollback } = context
-  const candidates = group.outdated.flatMap(({ member, text }): readonly Candidate[] => {
-    const { unit, machine, availability, step } = member
+  const candidates = group.outdated.flatMap(({ instance, text }): readonly Candidate[] => {
+    const { unit, machine, availability, step } = instance
     const isStopped = unit.requirements.global ? availability === 'stopped' : unit.targetState !== 'launched'
-    if (isStopped || step?.hash === text.hash || !needsStep(textOf(member, group), text)) return []
-    // On the way back, a broken member does not wait for its turn: the groups before it may need it to pass.
-    if (!isOpen && !(isRollback && isDown(member))) return []
+    if (isStopped || step?.hash === text.hash || !needsStep(textOf(instance, group), text)) return []
+    // On the way back, a broken instance does not wait for its turn: the groups before it may need it to pass.
+    if (!isOpen && !(isRollback && isDown(instance))) return []
     return [
       {
-        member,
+        instance,
         step: { kind: 'update', unit: unit.name, machine, hash: text.hash, cause },
         isForced: application.isForced,
       },
     ]
   })
   if (candidates.length <= group.canaryRoom) return candidates
-  const rank = ({ member }: Candidate): number => (isDown(member) ? 0 : member.availability === 'ready' ? 1 : 2)
+  const rank = ({ instance }: Candidate): number => (isDown(instance) ? 0 : instance.availability === 'ready' ? 1 : 2)
   return candidates.toSorted((one, other) => rank(one) - rank(other)).slice(0, group.canaryRoom)
 }
 
 /** Starts the units that were stopped or failing when the revision was committed, once they have its text. */
 function planStarts(round: Round, { application, cause }: ApplicationContext, group: GroupProgress | undefined) {
-  const { goal, members = [] } = group ?? {}
+  const { goal, instances = [] } = group ?? {}
   const plan: { writes: Write[]; candidates: Candidate[]; started: string[] } = {
     writes: [],
     candidates: [],
     started: [],
   }
   for (const name of application.unitsToStart ?? []) {
-    const [unit, text] = [round.cluster.unit(name), goal?.members.get(name)]
+    const [unit, text] = [round.cluster.unit(name), goal?.instances.get(name)]
     if (goal === undefined || unit === undefined || text === undefined) continue
-    const own = members.filter((member) => member.unit === unit)
+    const own = instances.filter((instance) => instance.unit === unit)
     if (unit.targetState !== goal.targetState) {
       if (unit.hash === text.hash || goal.targetState === 'loaded')
         plan.writes.push(setTargetState(unit, goal.targetState))
       continue
     }
-    // A member with another text gets a new process from its update.
+    // An instance with another text gets a new process from its update.
     const idle = own.filter(
-      (member) =>
-        needsStart(member) && member.step === undefined && !needsStep(member.hash === text.hash ? text : unit, text),
+      (instance) =>
+        needsStart(instance) &&
+        instance.step === undefined &&
+        !needsStep(instance.hash === text.hash ? text : unit, text),
     )
-    for (const member of idle) plan.candidates.push({ member, step: restartStep(round, member, cause) })
+    for (const instance of idle) plan.candidates.push({ instance, step: restartStep(round, instance, cause) })
     if (idle.length === 0) plan.started.push(name)
   }
   return plan
 }
 
-/** Whether `apply` starts a member of a launched unit again. */
-export const needsStart = ({ run, failing, availability }: Member): boolean =>
+/** Whether `apply` starts an instance of a launched unit again. */
+export const needsStart = ({ run, failing, availability }: Instance): boolean =>
   run?.status === 'stopped' || (failing !== undefined && availability === 'unready')
 
 /** Repairs and deletes keys that no longer mean anything: an invalid target state, `text-MACHINE`, the owner of no unit. */
 function leftovers({ cluster }: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
-  const { name, goal, good, members, memberNames } = group
+  const { name, goal, good, instances, instanceNames } = group
   return [...cluster.unitsOf(name)].flatMap((unitName): readonly Write[] => {
     if (cluster.owner(unitName) !== context.name) return []
     const unit = cluster.unit(unitName)
     if (unit === undefined)
-      return unitName === name || memberNames.has(unitName)
+      return unitName === name || instanceNames.has(unitName)
         ? []
         : [{ kind: 'destroy', unit: unitName, before: undefined }]
     const spec = goal ?? good
-    if (unit.targetState === undefined && spec?.members.has(unitName)) return [setTargetState(unit, spec.targetState)]
-    return staleMachineTexts(unit, cluster.machineTexts(unitName), members, goal?.members.get(unitName))
+    if (unit.targetState === undefined && spec?.instances.has(unitName)) return [setTargetState(unit, spec.targetState)]
+    return staleMachineTexts(unit, cluster.machineTexts(unitName), instances, goal?.instances.get(unitName))
   })
 }
 
 function staleMachineTexts(
   unit: StoredUnit,
   texts: ReadonlyMap<string, string>,
-  members: readonly Member[],
+  instances: readonly Instance[],
   goal: UnitText | undefined,
 ): readonly Write[] {
   if (texts.size === 0) return []
   const running = new Set(
-    members.flatMap((each) =>
+    instances.flatMap((each) =>
       each.unit === unit && unit.requirements.global && each.availability !== 'stopped' ? each.machine : [],
     ),
   )

@@ -4,7 +4,14 @@ import { unavailableLimit } from '../budget.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Blocker, Wait } from '../facts/wait.ts'
 import { blockerIn, keysOf, openLedger } from '../planner/admission.ts'
-import { asBlocker, isDown, keepTimers, type Member, observeMembers, waitForInstance } from '../planner/members.ts'
+import {
+  asBlocker,
+  type Instance,
+  isDown,
+  keepTimers,
+  observeInstances,
+  waitForInstance,
+} from '../planner/instances.ts'
 import type { Round } from '../planner/round.ts'
 import { groupOf } from '../steps.ts'
 import type { RebootSlot } from './reboot.ts'
@@ -22,14 +29,14 @@ export type BudgetQuestion = {
   /** The slots of other machines. */
   readonly slots: readonly RebootSlot[]
   readonly isForced: boolean
-  /** Whether a member stays on the machine. The others leave one at a time, by steps. */
-  readonly stays: (member: Member) => boolean
+  /** Whether an instance stays on the machine. The others leave one at a time, by steps. */
+  readonly stays: (instance: Instance) => boolean
 }
 
 /** Keeps the stored slots far below the size limit of a value. */
 const awaitedUnitsMax = 200
 
-const invocationOf = ({ run }: Member): string | undefined => run?.invocation?.slice(-8)
+const invocationOf = ({ run }: Instance): string | undefined => run?.invocation?.slice(-8)
 
 const waitForUnit = (unit: string, state: Blocker['state']): Wait => ({ kind: 'instance', blocker: { unit, state } })
 
@@ -41,25 +48,26 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
   const interrupted = new Set(steps.flatMap(keysOf))
 
   function observeGroup(name: string) {
-    const members = observeMembers(round, name)
+    const instances = observeInstances(round, name)
     return {
-      members,
-      byKey: new Map(members.map((member) => [member.key, member])),
-      ledger: openLedger(members, interrupted, 0, cluster.steps(name)?.spares),
+      instances,
+      byKey: new Map(instances.map((instance) => [instance.key, instance])),
+      ledger: openLedger(instances, interrupted, 0, cluster.steps(name)?.spares),
     }
   }
   const groupNamed = (name: string) => getOrCreate(groups, name, () => observeGroup(name))
   /** A scheduled unit wherever it is, or a global unit on this machine. */
-  const memberOf = (unit: string, machine: string): Member | undefined => {
+  const instanceOf = (unit: string, machine: string): Instance | undefined => {
     const { byKey } = groupNamed(groupOf(unit))
     return byKey.get(unit) ?? byKey.get(`${unit}/${machine}`)
   }
-  const membersOf = (units: readonly string[], machine: string): readonly Member[] =>
-    units.flatMap((unit) => memberOf(unit, machine) ?? [])
-  const membersOn = (machine: string) => membersOf(unitsOn(machine), machine).filter((each) => each.machine === machine)
-  const canLeave = ({ unit }: Member): boolean => !unit.requirements.global && cluster.canMove(unit.name, {})
+  const instancesOf = (units: readonly string[], machine: string): readonly Instance[] =>
+    units.flatMap((unit) => instanceOf(unit, machine) ?? [])
+  const instancesOn = (machine: string) =>
+    instancesOf(unitsOn(machine), machine).filter((each) => each.machine === machine)
+  const canLeave = ({ unit }: Instance): boolean => !unit.requirements.global && cluster.canMove(unit.name, {})
 
-  /** The members of a group that other reboots have taken down. A ledger lacks those of global units on absent machines. */
+  /** The instances of a group that other reboots have taken down. A ledger lacks those of global units on absent machines. */
   const downByReboots = (group: string, slots: readonly RebootSlot[]): ReadonlyMap<string, Blocker> =>
     new Map(
       slots.flatMap(({ machine, units = [] }) =>
@@ -71,18 +79,18 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       ),
     )
 
-  function groupObjection(group: string, serving: readonly Member[], { slots, isForced, stays }: BudgetQuestion) {
+  function groupObjection(group: string, serving: readonly Instance[], { slots, isForced, stays }: BudgetQuestion) {
     const [first] = serving
     if (first?.settings.maxUnavailable === undefined) return undefined
     const { maxUnavailable, maxSurge } = first.settings
     const { ledger } = groupNamed(group)
-    const isOther = (key: string): boolean => serving.every((member) => member.key !== key)
+    const isOther = (key: string): boolean => serving.every((instance) => instance.key !== key)
     const rebooting = downByReboots(group, slots)
     const away = [...new Set([...rebooting.keys(), ...ledger.away])].filter(isOther)
     const limit = unavailableLimit(maxUnavailable, ledger.size)
     if (away.length + serving.length <= limit) return undefined
     if (isForced && rebooting.size === 0 && ![...ledger.inStep].some(isOther)) return undefined
-    // While a member moves, a spare may stand in for it. Only an application has spares.
+    // While an instance moves, a spare may stand in for it. Only an application has spares.
     const limitOfMoves = Math.max(limit, cluster.owner(first.unit.name) === undefined ? 0 : maxSurge)
     const staying = away.length < limitOfMoves ? serving.filter(stays) : serving
     if (staying.length === 0 || away.length + staying.length <= limit) return undefined
@@ -95,16 +103,16 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     canLeave,
     keepTimers(): void {
       round.timers.clear()
-      for (const [name, { members }] of groups) keepTimers(round, name, members)
+      for (const [name, { instances }] of groups) keepTimers(round, name, instances)
     },
     /** Whether a unit is moving off the machine by a step. */
     isMovingOff: (machine: string): boolean => steps.some((step) => step.kind === 'move' && step.machine === machine),
 
-    /** Why a budget does not allow the machine's reboot. A member that is down already needs no budget. */
+    /** Why a budget does not allow the machine's reboot. An instance that is down already needs no budget. */
     budgetObjection(question: BudgetQuestion): Wait | undefined {
-      const serving = membersOn(question.machine).filter((member) => !isDown(member))
-      for (const [group, members] of groupBy(serving, ({ unit }) => groupOf(unit.name))) {
-        const objection = groupObjection(group, members, question)
+      const serving = instancesOn(question.machine).filter((instance) => !isDown(instance))
+      for (const [group, instances] of groupBy(serving, ({ unit }) => groupOf(unit.name))) {
+        const objection = groupObjection(group, instances, question)
         if (objection !== undefined) return objection
       }
       return undefined
@@ -114,13 +122,13 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     drainWait(machine: string): Wait | undefined {
       const step = steps.find((each) => each.machine === machine && each.kind !== 'restart')
       if (step !== undefined) return waitForUnit(step.unit, step.kind === 'move' ? 'moving' : 'updating')
-      const leaving = membersOn(machine).find(canLeave)?.unit.name
+      const leaving = instancesOn(machine).find(canLeave)?.unit.name
       if (leaving !== undefined)
         return { kind: 'move', unit: leaving, waitsFor: cluster.steps(groupOf(leaving))?.waitsFor }
-      const stopping = membersOf(unitsOn(machine), machine).find((member) => member.machine !== machine)
+      const stopping = instancesOf(unitsOn(machine), machine).find((instance) => instance.machine !== machine)
       if (stopping !== undefined) return waitForUnit(stopping.unit.name, 'stopping')
       // The store may be away during the reboot, and a unit that has not started by then could not.
-      const starting = membersOf(unitsFrom(machine), machine).find(
+      const starting = instancesOf(unitsFrom(machine), machine).find(
         ({ machine: place, availability, failing, run }) =>
           place !== machine &&
           (availability === 'unknown' ||
@@ -132,25 +140,25 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
 
     /** The units that are ready on the machine, those with a budget first. One that has run to its end is left out. */
     readyUnits: (machine: string): NonNullable<RebootSlot['units']> =>
-      membersOn(machine)
+      instancesOn(machine)
         .filter(({ availability, run }) => availability === 'ready' && run?.status === 'ready')
         .toSorted(
           (a, b) => Number(a.settings.maxUnavailable === undefined) - Number(b.settings.maxUnavailable === undefined),
         )
         .slice(0, awaitedUnitsMax)
-        .map((member) => ({ unit: member.unit.name, invocation: invocationOf(member) })),
+        .map((instance) => ({ unit: instance.unit.name, invocation: invocationOf(instance) })),
 
     /** Why a unit that was ready before the reboot is not back. */
     settleWait({ machine, units = [] }: RebootSlot): Wait | undefined {
       const waits = units.flatMap(({ unit, invocation }): Wait | readonly [] => {
-        const member = memberOf(unit, machine)
-        if (member?.unit.targetState !== 'launched') return []
+        const instance = instanceOf(unit, machine)
+        if (instance?.unit.targetState !== 'launched') return []
         // A state from before the reboot, ready or stopped, may outlive it by some seconds.
-        if (invocation !== undefined && invocationOf(member) === invocation && member.run?.status !== 'succeeded')
+        if (invocation !== undefined && invocationOf(instance) === invocation && instance.run?.status !== 'succeeded')
           return waitForUnit(unit, 'unknown')
-        if (member.hasPassed || member.availability === 'stopped') return []
-        const failure = member.failing && briefFailure(member.failing.reason)
-        return { kind: 'instance', blocker: asBlocker(round, member), failure }
+        if (instance.hasPassed || instance.availability === 'stopped') return []
+        const failure = instance.failing && briefFailure(instance.failing.reason)
+        return { kind: 'instance', blocker: asBlocker(round, instance), failure }
       })
       return waits[0]
     },

@@ -120,9 +120,9 @@ describe('the budget of a group', () => {
   const sticky = ['Sticky=yes']
 
   it.each<[string, Parameters<typeof clusterWith>, Facts]>([
-    ['one member goes down', [['m1', 'm2'], sticky], {}],
-    ['two members can leave one at a time', [['m1', 'm1']], {}],
-    ['the member is down already', [['m1'], [...sticky, 'MaxUnavailable=0'], 1], {}],
+    ['one instance goes down', [['m1', 'm2'], sticky], {}],
+    ['two instances can leave one at a time', [['m1', 'm1']], {}],
+    ['the instance is down already', [['m1'], [...sticky, 'MaxUnavailable=0'], 1], {}],
     ['it is forced', [['m1', 'm2'], sticky, 2], forced],
     ['there is no other machine', [['m1', 'm1'], sticky], { isOnlyMachine: () => true }],
   ])('allows a reboot if %s', (_, units, facts) =>
@@ -130,12 +130,12 @@ describe('the budget of a group', () => {
   )
 
   it.each<[string, Parameters<typeof clusterWith>]>([
-    ['two members would go down', [['m1', 'm1'], sticky]],
-    ['another member is not ready', [['m1', 'm2'], [], 2]],
+    ['two instances would go down', [['m1', 'm1'], sticky]],
+    ['another instance is not ready', [['m1', 'm2'], [], 2]],
     ['it is zero, and no application can add a spare', [['m1'], ['MaxUnavailable=0', 'MaxSurge=1']]],
   ])('refuses a reboot if %s', (_, units) => expect(slotsAfter({ cluster: clusterWith(...units) })).toEqual([]))
 
-  it('refuses a forced reboot while another member is in a step', () => {
+  it('refuses a forced reboot while another instance is in a step', () => {
     const cluster = clusterWith(['m1', 'm2'], sticky)
     cluster.steps.set('web@.service', {
       steps: [{ kind: 'restart', unit: 'web@2.service', machine: 'm2', cause: { kind: 'restart' } }],
@@ -146,7 +146,7 @@ describe('the budget of a group', () => {
   it.each<[string, Parameters<typeof clusterWith>]>([
     ['sticky', [['m1', 'm2'], sticky]],
     ['global', [['m1'], ['Global=true']]],
-  ])('counts a %s member on a cleared machine as down, also for a forced reboot', (_, units) => {
+  ])('counts a %s instance on a cleared machine as down, also for a forced reboot', (_, units) => {
     const cluster = clusterWith(...units)
     const stored = storedAfter({ cluster, ...holds('leaving') })
     const requests = new Map(bothAsk.requests).set('m2', { ...request, isForced: true })

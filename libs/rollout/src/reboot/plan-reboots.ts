@@ -184,7 +184,7 @@ function objection(
 }
 
 const objectionToSlot = (context: Context, candidate: Candidate, slots: readonly RebootSlot[]) =>
-  objection(context, candidate, slots, (member) => !context.units.canLeave(member))
+  objection(context, candidate, slots, (instance) => !context.units.canLeave(instance))
 
 /** Gives the free slot to the first candidate that may have it. A machine that is blocked holds up only the leader. */
 function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly Candidate[]): readonly RebootWrite[] {

@@ -122,13 +122,13 @@ function spreadOf(planner: Planner, unit: Unit): Pick<Explanation, 'spread'> {
     machines.map(({ id, metadata = {} }) => [id, Object.hasOwn(metadata, key) ? metadata[key] : '']),
   )
   const counts = new Map(Array.from(values.values(), (value = '') => [value, 0]))
-  for (const member of units) {
-    const value = values.get(member.machine ?? '')
-    if (value === undefined || member.constraints?.isSpare || groupNameOf(member) !== group) continue
+  for (const instance of units) {
+    const value = values.get(instance.machine ?? '')
+    if (value === undefined || instance.constraints?.isSpare || groupNameOf(instance) !== group) continue
     counts.set(value, (counts.get(value) ?? 0) + 1)
   }
-  const members = [...counts].sort(([one, some], [other, more]) => more - some || compareUtf8(one, other))
-  return { spread: { key, members } }
+  const instances = [...counts].sort(([one, some], [other, more]) => more - some || compareUtf8(one, other))
+  return { spread: { key, instances } }
 }
 
 /** Adds a placement verdict for each drained machine: it accepts no unit, but keeps those that fit nowhere else. */

@@ -92,8 +92,8 @@ const someOf = (items: readonly string[], most = 5): string =>
 
 function spreadLine({ spread }: Facts): readonly string[] {
   if (spread === undefined) return []
-  const { key, members } = spread
-  const counts = members.map(([value, count]) => `${count} ${value === '' ? `without ${key}` : `in ${key}=${value}`}`)
+  const { key, instances } = spread
+  const counts = instances.map(([value, count]) => `${count} ${value === '' ? `without ${key}` : `in ${key}=${value}`}`)
   return [`Spread=${key}: its group has ${someOf(counts)}`]
 }
 

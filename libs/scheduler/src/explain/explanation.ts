@@ -74,8 +74,8 @@ export type Explanation = {
   readonly home?: UnitConstraints['home']
   /** The machines that run the unit although they have too little of a resource that it needs. Absent if none. */
   readonly overcommitted?: readonly { readonly machine: string; readonly resource: string; readonly missing: number }[]
-  /** For a placed unit that spreads by a key of the metadata: how many members of its group each value has. */
-  readonly spread?: { readonly key: string; readonly members: readonly (readonly [value: string, count: number])[] }
+  /** For a placed unit that spreads by a key of the metadata: how many instances of its group each value has. */
+  readonly spread?: { readonly key: string; readonly instances: readonly (readonly [value: string, count: number])[] }
   readonly peers: readonly MachineOfPeerState[]
   /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined

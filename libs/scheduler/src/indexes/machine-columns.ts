@@ -34,17 +34,17 @@ export function createMachineColumns(machines: readonly MachineEntry[]) {
   const loads = Int32Array.from(machines, ({ load }) => load)
   const free: { readonly resource: string; readonly column: Float64Array }[] = []
   const rankings: Ranking[] = []
-  // Only one group is counted at a time: units are placed in name order, so the members of a group come in a row.
+  // Only one group is counted at a time: units are placed in name order, so the instances of a group come in a row.
   let group: MachineOrder['group']
-  const [membersInDomain, membersOn] = [new Int32Array(length), new Int32Array(length)]
+  const [instancesInDomain, instancesOn] = [new Int32Array(length), new Int32Array(length)]
   let ranking = rankingBy('machine', false)
   let eligibility: { readonly shape: InternedRequirements; readonly test: Eligibility } | undefined
 
   function inDomainAt(at: number): number {
-    return membersInDomain[ranking.domainOf[at] ?? 0] ?? 0
+    return instancesInDomain[ranking.domainOf[at] ?? 0] ?? 0
   }
   function compareSpread(one: number, other: number): number {
-    return inDomainAt(one) - inDomainAt(other) || (membersOn[one] ?? 0) - (membersOn[other] ?? 0)
+    return inDomainAt(one) - inDomainAt(other) || (instancesOn[one] ?? 0) - (instancesOn[other] ?? 0)
   }
   function isAhead(one: number, other: number): boolean {
     const bySpread = compareSpread(one, other)
@@ -61,15 +61,15 @@ export function createMachineColumns(machines: readonly MachineEntry[]) {
     rankings.push(created)
     return created
   }
-  function countMembers(at: number, by: number): void {
+  function countInstances(at: number, by: number): void {
     const domain = ranking.domainOf[at] ?? 0
-    membersOn[at] = (membersOn[at] ?? 0) + by
-    membersInDomain[domain] = (membersInDomain[domain] ?? 0) + by
+    instancesOn[at] = (instancesOn[at] ?? 0) + by
+    instancesInDomain[domain] = (instancesInDomain[domain] ?? 0) + by
     ranking.tree.invalidate(at)
   }
   function countGroup(by: number): void {
     if (group === undefined) return
-    for (const { liveMachine } of group) if (liveMachine !== undefined) countMembers(liveMachine.position, by)
+    for (const { liveMachine } of group) if (liveMachine !== undefined) countInstances(liveMachine.position, by)
   }
   function freeColumn(resource: string): Float64Array {
     for (const known of free) if (known.resource === resource) return known.column
@@ -86,7 +86,7 @@ export function createMachineColumns(machines: readonly MachineEntry[]) {
       loads[position] = machine.load
       for (const { resource, column } of free) column[position] = freeOn(machine, resource)
       for (const { tree } of rankings) tree.invalidate(position)
-      if (group !== undefined && unit?.group === group) countMembers(position, by)
+      if (group !== undefined && unit?.group === group) countInstances(position, by)
     },
     /** Selects the order that the following answers are about. */
     orderBy(next: MachineOrder): void {
@@ -96,8 +96,8 @@ export function createMachineColumns(machines: readonly MachineEntry[]) {
       ranking = rankingBy(next.spread, next.ranksByShare)
       countGroup(1)
     },
-    membersInDomainOf: ({ position }: MachineEntry): number => inDomainAt(position),
-    membersOn: ({ position }: MachineEntry): number => membersOn[position] ?? 0,
+    instancesInDomainOf: ({ position }: MachineEntry): number => inDomainAt(position),
+    instancesOn: ({ position }: MachineEntry): number => instancesOn[position] ?? 0,
     shareOf: ({ position }: MachineEntry): number => (ranking.ranksByShare ? (shares[position] ?? 0) : 0),
     /** Whether the first machine ranks ahead of the second by spread, share, load and ID. */
     isAhead: (one: MachineEntry, other: MachineEntry): boolean => isAhead(one.position, other.position),

@@ -90,7 +90,7 @@ export function createUnitTable(
     byName: (name: string): UnitEntry | undefined => byName.get(name),
     /** The units that have `UnitConstraints.move`. */
     moving,
-    /** The members of the unit's group that `Spread=` counts: those that should run, and are no spares. */
+    /** The instances of the unit's group that `Spread=` counts: those that should run, and are no spares. */
     groupOf(entry: UnitEntry): ReadonlySet<UnitEntry> | undefined {
       if (groups === undefined) {
         groups = new Map()

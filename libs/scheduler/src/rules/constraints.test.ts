@@ -129,7 +129,7 @@ describe('Spread=', () => {
   const zoned = Object.entries({ m1: 'a', m2: 'a', m3: 'a', m4: 'b' }).map(([id, zone]) => ({ id, metadata: { zone } }))
   const web = (number: number, machine?: string) => unit(`web@${number}`, 'Spread=zone', machine)
 
-  it('prefers the value with the fewest members, then the machine with the fewest, to a low load', () => {
+  it('prefers the value with the fewest instances, then the machine with the fewest, to a low load', () => {
     const others = [unit('x', '', 'm4'), unit('y', '', 'm4')]
     expect(Object.values(placed(zoned, [web(1), web(2), web(3), web(4), ...others])).slice(0, 4)).toEqual([
       'm1',
@@ -144,7 +144,7 @@ describe('Spread=', () => {
     expect(placed(machines('m1'), units)).toEqual({ 'web@1': 'm1', 'web@2': 'm1' })
   })
 
-  it('does not count spares, so the members are even when the spare has gone', () => {
+  it('does not count spares, so the instances are even when the spare has gone', () => {
     const units = [web(1, 'm1'), web(2), web(3, 'm4')]
     expect(placed(zoned, units)['web@2']).toBe('m2')
     expect(placed(zoned, units, { spares: ['web@3.service'] })['web@2']).toBe('m4')

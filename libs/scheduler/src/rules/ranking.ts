@@ -16,10 +16,10 @@ const companionsScore: PlacementScore = {
   score: ({ host }, preferences) => 0 - (preferences?.obstaclesOn?.(host) ?? 0),
 }
 
-/** Fewest members of the group on the machines with the same value of `Spread=`, then fewest on the machine. */
+/** Fewest instances of the group on the machines with the same value of `Spread=`, then fewest on the machine. */
 const spreadScores: readonly PlacementScore[] = [
-  { name: 'spread', score: ({ host }, preferences) => 0 - (preferences?.columns.membersInDomainOf(host) ?? 0) },
-  { name: 'spread-machine', score: ({ host }, preferences) => 0 - (preferences?.columns.membersOn(host) ?? 0) },
+  { name: 'spread', score: ({ host }, preferences) => 0 - (preferences?.columns.instancesInDomainOf(host) ?? 0) },
+  { name: 'spread-machine', score: ({ host }, preferences) => 0 - (preferences?.columns.instancesOn(host) ?? 0) },
 ]
 
 const shareScore: PlacementScore = {

@@ -32,7 +32,7 @@ export type HealthCheck = { readonly intervalMs: number } & (
   | { readonly kind: 'exec'; readonly command: string }
 )
 
-/** How many members of a group may be unavailable at once. */
+/** How many instances of a group may be unavailable at once. */
 export type MaxUnavailable = { readonly count: number } | { readonly percent: number }
 
 /** A secret of the unit's application. The stored text names its version; the user's file does not. */
@@ -91,7 +91,7 @@ type SettingKey = {
   readonly isList?: true
   /** `start`, `load` and `submit` refuse the key. */
   readonly isApplyOnly?: true
-  /** A change reaches all members at once and restarts nothing. */
+  /** A change reaches all instances at once and restarts nothing. */
   readonly isLive?: true
 }
 
@@ -107,7 +107,7 @@ const keys = {
   SecretSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
   SecretOnly: { parse: matching(/^[^\s=]+=\S+$/), isList: true, isApplyOnly: true },
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
-  // Written by `apply --restart`, so that the text differs from the one that the members run.
+  // Written by `apply --restart`, so that the text differs from the one that the instances run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
   // Written by `apply`, which creates a unit before its followers. Its machine must have their ports free.
   CompanionPorts: { parse: matching(/^\S+\/\w+$/), isList: true, isApplyOnly: true, isLive: true },

@@ -16,7 +16,7 @@ import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 
 const groups = Array.from({ length: 1000 }, (_, index) => `web${index}`)
-const members = [1, 2, 3].map((number) => ({
+const instances = [1, 2, 3].map((number) => ({
   label: `${number}`,
   addresses: [`10.0.0.${number}`],
   ports: [{ name: 'http', protocol: 'tcp', port: 8080 }],
@@ -31,7 +31,7 @@ const queries = {
 }
 
 const dnsmasqRecords = groups.flatMap((group) =>
-  members.flatMap(({ label, addresses }) => [
+  instances.flatMap(({ label, addresses }) => [
     `host-record=${group}.cluster.internal,${label}.${group}.cluster.internal,${addresses}`,
     `srv-host=_http._tcp.${group}.cluster.internal,${label}.${group}.cluster.internal,8080`,
   ]),
@@ -47,7 +47,7 @@ export async function benchDns(
 ): Promise<string> {
   const place = mkdtempSync(join(folder, 'bench-dns-'))
   const [zoneFile, dnsmasqFile] = [join(place, 'names.json'), join(place, 'dnsmasq.conf')]
-  writeFileSync(zoneFile, JSON.stringify({ names: Object.fromEntries(groups.map((group) => [group, members])) }))
+  writeFileSync(zoneFile, JSON.stringify({ names: Object.fromEntries(groups.map((group) => [group, instances])) }))
   const settings = ['no-resolv', 'no-hosts', 'bind-interfaces', 'listen-address=127.0.0.1', 'pid-file=']
   writeFileSync(dnsmasqFile, `${[...settings, ...dnsmasqRecords].join('\n')}\n`)
   const commands = {
@@ -99,7 +99,7 @@ async function findFreePort(): Promise<number> {
   return port
 }
 
-/** Sends the next query for each response. Counts the responses that have all members. */
+/** Sends the next query for each response. Counts the responses that have all instances. */
 async function load(port: number, packets: readonly Buffer[], seconds: number): Promise<number> {
   const socket = createSocket('udp4').on('error', () => undefined)
   socket.connect(port, '127.0.0.1')
@@ -107,7 +107,7 @@ async function load(port: number, packets: readonly Buffer[], seconds: number): 
   let [sent, answered] = [0, 0]
   const sendNext = (): void => socket.send(packets[sent++ % packets.length] ?? '')
   socket.on('message', (response) => {
-    if (response.readUInt16BE(6) === members.length) answered += 1
+    if (response.readUInt16BE(6) === instances.length) answered += 1
     sendNext()
   })
   for (let count = 0; count < window; count++) sendNext()

@@ -1,6 +1,6 @@
 /**
  * Times the steps of updates on three real fleetd, with units as plain processes. Each process notes when it began and when
- * it listened. The time from one member's readiness to the next one's beginning, less `MinReadySec=` and `DrainSec=`, is ours.
+ * it listened. The time from one instance's readiness to the next one's beginning, less `MinReadySec=` and `DrainSec=`, is ours.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -44,7 +44,7 @@ export async function measureSteps(
     for (const { what, name, lines, drainMs } of cases) {
       const added: number[] = []
       mkdirSync(join(folder, name))
-      // Round 0 creates the members.
+      // Round 0 creates the instances.
       for (let round = 0; round <= rounds; round++) {
         const log = join(folder, `${name}-${round}.log`)
         const settings = [
@@ -69,7 +69,7 @@ export async function measureSteps(
           .split('\n')
           .map((line) => line.split(' ').map(Number))
         for (const [at, [beganMs = 0]] of runs.entries()) {
-          // Without a check, a member is ready when its process exists.
+          // Without a check, an instance is ready when its process exists.
           const readyMs = runs[at - 1]?.[lines.length === 0 ? 0 : 1]
           if (round > 0 && readyMs !== undefined) added.push(beganMs - readyMs - minReadyMs - drainMs)
         }

@@ -27,7 +27,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     file: 'libs/rollout/src/planner/plan-application.ts',
     find: '.autoRollback && !wasTakenOver',
     replace: '.autoRollback && wasTakenOver',
-    test: ['libs/rollout/test/update.test.ts', 'goes back for the changed members only'],
+    test: ['libs/rollout/test/update.test.ts', 'goes back for the changed instances only'],
   },
   {
     name: 'no-failover',
@@ -111,9 +111,9 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/at-most-one.test.ts', 'ends the unit before another one starts it'],
   },
   {
-    name: 'silent-member-leaves-name',
-    about: 'a member whose state has expired leaves its name',
-    promise: ['ARCHITECTURE.md', 'A member leaves a DNS name because data is missing.'],
+    name: 'silent-instance-leaves-name',
+    about: 'an instance whose state has expired leaves its name',
+    promise: ['ARCHITECTURE.md', 'An instance leaves a DNS name because data is missing.'],
     file: 'libs/rollout/src/names.ts',
     find: "report === undefined && before?.status === 'ready' ? 'ready' : 'unready'",
     replace: "'unready'",
@@ -138,7 +138,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/two-engines.test.ts'],
   },
   {
-    name: 'start-before-old-copy-ends',
+    name: 'start-before-old-instance-ends',
     about: 'a unit starts while its old machine is still stopping it',
     promise: ['ARCHITECTURE.md', 'A unit is started while another listed machine reports that it runs there.'],
     file: 'libs/fleet/src/agent/round-plan.ts',
@@ -196,8 +196,8 @@ export const invariantBugs: readonly PlantedBug[] = [
   },
   {
     name: 'budget-off-by-one',
-    about: "a step's own member does not count against the budget",
-    promise: ['ARCHITECTURE.md', "The leader takes a ready member away beyond its group's budget"],
+    about: "a step's own instance does not count against the budget",
+    promise: ['ARCHITECTURE.md', "The leader takes a ready instance away beyond its group's budget"],
     file: 'libs/rollout/src/budget.ts',
     find: 'away + added <=',
     replace: 'away + added - 1 <=',
@@ -205,7 +205,7 @@ export const invariantBugs: readonly PlantedBug[] = [
   },
   {
     name: 'action-before-step',
-    about: 'a member is restarted before its step is stored',
+    about: 'an instance is restarted before its step is stored',
     promise: ['ARCHITECTURE.md', 'before the step is in the store'],
     file: 'libs/fleet/src/leader/rollout/controller.ts',
     find: 'writes.slice(0, writesPerRoundMax)',

@@ -6,7 +6,7 @@ const planner = (file: string): string => `libs/rollout/src/planner/${file}.ts`
 export const rolloutBugs: readonly Mutation[] = [
   {
     name: 'step-not-counted',
-    about: 'a member does not count as unavailable in the round in which its step is admitted',
+    about: 'an instance does not count as unavailable in the round in which its step is admitted',
     file: planner('admission'),
     find: 'for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)',
     replace: '',
@@ -20,15 +20,15 @@ export const rolloutBugs: readonly Mutation[] = [
   },
   {
     name: 'no-state-is-down',
-    about: 'a member whose state has expired is updated without a budget',
-    file: planner('members'),
+    about: 'an instance whose state has expired is updated without a budget',
+    file: planner('instances'),
     find: "availability === 'unready' || availability === 'unplaced'",
     replace: "availability === 'unready' || availability === 'unknown' || availability === 'unplaced'",
   },
   {
     name: 'ready-is-passed',
     about: 'a spare passes as soon as it is ready',
-    file: planner('member-timer'),
+    file: planner('instance-timer'),
     find: 'nowMs >= readySinceMs + minReadyMs',
     replace: 'nowMs >= readySinceMs',
   },

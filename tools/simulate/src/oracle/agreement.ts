@@ -138,12 +138,12 @@ function checkUnitList(observation: Observation, { status, units }: Reports): vo
 function checkApplications(observation: Observation, { status, units, listed, applications }: Reports): void {
   const { report } = observation
   for (const { name, state, exit, groups } of applications) {
-    const members = groups.flatMap((group) => group.members).filter(({ role }) => role === 'member')
+    const instances = groups.flatMap((group) => group.instances).filter(({ role }) => role === 'regular')
     const row = listed.find((each) => each.name === name)
     if (
       row?.state !== state ||
-      row.size !== members.length ||
-      row.ready !== members.filter(({ isReady }) => isReady).length
+      row.size !== instances.length ||
+      row.ready !== instances.filter(({ isReady }) => isReady).length
     )
       report('agreement', 'list-apps', `list-apps and status ${name}/ differ`)
     for (const {
@@ -151,7 +151,7 @@ function checkApplications(observation: Observation, { status, units, listed, ap
       machine: id,
       isReady,
       status: { kind },
-    } of members) {
+    } of instances) {
       const machine = findMachine(observation, id)
       const trouble = status.troubles.find(({ about, kind }) => about === unit && kind !== 'stray')
       if (trouble !== undefined && exit === 0 && state === 'done')
@@ -181,7 +181,7 @@ function checkNames(observation: Observation, { names, files }: Reports): void {
   const isSteady = (name: string): boolean =>
     processes.every((each) => stemOf(each.unit) !== name || nowMs() - lastChangeMs(each) >= detectionMs)
   const servingIn = (name: string) =>
-    names.find((each) => stemOf(each.name) === name)?.members.filter((each) => each.isServing) ?? []
+    names.find((each) => stemOf(each.name) === name)?.instances.filter((each) => each.isServing) ?? []
   for (const { unit, machine: place, text, data } of processes.filter(isServing)) {
     const [name, machine] = [stemOf(unit), findMachine(observation, place)]
     const isWanted = files.some((each) => each.unit === unit && each.targetState === 'launched')
@@ -242,14 +242,14 @@ async function checkConsole(operator: Operator, first: Reports): Promise<void> {
     for (const { name, groups } of applications) {
       const rows = views
         .get(name)?.()
-        ?.application?.groups.flatMap(({ members }) => members)
+        ?.application?.groups.flatMap(({ instances }) => instances)
       for (const {
         unit,
         machine,
         isReady,
         status: { kind },
         step,
-      } of groups.flatMap(({ members }) => members)) {
+      } of groups.flatMap(({ instances }) => instances)) {
         const row = rows?.find((each) => each.unit === unit && each.machine && each.machine.id === machine)
         if (
           step === undefined &&

@@ -81,8 +81,8 @@ async function readWantedInstances(observation: Observation, { unit, text }: Pro
       ({ name }) => stemOf(name) === stemOf(unit),
     )
     if (group === undefined) continue
-    const counted = group.members.filter(
-      ({ role, status }) => role === 'member' && !(isGlobal(text) && status.kind === 'skipped'),
+    const counted = group.instances.filter(
+      ({ role, status }) => role === 'regular' && !(isGlobal(text) && status.kind === 'skipped'),
     )
     return counted.map((each) => each.unit).filter((each) => launched.includes(each))
   }

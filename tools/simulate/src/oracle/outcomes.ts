@@ -50,8 +50,8 @@ async function findUnappliedFile(
 ): Promise<string | undefined> {
   const folder = argv.at(-1) ?? ''
   const application = await queryApplication(observation, folder)
-  const members = application?.state === 'done' ? application.groups.flatMap((group) => group.members) : []
-  for (const { unit } of members.filter(({ role }) => role === 'member')) {
+  const instances = application?.state === 'done' ? application.groups.flatMap((group) => group.instances) : []
+  for (const { unit } of instances.filter(({ role }) => role === 'regular')) {
     const [, file] = [...files].find(([path]) => path.startsWith(folder) && stemOf(path) === stemOf(unit)) ?? []
     if (file?.['Port'] === undefined || isSkipped(observation, unit)) continue
     const own = alive.filter((each) => each.unit === unit)

@@ -31,7 +31,7 @@ export type Outputs = {
   }[]
   readonly names: readonly {
     readonly name: string
-    readonly members: readonly { readonly unit: string; readonly machineId: string; readonly isServing: boolean }[]
+    readonly instances: readonly { readonly unit: string; readonly machineId: string; readonly isServing: boolean }[]
   }[]
   readonly engine: { readonly machine: string | null }
   readonly brake: { readonly held: number | boolean }

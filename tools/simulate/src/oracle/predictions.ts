@@ -100,7 +100,7 @@ async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   const { exit, startMs } = await operator.type(['apply', '--yes', '--prune', folder], 'prediction')
   if (plan?.groups === undefined || exit !== 0 || plan.groups.some(({ canary }) => canary)) return
   if (operator.machines.some(({ disconnectedMs }) => disconnectedMs >= startMs)) return
-  const changes = new Map(plan.groups.flatMap(({ members }) => members.map(({ unit, change }) => [unit, change])))
+  const changes = new Map(plan.groups.flatMap(({ instances }) => instances.map(({ unit, change }) => [unit, change])))
   for (const unit of plan.groups.flatMap(({ interrupts = [] }) => interrupts)) changes.set(unit, 'restart')
   for (const server of servers) {
     const change = changes.get(server.unit) ?? 'none'

@@ -75,7 +75,7 @@ export function createChecker(world: World, shape: Shape) {
       .flatMap(({ name: unit, machine, requirements }): readonly Instance[] =>
         requirements.global ? Array.from(view.machines.keys(), (id) => ({ unit, machine: id })) : [{ unit, machine }],
       )
-    const members = all.filter(({ unit }) => numberOf(unit) <= count)
+    const instances = all.filter(({ unit }) => numberOf(unit) <= count)
     const isReady = (instance: Instance): boolean => {
       const state = stateOf(view, instance)
       return state !== undefined && isUnitReady(state) && !steps.some((each) => covers(each, instance))
@@ -89,9 +89,9 @@ export function createChecker(world: World, shape: Shape) {
       group === 'web@.service' || (group === 'edge.service' && shape.maxUnavailable !== '0')
         ? shape.maxUnavailable
         : '1'
-    const allowed = budget === '50%' ? Math.max(1, Math.floor(members.length / 2)) : Number(budget)
+    const allowed = budget === '50%' ? Math.max(1, Math.floor(instances.length / 2)) : Number(budget)
     const spares = all.filter((instance) => numberOf(instance.unit) > count && hasPassed(instance))
-    const away = members.filter((member) => !isReady(member))
+    const away = instances.filter((instance) => !isReady(instance))
     if (away.length <= Math.max(allowed, Math.min(spares.length, shape.maxSurge))) return
     const names = away.map(({ unit, machine }) => `${unit} on ${machine}`).join(', ')
     violated(
@@ -142,7 +142,7 @@ export function createChecker(world: World, shape: Shape) {
     if (templateOf(instance.unit) === 'migrate.service' || !isServing(view, instance)) return
     const [now, before] = [versionOf(text), versionOf(textOn(view, instance.unit, instance.machine ?? '').text)]
     if (now !== before && !stepsOf(view).some((step) => covers(step, instance))) {
-      violated('a member is interrupted only in a step', `${instance.unit} on ${instance.machine} gets ${now}`)
+      violated('an instance is interrupted only in a step', `${instance.unit} on ${instance.machine} gets ${now}`)
     }
   }
 
@@ -165,7 +165,7 @@ export function createChecker(world: World, shape: Shape) {
         !hasLostPeer &&
         view.units.get('web@1.service')?.targetState !== 'inactive'
       ) {
-        violated('a member is interrupted only in a step', `${unit} is taken off ${machine}`)
+        violated('an instance is interrupted only in a step', `${unit} is taken off ${machine}`)
       }
     },
     beforeWrite(write: Write): void {
@@ -235,7 +235,7 @@ export function createChecker(world: World, shape: Shape) {
         const mayHaveMore = found.some(([, { phase }]) => phase !== 'ready')
         if (found.length < expected || (!mayHaveMore && (found.length > expected || !found.every(isRight)))) {
           violated(
-            'the members have the text of the revision',
+            'the instances have the text of the revision',
             `${state}: ${found.map(([unit, { version }]) => `${unit} ${version}`).join(', ')}`,
           )
         }

@@ -96,7 +96,8 @@ function createOperator(world: World, shape: Shape) {
     const application = stored()
     if (application !== undefined) void registry.api.keys.application('shop').put({ ...application, ...more })
   }
-  const pickMember = () => pick([...world.view().units.values()].filter(({ name }) => /^(?:web@\d|edge|db)/.test(name)))
+  const pickInstance = () =>
+    pick([...world.view().units.values()].filter(({ name }) => /^(?:web@\d|edge|db)/.test(name)))
   return {
     apply(): void {
       const { revisions = [], good, scale = {} } = stored() ?? {}
@@ -132,13 +133,13 @@ function createOperator(world: World, shape: Shape) {
       change({ state: 'destroying' })
     },
     stop(): void {
-      const { name = '' } = pickMember() ?? {}
+      const { name = '' } = pickInstance() ?? {}
       if (!name.startsWith('web@')) return
       say(`stop ${name}`)
       void registry.api.keys.targetState(name).put('loaded')
     },
     request(): void {
-      const [unit, kind] = [pickMember(), chance(0.5) ? 'move' : 'restart'] as const
+      const [unit, kind] = [pickInstance(), chance(0.5) ? 'move' : 'restart'] as const
       if (unit === undefined) return
       say(`request to ${kind} ${unit.name}`)
       void registry.api.keys.stepRequest(unit.name).put({ kind, machine: unit.machine })

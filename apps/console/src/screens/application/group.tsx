@@ -18,21 +18,21 @@ export const Group = ({ application, group }: GroupProps) => (
       title={group.label}
       detail={
         <span className="row">
-          {group.members.length > 1 && <RolloutBar progress={group.progress} />}
+          {group.instances.length > 1 && <RolloutBar progress={group.progress} />}
           {group.summary}
         </span>
       }
     >
       {group.replicas !== undefined && <Scale application={application} group={group} />}
     </SectionHead>
-    <ul className="list members">
+    <ul className="list instances">
       {group.waitsFor && (
-        <li className="members-note">
+        <li className="instances-note">
           <ToneIcon tone="waiting" />
           {group.waitsFor}
         </li>
       )}
-      {group.members.map(({ key, unit, label, role, machine, revision, isCurrent, status, detail }) => (
+      {group.instances.map(({ key, unit, label, role, machine, revision, isCurrent, status, detail }) => (
         <li key={key}>
           <span className="row">
             <ToneIcon tone={status.tone} />
@@ -41,7 +41,7 @@ export const Group = ({ application, group }: GroupProps) => (
             </Link>
             {role && <span className="chip">{role}</span>}
           </span>
-          <span className="member-state">
+          <span className="instance-state">
             <span data-tone={status.tone}>{status.word}</span>
             {detail && <span className="faint"> · {detail}</span>}
           </span>
@@ -52,14 +52,14 @@ export const Group = ({ application, group }: GroupProps) => (
               </Link>
             )}
           </span>
-          <span className="member-revision" data-tone={isCurrent && group.progress.isUnderWay ? 'progress' : 'idle'}>
+          <span className="instance-revision" data-tone={isCurrent && group.progress.isUnderWay ? 'progress' : 'idle'}>
             {revision !== undefined && `revision ${revision}`}
           </span>
         </li>
       ))}
-      {group.members.length === 0 && <li className="members-note">It has no instances.</li>}
+      {group.instances.length === 0 && <li className="instances-note">It has no instances.</li>}
       {group.omitted > 0 && (
-        <li className="members-note">
+        <li className="instances-note">
           <Link
             className="link"
             to={group.isGlobal ? '/units/$name' : '/units'}

@@ -32,7 +32,7 @@ const columns: readonly Column<Row>[] = [
     ),
   },
   {
-    title: 'Members',
+    title: 'Instances',
     width: 'minmax(0, 4fr)',
     cell: ({ progress, text, reason }) => (
       <>

@@ -47,7 +47,7 @@ const Name = ({
   status,
   services,
   conflicts,
-  members,
+  instances,
   omitted,
 }: ValueOf<'names'>['names'][number]) => (
   <div className="name">
@@ -68,9 +68,9 @@ const Name = ({
         <p>{text}</p>
       </Callout>
     ))}
-    {members.length > 0 && (
-      <ul className="list name-members" aria-label={`Members of ${name}`}>
-        {members.map(({ key, unit, text, machineId, machine, endpoints, status: { tone, word } }) => (
+    {instances.length > 0 && (
+      <ul className="list name-instances" aria-label={`Instances of ${name}`}>
+        {instances.map(({ key, unit, text, machineId, machine, endpoints, status: { tone, word } }) => (
           <li key={key}>
             <ToneIcon tone={tone} />
             <UnitLink name={unit} className="truncate">

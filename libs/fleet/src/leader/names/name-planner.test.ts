@@ -9,19 +9,19 @@ const unit = 'web.service'
 const placed = { ...machineKeys('m1'), ...unitKeys(unit, '[X-Fleet]\nPort=80\n'), [`job/${unit}/target`]: 'm1' }
 const stored: NameRecord = {
   groups: [unit],
-  members: [{ label: '1', unit, machine: 'm1', addresses: ['10.0.0.1'], ports: [], status: 'ready' }],
+  instances: [{ label: '1', unit, machine: 'm1', addresses: ['10.0.0.1'], ports: [], status: 'ready' }],
 }
 
-/** A new leader finds a ready member in the store. `plan` gives the members, or `undefined` if the name is not due. */
+/** A new leader finds a ready instance in the store. `plan` lists them, or `undefined` if the name is not due. */
 function beginTerm(keys: Keys) {
   const first = viewOf({ ...placed, ...keys })
   const planner = createNamePlanner(first, ['web'])
   const plan = (nowMs: number, { view = first, isLost = false } = {}) =>
-    runSync(planner.plan({ view, nowMs, storedOf: () => stored, isLost: () => isLost })).get('web')?.members
+    runSync(planner.plan({ view, nowMs, storedOf: () => stored, isLost: () => isLost })).get('web')?.instances
   return { ...planner, plan }
 }
 
-it('a member stays for 30 s while its registered machine reports nothing', () => {
+it('an instance stays for 30 s while its registered machine reports nothing', () => {
   const { plan, nextWakeAtMs } = beginTerm({})
   expect(plan(0)).toMatchObject([{ status: 'ready' }])
   expect(nextWakeAtMs()).toBe(30_000)
@@ -31,7 +31,7 @@ it('a member stays for 30 s while its registered machine reports nothing', () =>
 it.each<[string, Keys]>([
   ['its machine cannot publish states', machineKeys('m1', { isStale: true })],
   ['its unit cannot be read', { [`job/${unit}/object`]: '{' }],
-])('a member stays as it is while %s', (_, keys) => {
+])('an instance stays as it is while %s', (_, keys) => {
   const { plan, wake } = beginTerm({ ...stateKeys(unit, { activeState: 'failed' }), ...keys })
   plan(0)
   wake('web')
@@ -43,14 +43,14 @@ it('a oneshot that has ended serves nothing', () => {
   expect(plan(0)).toMatchObject([{ status: 'unready' }])
 })
 
-it('a member leaves when its loss is confirmed, although no key changes', () => {
+it('an instance leaves when its loss is confirmed, although no key changes', () => {
   const { plan, awaitsLoss } = beginTerm({ 'machines/m1/object': undefined })
   expect(plan(0)).toMatchObject([{ status: 'ready' }])
   expect(awaitsLoss()).toBe(true)
   expect(plan(1, { isLost: true })).toMatchObject([{ status: 'unready' }])
 })
 
-it('a member gets the new address of its machine', () => {
+it('an instance gets the new address of its machine', () => {
   const { plan, note } = beginTerm(stateKeys(unit))
   plan(0)
   expect(note({ keys: [{ kind: 'machine', machine: 'm1' }], units: new Set() })).toBe(true)
@@ -72,5 +72,5 @@ it.each<[string, Keys, number]>([
   const plans = runSync(
     createNamePlanner(view, []).plan({ view, nowMs: 0, storedOf: () => undefined, isLost: () => false }),
   )
-  expect(plans.get('web')?.members).toHaveLength(count)
+  expect(plans.get('web')?.instances).toHaveLength(count)
 })

@@ -5,10 +5,10 @@
 import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
 import {
-  type MemberReport,
+  type InstanceReport,
   type NamedUnit,
+  type NameInstance,
   type NameMachine,
-  type NameMember,
   type NameRecord,
   planName,
 } from '@cluster/rollout'
@@ -42,7 +42,7 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
   const unitsByName = new SetMultimap<string, string>()
   /** What the last plan of each name depends on, besides its units. `*` stands for the host names of all machines. */
   const machinesRead = new Map<string, ReadonlySet<string>>()
-  /** For each name, since when each member has had no state on its registered machine, or one without a unit. */
+  /** For each name, since when each instance has had no state on its registered machine, or one without a unit. */
   const silentSinceMs = new Map<string, ReadonlyMap<string, number>>()
   /** The machines that were missing, but not lost, when a plan read them. */
   const missing = new Set<string>()
@@ -77,7 +77,7 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
       return { status, address, label, isLabelShared: hostClaims.get(label)?.some((other) => other !== id) === true }
     }
 
-    /** Starts or continues the wait for a member's next report, and says whether it has lasted too long. */
+    /** Starts or continues the wait for an instance's next report, and says whether it has lasted too long. */
     const isOverdue = (unit: string, id: string): boolean => {
       const sinceMs = silentSinceMs.get(name)?.get(`${unit}/${id}`) ?? nowMs
       silent.set(`${unit}/${id}`, sinceMs)
@@ -127,16 +127,16 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
 
     const before = storedOf(name)
     /** A destroyed unit still drains. Its label resolves meanwhile, because clients may have it from an SRV record. */
-    const toLeavingUnit = ([unit, members]: readonly [string, readonly NameMember[]]): readonly NamedUnit[] => {
+    const toLeavingUnit = ([unit, instances]: readonly [string, readonly NameInstance[]]): readonly NamedUnit[] => {
       const stillServes = (id: string): boolean =>
         !isOverdue(unit, id) && machines.has(id) && statusOf(view.states.get(unit)?.get(id)) !== 'unready'
-      if (!members.some(({ machine, status }) => status !== 'unready' && stillServes(machine))) return []
+      if (!instances.some(({ machine, status }) => status !== 'unready' && stillServes(machine))) return []
       const reportOn = (id: string) => (stillServes(id) ? ({ status: 'stopping' } as const) : 'absent')
       return [
         { name: unit, application: before?.application, kind: 'removed', machines: [], portsOn: () => [], reportOn },
       ]
     }
-    const removed = groupBy(before?.members.filter(({ unit }) => !named.has(unit)) ?? [], ({ unit }) => unit)
+    const removed = groupBy(before?.instances.filter(({ unit }) => !named.has(unit)) ?? [], ({ unit }) => unit)
     const units = [...Array.from(unitsByName.get(name), toNamedUnit), ...[...removed].flatMap(toLeavingUnit)]
     const record = planName(units, before, machineOf)
     setOrDelete(machinesRead, name, read.size === 0 ? undefined : read)
@@ -197,7 +197,7 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
   }
 }
 
-function statusOf(state: UnitState | undefined): MemberReport['status'] {
+function statusOf(state: UnitState | undefined): InstanceReport['status'] {
   if (state?.activeState === 'deactivating') return 'stopping'
   return unitStatusOf({ state }).isServing ? 'ready' : 'unready'
 }

@@ -1,4 +1,4 @@
-/** The leader's loop for names. It keeps only indexes and timers: the members so far are in the store. */
+/** The leader's loop for names. It keeps only indexes and timers: the instances so far are in the store. */
 import type { NameRecord } from '@cluster/rollout'
 import { splitName } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
@@ -18,7 +18,7 @@ const recheckMs = 250
 const retryMs = 1000
 /** The pause after a round with writes, in which further changes gather: every machine reads each write. */
 const gatherMs = 50
-/** Planning a name with thousands of members takes long. The loop then pauses for as long, up to this limit. */
+/** Planning a name with thousands of instances takes long. The loop then pauses for as long, up to this limit. */
 const pauseMsMax = 500
 const namesAtOnce = 8
 

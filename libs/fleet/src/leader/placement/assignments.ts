@@ -15,7 +15,7 @@ import { encodeMachineAssignment, type MachineAssignment } from '../../registry/
 import type { EngineWrites } from '../../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import { unitOnMachine } from '../../registry/machine-view.ts'
-import { readyMembersOf, startAfterOf } from '../../registry/ready-members.ts'
+import { readyInstancesOf, startAfterOf } from '../../registry/ready-instances.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 import type { LeaderContext, LeaderLoop } from '../context.ts'
 
@@ -28,7 +28,7 @@ type Changes = {
   readonly machineTexts: Map<string, Map<string, number>>
   /** The names in `StartAfter=` of the units that these machines have. */
   readonly awaited: Set<string>
-  /** By `UNIT/MACHINE`: the changes of the states of their members. */
+  /** By `UNIT/MACHINE`: the changes of the states of their instances. */
   readonly states: Map<string, number>
 }
 
@@ -195,12 +195,12 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
   return new Map(Array.from(slices, ([id, slice]) => [id, encode(id, slice)]))
 }
 
-/** Returns a function that lists, for a machine's units, one ready member of each name in their `StartAfter=`. */
+/** Returns a function that lists, for a machine's units, one ready instance of each name in their `StartAfter=`. */
 function createAwaitedStateFinder(view: ClusterView, { since, machines, states, awaited }: Changes) {
-  const members = new Map<string, readonly (readonly [path: string, changedAt: number])[]>()
-  const memberOf = (name: string) => {
-    const [member] = readyMembersOf(view, name)
-    const [path, id] = [`${member?.unit}/${member?.state.machine}`, member?.state.machine]
+  const instances = new Map<string, readonly (readonly [path: string, changedAt: number])[]>()
+  const instanceOf = (name: string) => {
+    const [instance] = readyInstancesOf(view, name)
+    const [path, id] = [`${instance?.unit}/${instance?.state.machine}`, instance?.state.machine]
     // The machines have read nothing of a name that is new, so its earlier changes do not matter.
     awaited.add(name)
     return id === undefined ? [] : [[path, Math.max(states.get(path) ?? since, machines.get(id) ?? since)] as const]
@@ -210,6 +210,6 @@ function createAwaitedStateFinder(view: ClusterView, { since, machines, states, 
     new Map(
       [...units]
         .flatMap((unit) => startAfterOf(unitOnMachine(view, unit, id)))
-        .flatMap((name) => getOrCreate(members, name, () => memberOf(name))),
+        .flatMap((name) => getOrCreate(instances, name, () => instanceOf(name))),
     )
 }

@@ -1,16 +1,16 @@
-/** The members of a group as the planner sees them: available or not, passed or not, failing or not. */
+/** The instances of a group as the planner sees them: available or not, passed or not, failing or not. */
 import type { FleetSettings } from '@cluster/unit-file'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
-import { type MemberTimer, nextMemberTimer } from './member-timer.ts'
+import { type InstanceTimer, nextInstanceTimer } from './instance-timer.ts'
 import type { ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
 /**
- * `unknown` and `lost` members count against the budget, but may still serve, so a step on them is never free. `stopped`
- * members do not count at all.
+ * `unknown` and `lost` instances count against the budget, but may still serve, so their steps are never free. `stopped`
+ * instances do not count at all.
  */
 type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
 
@@ -18,7 +18,7 @@ type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'sto
 type Failure = { readonly reason: InstanceFailure; readonly log?: Problem['log'] }
 
 /** A scheduled unit, or a global unit on one machine. */
-export type Member = {
+export type Instance = {
   readonly key: string
   readonly unit: StoredUnit
   readonly machine: string | undefined
@@ -30,7 +30,7 @@ export type Member = {
   readonly availability: Availability
   /** Its machine is cleared for a reboot, which is a step in place. */
   readonly isRebooting: boolean
-  /** Whether the run has the registry's text, and is the result of the member's step. */
+  /** Whether the run has the registry's text, and is the result of the instance's step. */
   readonly isCurrent: boolean
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
   readonly isStuck: boolean
@@ -39,7 +39,7 @@ export type Member = {
   readonly failing: (Failure & { readonly sinceMs: number }) | undefined
   /** Why it would fail an update: it is `failing`, or one of the reasons that count only in an update. */
   readonly failure: Failure | undefined
-  readonly timer: MemberTimer | undefined
+  readonly timer: InstanceTimer | undefined
   /** When time alone changes one of the above. */
   readonly changesAtMs: number
 }
@@ -49,28 +49,28 @@ type ObserveOptions = {
   readonly update?: string | undefined
   /** Whether a failure would fail an update. A timeout then counts only once the machine is known to have outlived it. */
   readonly isUpdating?: boolean | undefined
-  /** The settings for all members. Default: those of each member's own text. */
+  /** The settings for all instances. Default: those of each instance's own text. */
   readonly settings?: FleetSettings | undefined
 }
 
 const exitsMax = 3
 const fetchTimeoutMs = 3_600_000
 
-/** Identifies a member within the cluster. */
-const memberKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
+/** Identifies an instance within the cluster. */
+const instanceKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
   requirements.global ? `${name}/${machine}` : name
 
-/** Whether a step on the member takes no capacity away, and so needs no budget. */
-export const isDown = ({ availability }: Member): boolean =>
+/** Whether a step on the instance takes no capacity away, and so needs no budget. */
+export const isDown = ({ availability }: Instance): boolean =>
   availability === 'unready' || availability === 'unplaced' || availability === 'stopped'
 
-/** The members of a group with their next timers, by name and machine. Nothing is stored: see `keepTimers`. */
-export function observeMembers(round: Round, group: string, options: ObserveOptions = {}): readonly Member[] {
+/** The instances of a group with their next timers, by name and machine. Nothing is stored: see `keepTimers`. */
+export function observeInstances(round: Round, group: string, options: ObserveOptions = {}): readonly Instance[] {
   const { cluster } = round
   const steps = new Map<string, Step>()
   for (const step of cluster.steps(group)?.steps ?? []) {
     const unit = cluster.unit(step.unit)
-    if (unit !== undefined) steps.set(memberKey(unit, step.machine), step)
+    if (unit !== undefined) steps.set(instanceKey(unit, step.machine), step)
   }
   const names = [...cluster.unitsOf(group)].sort((one, other) => one.length - other.length || (one < other ? -1 : 1))
   return names.flatMap((name) => {
@@ -78,29 +78,29 @@ export function observeMembers(round: Round, group: string, options: ObserveOpti
     if (unit === undefined || (name === group && group.includes('@'))) return []
     const machines = unit.requirements.global ? cluster.machinesOf(unit) : [unit.machine]
     return machines.map((machine) =>
-      observeMember(round, group, unit, machine, steps.get(memberKey(unit, machine)), options),
+      observeInstance(round, group, unit, machine, steps.get(instanceKey(unit, machine)), options),
     )
   })
 }
 
-/** Keeps the members' timers for the next round. */
-export function keepTimers({ timers }: Round, group: string, members: readonly Member[]): void {
-  const kept = new Map<string, MemberTimer>()
-  for (const { key, timer } of members) if (timer !== undefined) kept.set(key, timer)
+/** Keeps the instances' timers for the next round. */
+export function keepTimers({ timers }: Round, group: string, instances: readonly Instance[]): void {
+  const kept = new Map<string, InstanceTimer>()
+  for (const { key, timer } of instances) if (timer !== undefined) kept.set(key, timer)
   if (kept.size === 0) timers.delete(group)
   else timers.set(group, kept)
 }
 
-function observeMember(
+function observeInstance(
   round: Round,
   group: string,
   unit: StoredUnit,
   machine: string | undefined,
   step: Step | undefined,
   { update, isUpdating, settings = settingsOf(unit) }: ObserveOptions,
-): Member {
+): Instance {
   const { cluster, nowMs } = round
-  const key = memberKey(unit, machine)
+  const key = instanceKey(unit, machine)
   const hash = (unit.requirements.global ? cluster.machineTexts(unit.name).get(machine ?? '') : undefined) ?? unit.hash
   const place = machine ?? cluster.home(unit.name)
   const { status, isRebooting = false } = place === undefined ? {} : cluster.machine(place)
@@ -112,7 +112,7 @@ function observeMember(
   const untimed = untimedAvailability(unit, status, run, isRebooting)
   const timer =
     untimed === undefined
-      ? nextMemberTimer(round.timers.get(group)?.get(key), {
+      ? nextInstanceTimer(round.timers.get(group)?.get(key), {
           attempt: `${hash} ${machine} ${run?.order}`,
           step: step && `${step.kind} ${step.hash ?? step.order ?? step.machine}`,
           update,
@@ -160,7 +160,7 @@ function observeMember(
   }
 }
 
-/** The availability of a member for which no deadline runs, because it is not meant to run or there is no data. */
+/** The availability of an instance for which no deadline runs, because it is not meant to run or there is no data. */
 function untimedAvailability(
   unit: StoredUnit,
   status: ObservedMachine['status'] | undefined,
@@ -186,11 +186,11 @@ function isResultOf(step: Step, unit: StoredUnit, machine: string | undefined, h
 }
 
 function failingOf(
-  timer: MemberTimer,
+  timer: InstanceTimer,
   settings: FleetSettings,
   problem: Problem | undefined,
   { nowMs, graceMs, isPlaced }: { readonly nowMs: number; readonly graceMs: number; readonly isPlaced: boolean },
-): Member['failing'] {
+): Instance['failing'] {
   const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs } = timer
   if (failedSinceMs !== undefined) return { ...withProblem({ kind: 'failed' }, problem), sinceMs: failedSinceMs }
   const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs)
@@ -214,7 +214,7 @@ export const withProblem = (reason: InstanceFailure, problem: Problem | undefine
 })
 
 /** Why an instance is not available, or has not passed. */
-export function asBlocker({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Member): Blocker {
+export function asBlocker({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Instance): Blocker {
   const isGlobal = unit.requirements.global || undefined
   const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
   if (isRebooting) return { ...instance, state: 'rebooting' }
@@ -224,7 +224,7 @@ export function asBlocker({ cluster }: Round, { unit, machine, availability, run
 }
 
 /** The wait for an instance to pass. */
-export const waitForInstance = (round: Round, member: Member): StepWait => ({
+export const waitForInstance = (round: Round, instance: Instance): StepWait => ({
   kind: 'instance',
-  blocker: asBlocker(round, member),
+  blocker: asBlocker(round, instance),
 })

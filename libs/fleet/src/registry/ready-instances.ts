@@ -1,4 +1,4 @@
-/** `StartAfter=` names units and templates, and waits until each has a ready member on any machine. Pure. */
+/** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
 import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
@@ -17,8 +17,8 @@ export function startAfterOf(unit: RegistryUnit | undefined): readonly string[] 
   return names
 }
 
-/** The ready members of a unit or template on registered machines. */
-export function* readyMembersOf(
+/** The ready instances of a unit or template on registered machines. */
+export function* readyInstancesOf(
   { states, machines }: Pick<ClusterView, 'states' | 'machines'>,
   name: string,
 ): Iterable<{ readonly unit: string; readonly state: UnitState }> {

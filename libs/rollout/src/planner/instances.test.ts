@@ -1,8 +1,8 @@
-/** When a member has passed, and when it fails. */
+/** When an instance has passed, and when it fails. */
 import { describe, expect, it } from 'vitest'
 import { createFakeCluster, group } from '../../test/fake-cluster.ts'
 import type { Step } from '../steps.ts'
-import { keepTimers, observeMembers } from './members.ts'
+import { keepTimers, observeInstances } from './instances.ts'
 import type { Run } from './observation.ts'
 import { parseUnitText } from './unit-text.ts'
 
@@ -10,8 +10,8 @@ const api = group('api', 'v1', 'Port=80', 'MinReadySec=5', 'ReadyTimeoutSec=20')
 const { hash } = parseUnitText(api.text)
 const unready = { status: 'unready' } as const
 
-/** `at` observes the member at a second. Its machine reports a ready run with these changes. */
-function createMember() {
+/** `at` observes the instance at a second. Its machine reports a ready run with these changes. */
+function createInstance() {
   const fake = createFakeCluster()
   fake.put('api', api, { machine: 'm1' })
   function at(second: number, changes: Partial<Run> | 'no state' = {}, update?: string) {
@@ -19,9 +19,9 @@ function createMember() {
       changes === 'no state' ? undefined : { hash, status: 'ready', restarts: 0, invocation: 'a', ...changes }
     const cluster = { ...fake.observation, run }
     const round = { cluster, timers: fake.timers, nowMs: second * 1000, wallMs: 0, plannedSteps: new Map() }
-    const members = observeMembers(round, api.name, { update, isUpdating: update !== undefined })
-    keepTimers(round, api.name, members)
-    return members[0]
+    const instances = observeInstances(round, api.name, { update, isUpdating: update !== undefined })
+    keepTimers(round, api.name, instances)
+    return instances[0]
   }
   return { ...fake, at }
 }
@@ -33,7 +33,7 @@ describe('MinReadySec=', () => {
     ['a run with another text', { hash: 'other' }],
     ['a run whose restart is due', { isOutdated: true }],
   ])('begins again after %s', (_, changes) => {
-    const { at } = createMember()
+    const { at } = createInstance()
     at(0)
     at(3, changes)
     expect(at(4)?.changesAtMs).toBe(9000)
@@ -46,14 +46,14 @@ describe('MinReadySec=', () => {
     { kind: 'restart', order: '2' },
     { kind: 'move' },
   ])('does not count for the run from before a step: $kind', (step) => {
-    const { at, steps } = createMember()
+    const { at, steps } = createInstance()
     steps.set(api.name, { steps: [{ ...step, unit: api.name, machine: 'm1', cause: { kind: 'restart' } }] })
     at(0, { order: '1' })
     expect(at(10, { order: '1' })?.hasPassed).toBe(false)
   })
 
   it('begins again after a restart between two ready reports', () => {
-    const { at } = createMember()
+    const { at } = createInstance()
     const restarted = { invocation: 'b', restarts: 1 }
     at(0)
     at(4, restarted)
@@ -61,8 +61,8 @@ describe('MinReadySec=', () => {
     expect(at(9, restarted)?.hasPassed).toBe(true)
   })
 
-  it('may end after ReadyTimeoutSec= if the member was ready in time', () => {
-    const { at } = createMember()
+  it('may end after ReadyTimeoutSec= if the instance was ready in time', () => {
+    const { at } = createInstance()
     at(0, unready)
     at(19)
     expect(at(23)).toMatchObject({ hasPassed: false, failing: undefined })
@@ -76,7 +76,7 @@ describe('ReadyTimeoutSec=', () => {
     ['the old process serves and the next start waits', { isOutdated: true, isHeld: true }],
     ['the state is missing', 'no state'],
   ])('does not count while %s', (_, changes) => {
-    const { at } = createMember()
+    const { at } = createInstance()
     at(0, changes)
     expect(at(100, changes)).toMatchObject({ failing: undefined })
     at(100, unready)
@@ -85,20 +85,20 @@ describe('ReadyTimeoutSec=', () => {
   })
 
   it('begins again on another machine', () => {
-    const { at, put } = createMember()
+    const { at, put } = createInstance()
     at(0, unready)
     put('api', api, { machine: 'm2' })
     expect(at(30, unready)).toMatchObject({ failing: undefined, changesAtMs: 50_000 })
   })
 
   it('goes on across restarts of the process', () => {
-    const { at } = createMember()
+    const { at } = createInstance()
     at(0, unready)
     expect(at(20, { ...unready, invocation: 'b', restarts: 1 })?.failing).toBeDefined()
   })
 
   it('is longer by the delay of a loss in an update, and only then', () => {
-    const { at, state } = createMember()
+    const { at, state } = createInstance()
     state.lossDelayMs = 6000
     at(0, unready)
     expect(at(20, unready)?.failing).toBeDefined()
@@ -107,7 +107,7 @@ describe('ReadyTimeoutSec=', () => {
 })
 
 it('a fetch fails after an hour', () => {
-  const { at } = createMember()
+  const { at } = createInstance()
   const fetching = { hash: 'old', pending: { hash } }
   at(0, fetching)
   expect(at(3599, fetching)).toMatchObject({ failing: undefined, changesAtMs: 3_600_000 })
@@ -116,38 +116,38 @@ it('a fetch fails after an hour', () => {
 
 it('the failed fetch of another text is no failure', () => {
   const pending = { hash: 'other', problem: { text: 'no such image' } }
-  expect(createMember().at(0, { pending })).toMatchObject({ failure: undefined, isStuck: false })
+  expect(createInstance().at(0, { pending })).toMatchObject({ failure: undefined, isStuck: false })
 })
 
 it('the third exit since the beginning of an update fails it', () => {
-  const { at } = createMember()
+  const { at } = createInstance()
   at(0, { restarts: 0 }, 'first')
   at(1, { restarts: 7 }, 'second')
   expect(at(10, { restarts: 9 }, 'second')).toMatchObject({ failure: undefined })
   expect(at(20, { restarts: 10 }, 'second')?.failure?.reason).toEqual({ kind: 'exits', count: 3 })
 })
 
-it('a member in a restart loop is unavailable until it has passed', () => {
-  const { at } = createMember()
+it('an instance in a restart loop is unavailable until it has passed', () => {
+  const { at } = createInstance()
   at(0)
   expect(at(1, { restarts: 3, invocation: 'b' })?.availability).toBe('unready')
   expect(at(6, { restarts: 3, invocation: 'b' })?.availability).toBe('ready')
 })
 
 it('a server that exits with status 0 fails an update', () => {
-  const { at, put } = createMember()
+  const { at, put } = createInstance()
   put('api', api, { ended: { machine: 'm1' } })
   expect(at(0, { status: 'succeeded' })?.failure?.reason).toEqual({ kind: 'quit' })
 })
 
 it('a failed check does not hide the log of the crash before it', () => {
-  const { at } = createMember()
+  const { at } = createInstance()
   at(0, { ...unready, problem: { text: 'exited', log: ['no database'] } })
   expect(at(20, { ...unready, problem: { text: 'refused' } })?.failure?.log).toEqual(['no database'])
 })
 
-it.each(['stopped', 'skipped'] as const)('a member that is %s on its machine never fails', (status) => {
-  const { at } = createMember()
+it.each(['stopped', 'skipped'] as const)('an instance that is %s on its machine never fails', (status) => {
+  const { at } = createInstance()
   at(0, { status })
   expect(at(100, { status })).toMatchObject({ availability: 'stopped', failing: undefined })
 })

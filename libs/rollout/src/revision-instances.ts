@@ -6,7 +6,7 @@ import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 
 /** One unit of a revision. */
-export type RevisionMember = { readonly name: string; readonly text: string; readonly group: RevisionGroup }
+export type RevisionInstance = { readonly name: string; readonly text: string; readonly group: RevisionGroup }
 
 /** The name of an instance: `web@.service` and `2` give `web@2.service`. */
 export const instanceName = (template: string, instance: string | number): string =>
@@ -50,8 +50,8 @@ function findTies({ groups }: Revision): ReadonlyMap<string, readonly string[]> 
   return tied
 }
 
-/** The members of a group, without its spares. */
-export function groupMembers(group: RevisionGroup, scale: Application['scale']): readonly RevisionMember[] {
+/** The instances of a group, without its spares. */
+export function groupInstances(group: RevisionGroup, scale: Application['scale']): readonly RevisionInstance[] {
   if (instanceName(group.name, 1) === group.name) return [{ name: group.name, text: group.text, group }]
   const numbered = Array.from({ length: replicaCount(group, scale) ?? 0 }, (_, at) => [`${at + 1}`, undefined] as const)
   const texts = new Map([
@@ -65,12 +65,14 @@ export function groupMembers(group: RevisionGroup, scale: Application['scale']):
   }))
 }
 
-/** The members of all groups, by name. */
-export const revisionMembers = (
+/** The instances of all groups, by name. */
+export const revisionInstances = (
   revision: Revision | undefined,
   scale: Application['scale'],
-): ReadonlyMap<string, RevisionMember> =>
-  new Map(revision?.groups.flatMap((group) => groupMembers(group, scale)).map((member) => [member.name, member]))
+): ReadonlyMap<string, RevisionInstance> =>
+  new Map(
+    revision?.groups.flatMap((group) => groupInstances(group, scale)).map((instance) => [instance.name, instance]),
+  )
 
 /** The target revision: the newest, or the good one if the newest is rolled back. */
 export const wantedRecord = ({ state, revisions, good }: Application): RevisionRecord | undefined =>

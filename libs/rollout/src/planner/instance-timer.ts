@@ -1,14 +1,14 @@
 /**
- * The leader's timers for one member. They are not stored: they begin again under a new leader, after an outage, and
- * whenever the member's state is missing, so that missing data never fails a member.
+ * The leader's timers for one instance. They are not stored: they begin again under a new leader, after an outage, and
+ * whenever the instance's state is missing, so that missing data never fails an instance.
  */
 import type { Problem, Run } from './observation.ts'
 
-export type MemberTimer = {
+export type InstanceTimer = {
   /** The text, machine and order that the times are about. */
   readonly attempt: string
   readonly step: string | undefined
-  /** Since when `ReadyTimeoutSec=` counts. Absent while the member has passed, is held or fetches. */
+  /** Since when `ReadyTimeoutSec=` counts. Absent while the instance has passed, is held or fetches. */
   readonly notPassedSinceMs: number | undefined
   /** Since when this invocation has been ready with the right text. */
   readonly readySinceMs: number | undefined
@@ -17,7 +17,7 @@ export type MemberTimer = {
   readonly invocation: string | undefined
   /** When this invocation was first seen. */
   readonly invokedAtMs: number
-  /** systemd's count of restarts: as last seen, when the member had last passed, and when the update began. */
+  /** systemd's count of restarts: as last seen, when the instance had last passed, and when the update began. */
   readonly restarts: { readonly now: number; readonly atPass: number; readonly atUpdate: number } | undefined
   /** When the count of restarts last rose. */
   readonly restartedAtMs: number | undefined
@@ -28,13 +28,13 @@ export type MemberTimer = {
 
 export type TimerInput = {
   readonly attempt: string
-  /** Identifies the member's step. A new step begins the times again; the end of a step does not. */
+  /** Identifies the instance's step. A new step begins the times again; the end of a step does not. */
   readonly step: string | undefined
   /** Identifies the application's update. */
   readonly update: string | undefined
-  /** Absent if the member has no machine. */
+  /** Absent if the instance has no machine. */
   readonly run: Run | undefined
-  /** Whether the run has the right text, and is the result of the member's step. */
+  /** Whether the run has the right text, and is the result of the instance's step. */
   readonly isCurrent: boolean
   readonly isFetching: boolean
   readonly minReadyMs: number
@@ -42,7 +42,7 @@ export type TimerInput = {
 }
 
 /** The timer after one more observation. */
-export function nextMemberTimer(last: MemberTimer | undefined, input: TimerInput): MemberTimer {
+export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerInput): InstanceTimer {
   const { attempt, step, update, run, isCurrent, isFetching, minReadyMs, nowMs } = input
   const before = last?.attempt === attempt && (step === undefined || step === last.step) ? last : undefined
   const current = isCurrent ? run : undefined
