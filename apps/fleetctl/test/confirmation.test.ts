@@ -20,11 +20,11 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   'secret set': ['shop/pw'],
   'secret remove': ['shop/pw'],
   'secret rotate-key': [''],
-  start: ['--replace next/shop/'],
-  stop: ['shop/', 'shop'],
+  start: ['--replace next/shop/', '--replace d*'],
+  stop: ['shop/', 'shop', 'd*'],
   unload: ['shop/'],
   restart: ['shop/'],
-  destroy: ['shop/', 'db shop/', 'blog/'],
+  destroy: ['shop/', 'db shop/', 'blog/', '*'],
   load: [],
   move: ['db m2'],
   adopt: ['own'],
@@ -120,12 +120,12 @@ async function openWorld() {
   const { api, cluster } = world
   const expiresAt = '2030-01-01T00:00:00.000Z'
   const counts = { wouldMove: 2, moved: 0, allowed: 1, placedUnits: 3 }
-  const shop = await cluster.client.getApplication('shop')
   api.failWith = (request) => (isWrite(request) ? refusal(403, 'read-only') : undefined)
   api.overrides = {
     authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates: [] }),
-    getApplication: async (name) =>
-      name === 'shop' && typeof shop === 'object' ? { ...shop, state: 'paused' } : 'no-such-application',
+    promoteApplication: async () => 2,
+    forgetMachine: async () => 'done',
+    removeStoreMember: async () => 'done',
     listJoinTokens: async () => [{ id: '0000000a', role: 'agent', expiresAt, usesMax: 1, machines: [] }],
     listCredentials: async () => [
       { id: '00000000000a', user: 'ann', kind: 'token', createdAt: '', expiresAt, isExpired: false },
@@ -158,6 +158,7 @@ async function openWorld() {
   })
   const writes = () => api.requests.filter(isWrite)
   return {
+    api,
     cluster,
     writes,
     run: (line: string, options?: FleetctlOptions) => type(world, line, options),
@@ -216,6 +217,23 @@ it('the preview of destroy names the units, the history and the secrets of an ap
     /web@2.service\n.*history of shop: 2 revisions\n.*secret shop\/pw\n$/s,
   )
   expect(await run('destroy --dry-run nosuch/')).toMatchObject({ exit: 1 })
+})
+
+it.each([
+  ['promote shop/', /^Nothing done: .*shop/],
+  ['machine forget m3', /the machine is up/],
+  ['secret remove shop/nosuch', /no secret/],
+  ['secret set --only ssd shop/pw', /only/],
+])('the dry run of %s shows its refusal', async (line, reason) => {
+  const { run, api } = await openWorld()
+  api.overrides = {}
+  expect(await run(`${line} --dry-run`)).toMatchObject({ exit: 1, stderr: expect.stringMatching(reason) })
+})
+
+it('a dry run does not tell whether a secret has a certain value', async () => {
+  const { cluster } = await openWorld()
+  const guess = (value: string) => cluster.client.setSecret('shop', { name: 'pw', base64: btoa(value), isDryRun: true })
+  expect(await guess('value')).toEqual(await guess('other'))
 })
 
 it('a dry run leaves no event', async () => {

@@ -63,6 +63,7 @@ describe('a lost machine', () => {
     })
     await run(world, 'cordon m3')
     await loseMachine(world, third)
+    expect(await run(world, 'machine forget --dry-run m3')).toMatchObject({ exit: 0 })
     expect(await run(world, 'machine forget --yes m3')).toMatchObject({ exit: 0, stdout: 'Machine m3 forgotten\n' })
     await advance(world)
     expect(await table(world, 'list-machines --all --fields ip')).toEqual(['IP', '10.77.0.11', '10.77.0.12'])

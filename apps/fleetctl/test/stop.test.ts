@@ -173,7 +173,7 @@ describe('patterns mean units of the cluster, whatever lies in the current folde
     ['destroy', 'web*.service', ['DELETE web-1.service', 'DELETE web-2.service', 'DELETE web@.service']],
   ])('%s %s', async (command, pattern, expected) => {
     const world = await elsewhere()
-    expect((await fleetctlIn(world, [command, pattern])).exit).toBe(0)
+    expect((await fleetctlIn(world, [command, '--yes', pattern])).exit).toBe(0)
     expect(changes(world)).toEqual(expected)
   })
 

@@ -319,7 +319,7 @@ async function changeApplication(
 ): Promise<Sent> {
   const { application: name } = action
   const reply = await (action.kind === 'promote'
-    ? fleet.promoteApplication(name, signal)
+    ? fleet.promoteApplication(name, {}, signal)
     : action.kind === 'rollback'
       ? fleet.rollBackApplication(name, { to: action.to }, signal)
       : fleet.scaleApplication(name, { group: action.group, count: action.count }, signal))

@@ -13,16 +13,10 @@ import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { secretRoutes } from './secret-routes.ts'
 import { whatIfRoutes } from './what-if-routes.ts'
-import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+import { booleanParameter, dryRunParameter, singleFieldObject, wireObject, withOpenApiDescription } from './wire.ts'
 
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
 const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
-
-const forceParameter = withWireConversion(
-  v.pipe(v.string(), v.regex(/^(true|false)$/, '"force" is true or false')),
-  (text) => text === 'true',
-  String,
-)
 
 const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
 const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
@@ -90,6 +84,7 @@ export const lazyRoutes = {
   }),
   destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
     summary: 'Remove the units of an application, and then its history',
+    query: wireObject({ isDryRun: dryRunParameter }),
     ...noSuchApplication,
     isIdempotent: true,
   }),
@@ -116,6 +111,7 @@ export const lazyRoutes = {
   }),
   promoteApplication: route('POST', '/fleet/v1/apps/{name}/promotion', 'run-some', {
     summary: "End a canary's pause",
+    query: wireObject({ isDryRun: dryRunParameter }),
     ...noSuchApplication,
     isIdempotent: true,
     reply: singleFieldObject('revision', v.number()),
@@ -258,7 +254,8 @@ export const lazyRoutes = {
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
     query: wireObject({
-      isForced: withWireName('force', v.optional(forceParameter), 'Even if the others would not form a quorum'),
+      isForced: booleanParameter('force', 'Even if the others would not form a quorum'),
+      isDryRun: dryRunParameter,
     }),
   }),
   /** The caller, as fleetd has authenticated it. `fleetAccessRules` of `@cluster/auth` says what its roles allow. */

@@ -7,7 +7,14 @@ import * as v from 'valibot'
 import { limitedArray, limitedString, metadataChangesMax, unitOptionsMax, unitText } from './request-limits.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
-import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+import {
+  dryRunParameter,
+  singleFieldObject,
+  wireObject,
+  withOpenApiDescription,
+  withWireConversion,
+  withWireName,
+} from './wire.ts'
 
 /** JSON may spell each byte of a unit as a six-byte escape. */
 const unitBodyBytesMax = 8 * 1024 * 1024
@@ -214,6 +221,7 @@ export const eagerRoutes = {
   /** Removes a machine that is down for good. Refused if it is up, or has a certificate that must be revoked. */
   forgetMachine: route('DELETE', '/fleet/v1/inventory/{name}', 'manage', {
     summary: 'Forget a machine that is down, and let its units move',
+    query: wireObject({ isDryRun: dryRunParameter }),
     name: schema.machineIdSchema(),
   }),
   /** The cordoned machines by ID, also those that are down. */

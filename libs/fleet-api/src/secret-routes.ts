@@ -3,7 +3,14 @@ import * as v from 'valibot'
 import { applicationName, plan } from './application-schema.ts'
 import { limitedString } from './request-limits.ts'
 import { route } from './route.ts'
-import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription } from './wire.ts'
+import {
+  type DecodedValue,
+  dryRunParameter,
+  isDryRun,
+  singleFieldObject,
+  wireObject,
+  withOpenApiDescription,
+} from './wire.ts'
 
 const text = v.string()
 const texts = v.array(text)
@@ -59,7 +66,7 @@ const timeoutMs = 60_000
 
 /** A refusal has status 409, and a message with the reason and the remedy. */
 export const secretRoutes = {
-  /** Needs `submit` for the application, or for everything. */
+  /** Needs `submit` for the application, or for everything. In a dry run, an empty value stands for any new one. */
   setSecret: route('PUT', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
     summary: 'Store a value of at most 64 KiB, and commit a revision if units name the secret',
     name: applicationName,
@@ -74,6 +81,7 @@ export const secretRoutes = {
           v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
         ),
         isForced,
+        isDryRun,
       },
       invalidSet,
     ),
@@ -87,7 +95,7 @@ export const secretRoutes = {
   removeSecret: route('DELETE', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
     summary: 'Delete a secret that no unit names',
     name: applicationName,
-    query: wireObject({ secret: secretName }),
+    query: wireObject({ secret: secretName, isDryRun: dryRunParameter }),
     outcomes: { 404: 'no-such-secret' },
   }),
   createSecretKey: route('POST', '/fleet/v1/secrets/key', 'manage', {

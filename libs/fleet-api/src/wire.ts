@@ -173,9 +173,16 @@ export function decode<Of extends Schema>(schema: Of, json: unknown): Result<Dec
   return err(`${path === null ? 'the body' : `"${path}"`}: ${issue.message}`)
 }
 
+/** An optional query parameter that is `true` or `false`. */
+export function booleanParameter(name: string, description: string) {
+  const text = v.pipe(v.string(), v.regex(/^(true|false)$/, `"${name}" is true or false`))
+  return withWireName(name, v.optional(withWireConversion(text, (given) => given === 'true', String)), description)
+}
+
+const dryRunDescription = 'Check the request and reply, but change nothing'
+
 /** The field with which a request asks for its preview. */
-export const isDryRun = withWireName(
-  'dryRun',
-  v.optional(v.boolean()),
-  'Check the request and reply, but change nothing',
-)
+export const isDryRun = withWireName('dryRun', v.optional(v.boolean()), dryRunDescription)
+
+/** The same in the query, for a request without a body. */
+export const dryRunParameter = booleanParameter('dryRun', dryRunDescription)

@@ -68,6 +68,8 @@ it.each([
 ])('of %s, removing %s is answered with %i', async (members, id, status, words) => {
   given(members)
   const before = ids()
+  expect((await cluster.ask('DELETE', `/fleet/v1/store/${id}?dryRun=true`)).status).toBe(status)
+  expect(ids()).toBe(before)
   const answer = await cluster.ask('DELETE', `/fleet/v1/store/${id}`)
   expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(words)])
   expect(ids()).toBe(status === 204 ? before.replace(id, '').trim() : before)

@@ -7,11 +7,14 @@ import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
 import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'
 
-/** The lines of a preview that name the history and the secrets of an application. */
+/** The lines of a preview that name the history and the secrets of an application. Throws fleetd's refusal. */
 export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName) {
-  const history = exists ? await askAbout(context, name, context.fleet.applicationHistory(name, context.signal)) : []
+  const { fleet, signal } = context
   const secrets = (await listSecretNames(context, name)).map((secret) => `Deletes the secret ${name}/${secret}`)
-  return exists ? [`Deletes the history of ${name}: ${pluralize(history.length, 'revision')}`, ...secrets] : secrets
+  if (!exists) return secrets
+  await askAbout(context, name, fleet.destroyApplication(name, { isDryRun: true }, signal))
+  const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
+  return [`Deletes the history of ${name}: ${pluralize(history.length, 'revision')}`, ...secrets]
 }
 
 async function listSecretNames({ fleet, signal }: FleetContext, name: string): Promise<readonly string[]> {
@@ -31,7 +34,7 @@ export async function destroyApplication(
   // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
   const status = await askToChange(context, name, fleet.getApplication(name, signal), flags)
   const units = instancesOf(status).map(({ unit }) => unit)
-  await askToChange(context, name, fleet.destroyApplication(name, signal), flags)
+  await askToChange(context, name, fleet.destroyApplication(name, {}, signal), flags)
   return await followApplication(context, name, { kind: 'destroy', units }, flags)
 }
 

@@ -28,6 +28,9 @@ const init = defineLocalSubcommand('cluster', {
   run: async (context, { flags, args }) => await (await import('../setup/founding.ts')).init(context, flags, args[0]),
 })
 
+/** `join` does not wait for fleetd. */
+const { timeout: _, ...joinFlags } = machineFlags
+
 const join = defineLocalSubcommand('cluster', {
   name: 'join',
   summary: 'Let this machine join a cluster',
@@ -36,9 +39,10 @@ const join = defineLocalSubcommand('cluster', {
     'Reads a token from stdin, as "token create" prints it. Checks the ports in both directions, gets a certificate, and\n' +
     `writes the configuration of fleetd. Needs root; start fleetd next.\n${addressHelp}`,
   examples: [{ line: 'fleetctl cluster join --store', about: 'One of the three machines that keep the store' }],
-  flags: { ...machineFlags, store: booleanFlag({ help: 'Refuse a token that does not make this machine a member' }) },
+  flags: { ...joinFlags, store: booleanFlag({ help: 'Refuse a token that does not make this machine a member' }) },
   argsMax: 1,
-  run: async (context, { flags, args }) => await (await import('../setup/joining.ts')).join(context, flags, args[0]),
+  run: async (context, { flags, args }) =>
+    await (await import('../setup/joining.ts')).join(context, { ...flags, timeout: 0 }, args[0]),
 })
 
 const restore = defineLocalSubcommand('cluster', {

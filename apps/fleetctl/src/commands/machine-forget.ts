@@ -24,16 +24,16 @@ export const forget = {
       const machines = await readKnownMachines(context)
       const { id } = unwrapOrThrow('Nothing done: ', findMachine(wanted, machines))
       const homes = await describeHomesOn(context, [id], machines)
-      const ended = await confirm(context, flags, {
-        effects: [
-          `Deletes the name, labels and cordon of ${machineLabel(id, machines)}. Its units move at once.`,
-          ...homes,
-        ],
-        question: 'Forget it?',
-      })
-      if (ended !== undefined) return ended
+      const send = (options?: { readonly isDryRun: true }) =>
+        requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, options, context.signal))
       try {
-        await requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, context.signal))
+        const ended = await confirm(context, flags, async () => {
+          await send({ isDryRun: true })
+          const effect = `Deletes the name, labels and cordon of ${machineLabel(id, machines)}. Its units move at once.`
+          return { effects: [effect, ...homes], question: 'Forget it?' }
+        })
+        if (ended !== undefined) return ended
+        await send()
       } catch (error) {
         if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
         return printErrorLines(context, `Nothing done: ${error.answer.message}`)

@@ -21,23 +21,21 @@ export const command = defineFleetCommand({
   run: async (context, { args: [arg, ...rest], flags }) => {
     if (arg === undefined || rest.length > 0) return printUsage(context, 'Name one application', 'promote shop/')
     const name = await requireApplicationName(context, arg)
+    const promote = (options?: { readonly isDryRun: true }) =>
+      askToChange(context, name, context.fleet.promoteApplication(name, options, context.signal), flags)
     const ended = await confirm(context, flags, async () => {
+      await promote({ isDryRun: true })
       const status = await askToChange(context, name, context.fleet.getApplication(name, context.signal), flags)
       const units = instancesOf(status).flatMap(({ unit, revision }) => (revision === status.wanted ? [] : unit))
-      const effect =
-        status.state === 'paused'
-          ? `Updates to revision ${status.wanted}: ${joinTruncated([...new Set(units)], 10) || 'no further unit'}`
-          : `${name} is not paused for a canary: its state is ${status.state}`
       return {
-        effects: [effect],
+        effects: [
+          `Updates to revision ${status.wanted}: ${joinTruncated([...new Set(units)], 10) || 'no further unit'}`,
+        ],
         question: `Promote ${name}?`,
-        // fleetd refuses in all other states. A rolling update may pause at any moment.
-        isHarmless: status.state !== 'paused' && status.state !== 'rolling',
         json: { application: name, plan: null, status },
       }
     })
     if (ended !== undefined) return ended
-    const revision = await askToChange(context, name, context.fleet.promoteApplication(name, context.signal), flags)
-    return await followApplication(context, name, { kind: 'revision', revision }, flags)
+    return await followApplication(context, name, { kind: 'revision', revision: await promote() }, flags)
   },
 })

@@ -111,11 +111,6 @@ const init = define({
   },
 })
 
-async function findSecret(context: FleetContext, application: string, name: string) {
-  const { secrets } = await ask(context, context.fleet.listSecrets(context.signal))
-  return secrets.find((each) => each.application === application && each.name === name)
-}
-
 const set = define({
   name: 'set',
   summary: 'Store a value from stdin, and update the units that name it',
@@ -153,8 +148,14 @@ const set = define({
       )
     if (flags.anywhere && flags.only.length > 0) return printUsage(context, 'Give either --only or --anywhere')
     const { application, name } = secret
+    const only = flags.anywhere || flags.only.length > 0 ? flags.only.flatMap((pairs) => pairs.split(',')) : undefined
     const ended = await confirm(context, flags, async () => {
-      const { version, units = [] } = (await findSecret(context, application, name)) ?? {}
+      const dryRun = { name, base64: '', only, isForced: flags.force, isDryRun: true }
+      // Not before a question: the value is still unknown then, and the stored one would not be refused.
+      if (flags.dryRun) await askToChange(context, application, fleet.setSecret(application, dryRun, signal), flags)
+      const { secrets } = await ask(context, fleet.listSecrets(signal))
+      const { version, units = [] } =
+        secrets.find((each) => each.application === application && each.name === name) ?? {}
       const effect =
         version === undefined
           ? `Creates ${application}/${name}.`
@@ -167,7 +168,6 @@ const set = define({
       const fault = value.length === 0 ? 'is empty' : `has more than ${secretBytesMax} bytes`
       return printErrorLines(context, `Nothing done: the value ${fault}`)
     }
-    const only = flags.anywhere || flags.only.length > 0 ? flags.only.flatMap((pairs) => pairs.split(',')) : undefined
     const body = { name, base64: Buffer.from(value).toString('base64'), only, isForced: flags.force }
     const request = requireSupportedRoute('keep secrets', fleet.setSecret(application, body, signal))
     const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
@@ -272,18 +272,16 @@ const remove = define({
     if (secret === undefined) return printUsage(context, 'Name one APPLICATION/NAME', 'secret remove shop/old-password')
     const { application, name } = secret
     const missing = `There is no secret ${application}/${name}. To see all: fleetctl secret list`
+    const send = async (options?: { readonly isDryRun: true }): Promise<void> => {
+      const request = context.fleet.removeSecret(application, { secret: name, ...options }, context.signal)
+      if ((await ask(context, request)) === 'no-such-secret') throw new FleetctlError('fleetctl/refused', missing)
+    }
     const ended = await confirm(context, flags, async () => {
-      const found = await findSecret(context, application, name)
-      if (found === undefined) throw new FleetctlError('fleetctl/refused', missing)
-      const effect =
-        found.units.length === 0
-          ? `Deletes ${application}/${name}. No command can show its value.`
-          : `${application}/${name} cannot be deleted while units name it: ${joinTruncated(found.units, 10)}`
-      return { effects: [effect], question: 'Delete it?' }
+      await send({ isDryRun: true })
+      return { effects: [`Deletes ${application}/${name}. No command can show its value.`], question: 'Delete it?' }
     })
     if (ended !== undefined) return ended
-    const outcome = await ask(context, context.fleet.removeSecret(application, { secret: name }, context.signal))
-    if (outcome === 'no-such-secret') return printErrorLines(context, missing)
+    await send()
     context.io.stdout.write(`${application}/${name} is removed\n`)
     return exitCodes.done
   },

@@ -207,9 +207,10 @@ async function remove(
   }
   const remaining = store.members.filter((other) => other !== member && other.votes)
   const mayFail = failureTolerance(remaining)
-  const ended = await confirm(context, flags, {
-    effects: [`Without ${storeMemberAddress(member)}:`, ...faultToleranceLines({ mayFail, members: remaining })],
-    question: 'Remove it from the store?',
+  const ended = await confirm(context, flags, async () => {
+    await fleet.removeStoreMember(member.id, { isForced, isDryRun: true }, signal)
+    const effects = [`Without ${storeMemberAddress(member)}:`, ...faultToleranceLines({ mayFail, members: remaining })]
+    return { effects, question: 'Remove it from the store?' }
   })
   if (ended !== undefined) return ended
   await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)

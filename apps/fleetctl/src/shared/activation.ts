@@ -1,6 +1,6 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
 import { booleanFlag, type Command, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
-import { activateUnits } from '@cluster/fleet-ops'
+import { activateUnits, resolveNames } from '@cluster/fleet-ops'
 import { parseName, resolveName, targetStateByVerb } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { blockFlags, noBlockFlag, replaceFlag, signFlag, timeoutMsOf } from '../flags.ts'
@@ -11,6 +11,7 @@ import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../p
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 import { previewSubmission, submitAndPrint } from '../print/submit-events.ts'
+import { confirmUnits } from './confirm-units.ts'
 
 const applyDefaults = { name: '', prune: false, restart: false, retry: false }
 
@@ -23,6 +24,12 @@ async function findDirectoriesToApply(context: FleetContext, args: readonly stri
     else printStderr(context, `${path} starts as it is deployed; to deploy a change: fleetctl apply ${path}`)
   }
   return directories
+}
+
+/** The templates and patterns among the arguments that stand for stored units. */
+async function findGroups(context: FleetContext, args: readonly string[]) {
+  const groups = args.filter((arg) => ['template', 'pattern'].includes(parseName(arg).kind))
+  return (await resolveNames(context, groups, { includesTemplates: true })).names.filter(({ exists }) => exists)
 }
 
 /** Declares `load` or `start`, which differ only in their target state and their help. */
@@ -67,6 +74,10 @@ export const defineLoadOrStartCommand = (
       const args = given.filter((arg) => !directories.includes(arg))
       if (args.length === 0) return exitCodes.done
       if (flags.dryRun) return await previewSubmission(context, flags, { verb, args, replace: flags.replace })
+      const ended = flags.replace
+        ? await confirmUnits(context, flags, 'Replace', await findGroups(context, args))
+        : undefined
+      if (ended !== undefined) return ended
       using results = createUnitResultCollector(context.io, flags.output)
       const units = await submitAndPrint(context, results, {
         verb,

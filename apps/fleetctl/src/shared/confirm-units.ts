@@ -1,6 +1,6 @@
 /**
- * Confirmation in the commands of fleet 1.0. Its scripts name units and never pass `--yes`, so only an application or a
- * template asks. Such a script expects `destroy web@` to leave the instances running.
+ * Confirmation in the commands of fleet 1.0. Its scripts name units and never pass `--yes`, so only an application, a
+ * template or a pattern asks. Such a script expects `destroy web@` to leave the instances running.
  */
 import { type ConfirmationFlags, confirm, exitCodes } from '@cluster/cli'
 import type { ResolvedName } from '@cluster/fleet-ops'
@@ -15,7 +15,7 @@ import type { FleetContext } from '../context.ts'
 export async function confirmUnits(
   context: FleetContext,
   flags: ConfirmationFlags,
-  verb: 'Stop' | 'Unload' | 'Restart' | 'Destroy',
+  verb: 'Stop' | 'Unload' | 'Restart' | 'Replace' | 'Destroy',
   names: readonly ResolvedName[],
   describeMore: (application: ResolvedName) => Promise<readonly string[]> = async () => [],
 ): Promise<number | undefined> {
@@ -29,8 +29,7 @@ export async function confirmUnits(
       const isUnknown = !named.exists && own.length === 0
       hasUnknown ||= isUnknown
       effects.push(...(isUnknown ? [unknownNameText(named)] : own))
-      if (named.kind === 'template' && own.length > 0) groups.push(named.typed)
-      if (named.kind === 'application' && own.length > 0) groups.push(`${named.name}/`)
+      if (named.kind !== 'unit' && own.length > 0) groups.push(named.typed)
     }
     return { effects, question: `${verb} ${groups.join(', ')}?`, isHarmless: groups.length === 0 }
   })

@@ -321,7 +321,7 @@ const commitIfChanged = async (
 /** Changes only the state. The caller needs the right for every unit of the application. */
 async function changeState(
   context: ApiContext,
-  call: RouteRequest,
+  call: RouteRequest<{ readonly isDryRun?: boolean | undefined }>,
   action: 'run' | 'submit',
   change: (application: Application, view: ClusterView, owned: readonly string[]) => Result<Application, Refusal>,
 ): Promise<Result<Application, ErrorReply>> {
@@ -338,7 +338,7 @@ async function changeState(
     if (denial !== undefined) return err(denial)
     const next = change(stored.application, view, owned)
     if (!next.ok) return err(refusalReply([next.error]))
-    if (await commitIfChanged(context, stored, next.value)) return next
+    if (call.input.isDryRun || (await commitIfChanged(context, stored, next.value))) return next
   }
 }
 

@@ -45,7 +45,7 @@ const revokeMachine = withAuthority<'revokeMachine'>(
     const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false
     const member = (mayBeMember ? await store?.list() : undefined)?.find((one) => one.name === name)
     if (member !== undefined) await authority.checkKey()
-    const refusal = store && member && (await removeMember(store, member.id, false))
+    const refusal = store && member && (await removeMember(store, member.id))
     if (refusal !== undefined) return refusal
     return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)
   },

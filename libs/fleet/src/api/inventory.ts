@@ -14,14 +14,14 @@ export const listKnownMachines: RouteHandler<'listKnownMachines'> = (context, ca
 /** Refuses a machine that is up or has a certificate, because it could register again at any time. */
 export const forgetMachine: RouteHandler<'forgetMachine'> = async (
   { registry, certificates },
-  { name, signal, noteRequest },
+  { name, input, signal, noteRequest },
 ) => {
   if ((await certificates?.(signal))?.some(({ machineId }) => machineId === name))
     return errorReply(409, `the machine has a certificate; use: fleetctl machine revoke ${name}`)
   if ((await registry.readMachine(name, signal)) !== undefined)
     return errorReply(409, 'the machine is up; shut it down or stop its fleetd first')
   noteRequest('machine', name, 'forget')
-  await registry.forgetMachine(name)
+  if (!input.isDryRun) await registry.forgetMachine(name)
   return undefined
 }
 

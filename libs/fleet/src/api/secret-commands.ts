@@ -22,13 +22,13 @@ const isSameBytes = (one: Uint8Array, other: Uint8Array): boolean =>
 export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
   const { registry } = context
   const { name: application, input, user, signal } = call
-  const { name, isForced } = input
+  const { name, isForced, isDryRun } = input
   call.noteChange(`secret ${name}`)
   const denial = authorize(call)
   if (denial !== undefined) return denial
   const value = base64.decode(input.base64)
   if (!value.ok) return errorReply(400, '"base64" is not base64')
-  if (value.value.length === 0 || value.value.length > secretBytesMax)
+  if ((value.value.length === 0 && !isDryRun) || value.value.length > secretBytesMax)
     return errorReply(400, `a secret has 1 to ${secretBytesMax} bytes`)
   const opened = await openClusterKey(context, signal)
   if (!opened.ok) return opened.error
@@ -50,7 +50,8 @@ export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
   const old = before && (await vault.openSecret({ application, name, version: before.version }, signal))
   const isSame = old?.ok === true && isSameBytes(old.value.value, value.value) && old.value.only.join() === only.join()
 
-  let version = isSame ? before?.version : undefined
+  // A dry run must not tell whether a guess is the stored value.
+  let version = isSame && !isDryRun ? before?.version : undefined
   if (version === undefined) {
     // A damaged index may have been deleted. Machines would keep their old value for a version that is used again.
     const named = [...stored.revisions.values()].flatMap(revisionSecrets).filter((each) => each.name === name)
@@ -58,6 +59,7 @@ export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
     const next = named.reduce((highest, each) => Math.max(highest, each.version ?? 0), lastVersion) + 1
     const refusal = await checkSecretChange(context, call, { name, version: next, only }, isForced)
     if (refusal !== undefined) return refusal
+    if (isDryRun) return { version: next, isChanged: true, only }
     const [recipient] = record.recipients
     const sealed = await vault.cipher.encrypt(value.value, [recipient])
     const facts = { atMs: Math.floor(context.nowMs()), user, only, recipient }
@@ -82,7 +84,7 @@ export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) 
   if (versionsIn(await secrets.readIndex(application, signal)).length === 0)
     return errorReply(404, `there is no secret ${application}/${input.secret}`)
   const refusal = await refuseIfNamed(context, call, input.secret)
-  if (refusal !== undefined) return refusal
+  if (refusal !== undefined || input.isDryRun) return refusal
   const marked = await secrets.changeIndex(application, (index) =>
     index.map((secret) => (secret.name === input.secret ? { ...secret, current: undefined } : secret)),
   )

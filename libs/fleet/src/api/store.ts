@@ -44,13 +44,13 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
 }
 
 export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name, input }) =>
-  store === undefined ? noMembers() : await removeMember(store, name, input.isForced === true)
+  store === undefined ? noMembers() : await removeMember(store, name, input)
 
 /** Removes a member by its ID, or returns why not. */
 export async function removeMember(
   store: StoreMembers,
   id: string,
-  isForced: boolean,
+  { isForced = false, isDryRun }: Parameters<typeof removeStoreMember>[1]['input'] = {},
 ): Promise<ErrorReply | undefined> {
   const members = await store.list()
   if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
@@ -63,7 +63,7 @@ export async function removeMember(
     const missing = missingVoters(others)
     return errorReply(409, `the others would be no majority, because ${missing} ${why} or remove that one first`)
   }
-  return await replyToChange(store.remove(id, { isForced }))
+  return isDryRun ? undefined : await replyToChange(store.remove(id, { isForced }))
 }
 
 /** Turns the result of a membership change into a reply. The store itself validates each change. */

@@ -16,7 +16,7 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'the API accepts an empty value',
     promise: ['docs/secrets.md', 'An empty value is refused'],
     file: 'libs/fleet/src/api/secret-commands.ts',
-    find: 'value.value.length === 0 || ',
+    find: '(value.value.length === 0 && !isDryRun) || ',
     replace: '',
     test: ['apps/fleetctl/test/secret.test.ts', 'refused by the API'],
   },
