@@ -1,7 +1,7 @@
 /** Fails when the units of a folder would not fit into a cluster. See README.md. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { explain, planCluster, unitFromText } from '@cluster/scheduler'
+import { describeTaskReason, explain, planCluster, unitFromText } from '@cluster/scheduler'
 import { checkUnit } from '@cluster/unit-file'
 
 const [clusterFile, folder] = process.argv.slice(2)
@@ -39,7 +39,8 @@ function gate({ machines, units }, folder) {
   const state = { machines, units: [...running.filter(({ name }) => !names.has(name)), ...proposed] }
   const after = planCluster(state)
 
-  for (const { kind, unit, machine, reason } of after.tasks) console.log(`${kind} ${unit} on ${machine}: ${reason}`)
+  for (const { kind, unit, machine, reason } of after.tasks)
+    console.log(`${kind} ${unit} on ${machine}: ${describeTaskReason(reason)}`)
   const waited = new Set(before.unplaced)
   const failing = after.unplaced.filter((name) => names.has(name) || !waited.has(name))
   for (const name of failing) {

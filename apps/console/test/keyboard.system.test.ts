@@ -195,7 +195,7 @@ const flows: Readonly<Record<Action['kind'], () => Promise<void>>> = {
     await press(page, 'End the rebalance')
     await confirm(page, 'End the rebalance')
     await control(page, { kind: 'speed', speed: 5 })
-    await page.getByRole('region', { name: 'Your actions' }).getByText('Not moved:').waitFor()
+    await page.getByRole('region', { name: 'Your actions' }).getByText('Not moved, or not ready:').waitFor()
     await headline(page, /would even out the load/)
     await page.locator('.page-bar :focus').waitFor({ state: 'attached' })
   },

@@ -12,7 +12,7 @@ const instances = 'web@1 web@2 web@3'
  * Three instances that run `v1`. A run of `/bin/bad` crashes after three seconds, as does every run while `isCrashing`.
  * `starts` has the time and the machine of each new run that is no restart by systemd.
  */
-async function threeCopies(file: string, ...fleet: string[]) {
+async function threeInstances(file: string, ...fleet: string[]) {
   const world = await worldWith({ [file]: version('v1', ...fleet) })
   const { clock, machine } = world.cluster
   await run(world, `start ${file === 'web@.service' ? instances : file}`)
@@ -49,7 +49,7 @@ describe.each([
   ['a global unit', 'edge.service', 'edge', ['Global=true']],
 ])('%s', (_, file, names, fleet) => {
   it('are replaced one at a time, each ready for five seconds before the next', async () => {
-    const { world, versions, gapsMs } = await threeCopies(file, ...fleet)
+    const { world, versions, gapsMs } = await threeInstances(file, ...fleet)
     world.files.set(file, version('v2', ...fleet))
     expect(await run(world, `start --replace ${names}`)).toMatchObject({ exit: 0 })
     await advance(world)
@@ -62,7 +62,7 @@ describe.each([
   })
 
   it('a version that dies after three seconds reaches one instance, also in a retry, and the way back works', async () => {
-    const { world, versions, seen } = await threeCopies(file, ...fleet)
+    const { world, versions, seen } = await threeInstances(file, ...fleet)
     world.files.set(file, version('bad', ...fleet))
     const { exit, stderr } = await run(world, `start --replace ${names}`)
     expect([exit, versions()]).toEqual([1, ['bad', 'v1', 'v1']])
@@ -76,7 +76,7 @@ describe.each([
   })
 
   it('after Ctrl-C the leader goes on, and the same command follows it again', async () => {
-    const { world, versions, seen } = await threeCopies(file, ...fleet, 'MinReadySec=1')
+    const { world, versions, seen } = await threeInstances(file, ...fleet, 'MinReadySec=1')
     world.files.set(file, version('v2', ...fleet, 'MinReadySec=1'))
     const interrupted = await run(world, `start --replace ${names}`, { interruptAfterMs: 1000 })
     expect(interrupted).toMatchObject({ exit: 130, stderr: expect.stringContaining('Your request stands') })
@@ -87,7 +87,7 @@ describe.each([
   })
 
   it('are replaced at once with --no-block, and without a restart if only settings change', async () => {
-    const { world, versions, seen } = await threeCopies(file, ...fleet, 'MinReadySec=5')
+    const { world, versions, seen } = await threeInstances(file, ...fleet, 'MinReadySec=5')
     world.files.set(file, version('v1', ...fleet, 'MinReadySec=9'))
     expect((await run(world, `start --replace ${names}`)).elapsedMs).toBeLessThan(5000)
     expect(seen.starts).toEqual([])
@@ -100,7 +100,7 @@ describe.each([
   it.each([[[]], [['MaxUnavailable=1']]])(
     'restart with %j waits between them, and stops at a crash',
     async (budget) => {
-      const { world, seen, gapsMs } = await threeCopies(file, ...fleet, ...budget)
+      const { world, seen, gapsMs } = await threeInstances(file, ...fleet, ...budget)
       expect(await run(world, `restart ${names}`)).toMatchObject({ exit: 0 })
       expect(gapsMs().map((ms) => ms >= 5000)).toEqual([true, true])
       await advance(world, 6000)
@@ -120,7 +120,7 @@ describe.each([
 })
 
 it('restart waits while another instance uses up the budget; a single restart and --force do not', async () => {
-  const { world, seen } = await threeCopies('web@.service', 'MaxUnavailable=1')
+  const { world, seen } = await threeInstances('web@.service', 'MaxUnavailable=1')
   const { systemd } = world.cluster.machine(second)
   systemd.failNextStart('web@2.service')
   systemd.crash('web@2.service')
@@ -138,7 +138,7 @@ it('restart waits while another instance uses up the budget; a single restart an
 })
 
 it('start --replace waits while another instance uses up the budget, also with --no-block, but not with --force', async () => {
-  const { world, versions } = await threeCopies('web@.service', 'MaxUnavailable=1')
+  const { world, versions } = await threeInstances('web@.service', 'MaxUnavailable=1')
   const { systemd } = world.cluster.machine(second)
   systemd.failNextStart('web@2.service')
   systemd.crash('web@2.service')
@@ -153,7 +153,7 @@ it('start --replace waits while another instance uses up the budget, also with -
 })
 
 it('status calls an instance that stops for its replacement work in progress', async () => {
-  const { world } = await threeCopies('web@.service', 'MaxUnavailable=1', 'DrainSec=5')
+  const { world } = await threeInstances('web@.service', 'MaxUnavailable=1', 'DrainSec=5')
   world.files.set('web@.service', version('v2', 'MaxUnavailable=1', 'DrainSec=5'))
   await run(world, 'start --replace --no-block web@1')
   await advance(world)
@@ -161,7 +161,7 @@ it('status calls an instance that stops for its replacement work in progress', a
 })
 
 it('a global unit leaves a machine that its new text excludes', async () => {
-  const { world, versions } = await threeCopies('edge.service', 'Global=true')
+  const { world, versions } = await threeInstances('edge.service', 'Global=true')
   world.files.set('edge.service', version('v2', 'Global=true', 'MachineMetadata=disk=ssd', 'MinReadySec=0'))
   expect([(await run(world, 'start --replace edge')).exit, versions()]).toEqual([0, ['v2', 'v2', '']])
 })

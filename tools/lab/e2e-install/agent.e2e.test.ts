@@ -97,19 +97,22 @@ const running = async (): Promise<readonly string[]> => {
 it.each([
   ['web@.service', 'web@1 web@2', 'MaxUnavailable=1'],
   ['edge.service', 'edge', 'Global=true'],
-])('a version of %s that dies after three seconds reaches one copy, and a good one all', async (file, names, rule) => {
-  const sh = (script: string): Promise<string> => cluster.sh(member, script)
-  const write = (command: string): string =>
-    `printf '[Service]\\nExecStart=${command}\\nRestart=always\\nRestartSec=2\\n[X-Fleet]\\n${rule}\\n' > ${file}`
-  await sh(`${write('/bin/sleep 7001')}; fleetctl start ${names}`)
-  const failed = await sh(
-    `${write('/bin/sh -c "sleep 3; exit 1"')}; fleetctl start --replace ${names} 2>&1 || echo "#$?"`,
-  )
-  expect(failed).toMatch(/did not stay ready for 5 s[\s\S]*#1\n$/)
-  expect(await running()).toEqual(['7001'])
-  await sh(`${write('/bin/sleep 7001')}; fleetctl start --replace ${names}`)
-  expect(await running()).toEqual(['7001', '7001'])
-  await sh(`${write('/bin/sleep 7002')}; fleetctl start --replace ${names}; fleetctl restart ${names}`)
-  expect(await running()).toEqual(['7002', '7002'])
-  await sh(`fleetctl destroy ${names}`)
-})
+])(
+  'a version of %s that dies after three seconds reaches one instance, and a good one all',
+  async (file, names, rule) => {
+    const sh = (script: string): Promise<string> => cluster.sh(member, script)
+    const write = (command: string): string =>
+      `printf '[Service]\\nExecStart=${command}\\nRestart=always\\nRestartSec=2\\n[X-Fleet]\\n${rule}\\n' > ${file}`
+    await sh(`${write('/bin/sleep 7001')}; fleetctl start ${names}`)
+    const failed = await sh(
+      `${write('/bin/sh -c "sleep 3; exit 1"')}; fleetctl start --replace ${names} 2>&1 || echo "#$?"`,
+    )
+    expect(failed).toMatch(/did not stay ready for 5 s[\s\S]*#1\n$/)
+    expect(await running()).toEqual(['7001'])
+    await sh(`${write('/bin/sleep 7001')}; fleetctl start --replace ${names}`)
+    expect(await running()).toEqual(['7001', '7001'])
+    await sh(`${write('/bin/sleep 7002')}; fleetctl start --replace ${names}; fleetctl restart ${names}`)
+    expect(await running()).toEqual(['7002', '7002'])
+    await sh(`fleetctl destroy ${names}`)
+  },
+)

@@ -90,7 +90,7 @@ it('on kvd, a machine that has lost its key waits for secret recover, and then r
   const problems = await untilProblems(cluster, 'm4', 'the lost key', (all) =>
     all.some(({ kind }) => kind === 'secrets'),
   )
-  expect(problems.map(({ next }) => next)).toContain('fleetctl secret recover < KEY_FILE')
+  expect(problems.map(({ remedy }) => remedy.command)).toContain('fleetctl secret recover < KEY_FILE')
   await sh('m4', 'test ! -e /run/seen')
   await type('m4', 'recover')
   await untilSeen('m4', await sh('m4', 'sha256sum < password'))

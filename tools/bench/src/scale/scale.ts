@@ -162,7 +162,7 @@ export async function* runScalePhases(
 const progressOf = (all: readonly GroupStatus[]): string =>
   [
     `${sum(all, 'registered')} machines`,
-    `${all.flatMap(({ running }) => running).length} copies of units`,
+    `${all.flatMap(({ running }) => running).length} instances`,
     ...all.flatMap(({ complaints }) => Object.entries(complaints).map(([message, count]) => `${count} × ${message}`)),
   ].join(', ')
 
