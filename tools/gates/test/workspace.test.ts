@@ -71,9 +71,13 @@ describe.each(packages.filter(({ group }) => group === 'libs'))('$folder', ({ fo
 })
 
 describe('the documents', () => {
-  it.each(packages)('ARCHITECTURE.md has $folder on its map', ({ folder }) => {
-    expect(read('ARCHITECTURE.md')).toContain(`\`${folder}\``)
-  })
+  it.each(packages)(
+    'the code index and, unless it is a tool, the map of ARCHITECTURE.md have $folder',
+    ({ folder }) => {
+      expect(read('docs/code-index.md')).toContain(`\`${folder}\``)
+      if (!folder.startsWith('tools/')) expect(read('ARCHITECTURE.md')).toContain(`\`${folder}\``)
+    },
+  )
 
   it('README.md opens with the two commands', () => {
     const opening = read('README.md').split('\n').slice(0, 30).join('\n')

@@ -22,7 +22,7 @@ const guides: Outline = {
   'Design decisions': ['decisions/'],
   'File formats': ['formats/'],
   'The original programs': ['rules/'],
-  Project: ['contents', 'changelog', 'contributing', 'releasing', 'security-policy'],
+  Project: ['contents', 'changelog', 'contributing', 'code-index', 'releasing', 'security-policy'],
 }
 
 const libraries: Outline = {

@@ -343,6 +343,15 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['tools/gates/test/lint.test.ts', 'with every rule broken'],
   },
   {
+    name: 'wait-recognised-by-its-words',
+    about: 'fleetctl searches the sentence of a wait for the budget',
+    promise: ['ARCHITECTURE.md', 'A program recognises one of our messages by its words'],
+    file: 'apps/fleetctl/src/commands/reboot.ts',
+    find: "wait?.kind !== 'budget'",
+    replace: "!wait?.message.includes('MaxUnavailable=')",
+    test: ['tools/gates/test/sentences.test.ts', 'no program matches on our own sentences'],
+  },
+  {
     name: 'app-judges-placement',
     about: 'fleetctl decides by itself whether a machine can run a unit',
     promise: ['ARCHITECTURE.md', 'An app contains a rule about placement.'],
