@@ -2,13 +2,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import {
-  createUnitTree,
-  loadUnit,
-  type SpecifierContext,
-  type UnitSearchPath,
-  type UnitTreeEntry,
-} from '@cluster/unit-file'
+import { createUnitTree, loadUnit, type SpecifierContext, type UnitTreeEntry } from '@cluster/unit-file'
 import { decodeBytes, indexUnitFiles } from '@cluster/unit-file/internal'
 import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager/internal'
 import { tryOrUndefined } from './best-effort.ts'
@@ -28,14 +22,7 @@ export function readUnits(
   context: SpecifierContext,
 ): ReadonlyMap<string, UnitLoadResult> {
   const tree = createUnitTree(readFolder(folder))
-  const searchPath: UnitSearchPath = {
-    directories: [folder],
-    configDirectory: folder,
-    runtimeDirectory: folder,
-    runtimeDirectories: [folder],
-    generatorDirectories: [],
-    transientDirectory: folder,
-  }
+  const searchPath = { directories: [folder] }
   const files = indexUnitFiles(tree, searchPath)
   const textAt = (path: string): string => {
     const node = tree.follow(path)

@@ -149,21 +149,6 @@ const forbiddenInGlobs = /[^A-Za-z0-9:_.\\@[\]!*?-]/g
 const isGlob = (text: string): boolean => /[*?[]/.test(text)
 const isValidGlob = (text: string): boolean => isGlob(text) && text.search(forbiddenInGlobs) === -1
 
-/**
- * The messages that systemctl prints when it mangles a name.
- *
- * @param operation the words that the message uses for the command, such as `to enable`
- */
-export function mangleWarnings(text: string, operation: string): readonly string[] {
-  if (text === '' || isUnitName(text)) return []
-  const isPattern = isValidGlob(text)
-  const pattern = `Glob pattern passed ${operation}, but globs are not supported for this.`
-  const escaped = escapeBytes(text, forbiddenInNames)
-  const hint = isPattern ? '' : ' (maybe you should use systemd-escape?)'
-  const change = `Invalid unit name "${text}" escaped as "${escaped}"${hint}.`
-  return [...(isPattern ? [pattern] : []), ...(escaped === text ? [] : [change])]
-}
-
 /** The device or mount unit for a path. Undefined if the path cannot be escaped; it is then mangled like other text. */
 function nameOfPath(path: string): string | undefined {
   const escaped = escapePath(path)

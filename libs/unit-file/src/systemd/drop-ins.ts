@@ -76,15 +76,12 @@ function findEntries(
       levels.flatMap((level) => tree.realPath(`${folder}/${level}${suffix}`) ?? []),
     )
   })
-  return listFilesSortedByName(tree, folders, fileSuffix)
-}
-
-/** The paths of the files in some directories, sorted by file name. For equal names, the first directory wins. */
-function listFilesSortedByName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
+  // For equal file names, the first directory wins.
   const found = new Map<string, string>()
   for (const folder of folders) {
     for (const file of tree.list(folder)) {
-      if (file.endsWith(suffix) && !isHiddenOrBackupFile(file) && !found.has(file)) found.set(file, `${folder}/${file}`)
+      if (file.endsWith(fileSuffix) && !isHiddenOrBackupFile(file) && !found.has(file))
+        found.set(file, `${folder}/${file}`)
     }
   }
   return [...found].sort(([one], [other]) => compareBytes(one, other)).map(([, path]) => path)

@@ -50,66 +50,39 @@ export function indexUnitFiles(tree: UnitTree, { directories }: UnitSearchPath):
       const node = tree.look(path)
       if (node?.kind === 'file') targets.set(name, path)
       if (node?.kind !== 'link') continue
-      const target = classifyUnitSymlink(tree, directories, directory, name, node.target)
-      if (target.kind === 'refused') {
-        if (target.message === undefined) continue
-        messages.push({ kind: 'bad-link', priority: 'notice', text: target.message, unit: name })
-      } else targets.set(name, target.kind === 'alias' ? target.name : path)
+      const target = tree.realParentPath(node.target.startsWith('/') ? node.target : `${directory}/${node.target}`)
+      if (target === undefined) continue
+      // A link into the search path is an alias. Any other link is the file of a unit with the link's name.
+      if (!directories.some((unitDirectory) => target.startsWith(`${unitDirectory}/`))) {
+        targets.set(name, path)
+        continue
+      }
+      const aliased = baseName(target)
+      const refusal = validateAlias(name, aliased)
+      if (refusal !== undefined) messages.push({ kind: 'bad-link', priority: 'notice', text: refusal, unit: name })
+      else if (aliased !== name) targets.set(name, aliased)
     }
   }
   return { targets, aliases: aliasesOf(tree, targets), messages }
 }
 
-export type LinkTarget =
-  /** The symlink's target is in the search path, so the link is an alias of that unit. */
-  | { readonly kind: 'alias'; readonly name: string; readonly path: string }
-  /** The symlink's target is outside the search path, so the unit has the link's name. */
-  | { readonly kind: 'linked'; readonly path: string }
-  | { readonly kind: 'refused'; readonly reason: InvalidAliasReason['kind']; readonly message?: string }
-
-/** Classifies a symlink in a unit directory. */
-function classifyUnitSymlink(
-  tree: UnitTree,
-  directories: readonly string[],
-  directory: string,
-  name: string,
-  target: string,
-): LinkTarget {
-  const path = tree.realParentPath(target.startsWith('/') ? target : `${directory}/${target}`)
-  if (path === undefined) return { kind: 'refused', reason: 'circle' }
-  if (!directories.some((unitDirectory) => path.startsWith(`${unitDirectory}/`))) return { kind: 'linked', path }
-  const refusal = validateAlias(name, baseName(path))
-  if (refusal === undefined) return { kind: 'alias', name: baseName(path), path }
-  return { kind: 'refused', reason: refusal.kind, ...(refusal.kind !== 'circle' && { message: refusal.message }) }
-}
-
-/** Why an alias is rejected. `circle`: it names itself. `bad-name`: not allowed. `mismatch`: incompatible target. */
-export type InvalidAliasReason = {
-  readonly kind: 'circle' | 'bad-name' | 'mismatch'
-  /** systemd's message. */
-  readonly message: string
-}
-
-/** Returns the reason why `name` cannot be an alias of `target`, or undefined if it can. */
-function validateAlias(name: string, target: string): InvalidAliasReason | undefined {
-  const badName = (message: string): InvalidAliasReason => ({ kind: 'bad-name', message: `${name}: ${message}` })
-  const mismatch = (message: string): InvalidAliasReason => ({ kind: 'mismatch', message: `${name}${message}` })
+/** Returns systemd's message on why `name` cannot be an alias of `target`, or undefined if it can. */
+function validateAlias(name: string, target: string): string | undefined {
   const from = parseUnitName(name)
-  if (!from.ok) return badName(`not a valid unit name "${name}": Invalid argument`)
+  if (!from.ok) return `${name}: not a valid unit name "${name}": Invalid argument`
   const { kind, type, instance } = from.value
-  if (!aliasableTypes.has(type)) return badName('symlinks are not allowed for units of this type, rejecting.')
+  if (!aliasableTypes.has(type)) return `${name}: symlinks are not allowed for units of this type, rejecting.`
   if (kind !== 'plain' && !instantiableTypes.has(type))
-    return badName(`templates not allowed for ${type} units, rejecting.`)
-  if (name === target) return { kind: 'circle', message: `${name}: an alias of itself` }
+    return `${name}: templates not allowed for ${type} units, rejecting.`
   const to = parseUnitName(target)
-  if (!to.ok) return mismatch(` points to "${target}" which is not a valid unit name: Invalid argument`)
+  if (!to.ok) return `${name} points to "${target}" which is not a valid unit name: Invalid argument`
   if (to.value.kind !== kind && !(kind === 'instance' && to.value.kind === 'template')) {
-    return mismatch(`: symlink target name type "${target}" does not match source, rejecting.`)
+    return `${name}: symlink target name type "${target}" does not match source, rejecting.`
   }
   if (to.value.kind === 'instance' && to.value.instance !== instance) {
-    return mismatch(`: unit symlink target "${target}" instance name doesn't match, rejecting.`)
+    return `${name}: unit symlink target "${target}" instance name doesn't match, rejecting.`
   }
-  if (to.value.type !== type) return mismatch(`: symlink target "${target}" has incompatible suffix, rejecting.`)
+  if (to.value.type !== type) return `${name}: symlink target "${target}" has incompatible suffix, rejecting.`
   return undefined
 }
 

@@ -1,7 +1,6 @@
 /** Selects the drop-ins next to a unit file, such as `web.service.d/10-memory.conf`. */
 
 import { findDropIns } from './drop-ins.ts'
-import { systemSearchPath } from './unit-search-path.ts'
 import { createUnitTree } from './unit-tree.ts'
 
 /**
@@ -15,6 +14,6 @@ export function selectDropIns(
   unit: string,
 ): readonly { readonly path: string; readonly isOwn: boolean }[] {
   const tree = createUnitTree(files.map((path) => ({ path: `/${path}`, content: path })))
-  const places = findDropIns(tree, { ...systemSearchPath, directories: [''] }, { id: unit, names: [unit] })
+  const places = findDropIns(tree, { directories: [''] }, { id: unit, names: [unit] })
   return places.map((place) => ({ path: place.slice(1), isOwn: place.startsWith(`/${unit}.d/`) }))
 }
