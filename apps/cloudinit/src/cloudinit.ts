@@ -13,6 +13,7 @@ import {
 } from '@cluster/cloud-config'
 import { addressEnvVariable, addressPlaceholders } from '@cluster/cloud-config/internal'
 import { backoffMs, type Clock } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import { applySteps } from './apply-steps.ts'
 import { type CloudinitSettings, help, readFlags } from './flags.ts'
 import type { RunProgram } from './host.ts'
@@ -203,5 +204,3 @@ function addressesOf(platform: MachineAddresses = {}, env: Io['env'], environmen
 }
 
 const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '')
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

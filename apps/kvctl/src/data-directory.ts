@@ -11,6 +11,7 @@ import {
 import { createStore, type StoreCommand } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
 import { isClusterError } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/internal/formats'
 import {
   createNodeDisk,
@@ -115,5 +116,3 @@ export async function checkDataDirectory(directory: string, inspection: LogInspe
   if (stores === undefined || findings.some(({ severity }) => severity === 'error')) return { findings }
   return { findings, store: { index: stores.store.index, nodeCount: stores.store.nodeCount } }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -1,6 +1,7 @@
 /** Decodes the `content` of `write_files` entries. docs/rules/cloud-config.md §7. */
 
 import { goQuote } from '@cluster/go-text'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { encodeText } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { decodeBase64 } from './base64.ts'
@@ -39,9 +40,5 @@ function decodeContent({ content = '', encoding = '' }: WriteFilesEntry, gunzip?
   if (parts.length !== Number(isPacked) + Number(isBase64)) return undefined
   const bytes = isBase64 ? decodeBase64(content) : encodeText(content)
   if (bytes === undefined || !isPacked) return bytes && decodeBytes(bytes)
-  try {
-    return gunzip && decodeBytes(gunzip(bytes))
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => gunzip && decodeBytes(gunzip(bytes)))
 }

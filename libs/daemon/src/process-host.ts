@@ -1,7 +1,9 @@
 /** The interface between a daemon and its OS process: it receives signals, prints errors and sets the exit code. */
+
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 
 export type ProcessControl = {
   /** Installs the handlers for the rest of the process's life. */
@@ -66,9 +68,5 @@ export function interpretSighup(
 }
 
 function readProcFile(name: string): string {
-  try {
-    return readFileSync(`/proc/${name}`, 'utf8')
-  } catch {
-    return '' // no such process, or no /proc
-  }
+  return tryOrUndefined(() => readFileSync(`/proc/${name}`, 'utf8')) ?? '' // no such process, or no /proc
 }

@@ -1,21 +1,15 @@
 /** What the name server learns from the Linux machine on which it runs: its upstream servers and its containers. */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
 import type { Clock } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { cachedFor } from './cached.ts'
 import { chooseUpstreams, type Endpoint, upstreamsCacheMs } from './host.ts'
 import { nameServerAddress } from './zone.ts'
 
-function orUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
-}
-
-const readText = (path: string): string | undefined => orUndefined(() => readFileSync(path, 'utf8'))
+const readText = (path: string): string | undefined => tryOrUndefined(() => readFileSync(path, 'utf8'))
 
 /** Gives a function that returns the servers of `chooseUpstreams`. It follows changes of the files. */
 export const followUpstreams = (clock: Clock): (() => readonly Endpoint[]) =>
@@ -30,7 +24,9 @@ export const followUpstreams = (clock: Clock): (() => readonly Endpoint[]) =>
 export function followLocalClients(clock: Clock): (client: string) => boolean {
   // Starting a container takes longer than this, so its first query finds its network.
   const network = cachedFor(50, clock, () => ({
-    own: Object.values(orUndefined(networkInterfaces) ?? {}).flatMap((list = []) => list.map(({ address }) => address)),
+    own: Object.values(tryOrUndefined(networkInterfaces) ?? {}).flatMap((list = []) =>
+      list.map(({ address }) => address),
+    ),
     routes: readText('/proc/net/route') ?? '',
   }))
   const bridges = cachedFor(1000, clock, () => new Set<string>())
@@ -65,7 +61,7 @@ export function findDirectRoute(routes: string, address: string): string | undef
 
 /** Hardware has a `device`; VLANs, bonds and tunnels have a `DEVTYPE`. veth and tap ports have neither. */
 const isInternalBridge = (device: string): boolean =>
-  orUndefined(() => readdirSync(`/sys/class/net/${device}/brif`))?.every(
+  tryOrUndefined(() => readdirSync(`/sys/class/net/${device}/brif`))?.every(
     (port) =>
       !existsSync(`/sys/class/net/${port}/device`) && !readText(`/sys/class/net/${port}/uevent`)?.includes('DEVTYPE='),
   ) === true

@@ -1,7 +1,9 @@
 /** Reads the zone from the file that fleetd writes, and keeps the last good one. */
+
 import { readFileSync, statSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { type Clock, err, type Logger, ok, type Result } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { cachedFor } from './cached.ts'
 import type { Zone, ZoneInstance } from './zone.ts'
 
@@ -13,12 +15,8 @@ export type ZoneState = { readonly zone?: Zone | undefined; readonly problem?: s
  * machine's bad report does not freeze all names.
  */
 export function parseZoneFile(text: string): Result<Zone, string> {
-  let json: unknown
-  try {
-    json = JSON.parse(text)
-  } catch {
-    return err('it is not JSON')
-  }
+  const json: unknown = tryOrUndefined(() => JSON.parse(text))
+  if (json === undefined) return err('it is not JSON')
   const names = isRecord(json) ? json['names'] : undefined
   if (!isRecord(names)) return err('it has no object "names"')
   const entries = Object.entries(names).filter(([name]) => isLabel(name))

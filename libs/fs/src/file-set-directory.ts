@@ -7,9 +7,11 @@
  *     .HASH.partial    the same list while the set is being written or removed
  *     .HASH.staging/   the files until all of them are on the disk
  */
+
 import { createHash } from 'node:crypto'
 import { chmod, lstat, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { ensureDirectoryAsync } from './ensure-directory.ts'
 import { writeFileAtomic } from './write-file-atomic.ts'
 
@@ -144,14 +146,8 @@ async function flush(directory: string): Promise<void> {
 /** A damaged list counts as none: the set is then installed again, and nothing of it is removed. */
 async function readInstalled(path: string): Promise<Installed | undefined> {
   const text = await unlessMissing(readFile(path, 'utf8'))
-  try {
-    const list: unknown = JSON.parse(text ?? '')
-    return Array.isArray(list) && list.every((row) => Array.isArray(row) && typeof row[0] === 'string')
-      ? list
-      : undefined
-  } catch {
-    return undefined
-  }
+  const list: unknown = tryOrUndefined(() => JSON.parse(text ?? ''))
+  return Array.isArray(list) && list.every((row) => Array.isArray(row) && typeof row[0] === 'string') ? list : undefined
 }
 
 const ignoring =

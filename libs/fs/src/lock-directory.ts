@@ -12,6 +12,7 @@
  * A store on a full disk must still open, so that it can free space. The lock file is then a dangling symbolic link that
  * names the PID and the FIFO, which needs no disk block.
  */
+
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import {
@@ -32,6 +33,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { err, ok, type Result } from '@cluster/prelude'
+import { errnoOf, tryOrUndefined } from '@cluster/prelude/internal'
 
 const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 
@@ -239,11 +241,7 @@ function startTimeOf(pid: number): string {
 }
 
 function orEmpty(read: () => string): string {
-  try {
-    return read()
-  } catch {
-    return '' // no such process, or no /proc
-  }
+  return tryOrUndefined(read) ?? '' // no such process, or no /proc
 }
 
 const fileName = (number: number): string => number.toString().padStart(16, '0')
@@ -317,7 +315,5 @@ function remove(path: string): void {
     if (errnoOf(error) !== 'ENOENT') throw error
   }
 }
-
-const errnoOf = (error: unknown): unknown => (error instanceof Error && 'code' in error ? error.code : undefined)
 
 const isNoSpace = (error: unknown): boolean => errnoOf(error) === 'ENOSPC' || errnoOf(error) === 'EDQUOT'

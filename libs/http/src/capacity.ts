@@ -1,5 +1,7 @@
 /** The limits that all listeners of a process share, because file descriptors and memory are per process. */
+
 import { readFileSync } from 'node:fs'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { processWideListenerLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
@@ -81,10 +83,7 @@ export const processConnectionLimiter = (): ConnectionLimiter => {
 
 /** The soft limit on open files of this process, or undefined without /proc. */
 export function fileDescriptorsMax(): number | undefined {
-  try {
-    const [, soft = ''] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
-    return soft === '' ? undefined : Number(soft)
-  } catch {
-    return undefined
-  }
+  const limits = tryOrUndefined(() => readFileSync('/proc/self/limits', 'utf8')) ?? ''
+  const [, soft = ''] = /^Max open files\s+(\d+)/m.exec(limits) ?? []
+  return soft === '' ? undefined : Number(soft)
 }

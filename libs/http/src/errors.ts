@@ -1,4 +1,5 @@
 import { ClusterError, isClusterError } from '@cluster/prelude'
+import { errnoOf } from '@cluster/prelude/internal'
 
 /** The codes of `HttpError`, for servers and clients. */
 export type HttpErrorCode =
@@ -60,10 +61,7 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
 export const isRequestNotSentError = (error: unknown): boolean => isHttpError(error) && notSent.has(error.code)
 
 /** The `code` of a system error (`ECONNREFUSED`), if any. TLS alerts that OpenSSL 3.2 renamed get their old names. */
-export const systemErrorCode = (error: unknown): string | undefined =>
-  error instanceof Error && 'code' in error && typeof error.code === 'string'
-    ? error.code.replace('SSL/TLS_', 'SSLV3_')
-    : undefined
+export const systemErrorCode = (error: unknown): string | undefined => errnoOf(error)?.replace('SSL/TLS_', 'SSLV3_')
 
 type Rule = readonly [code: HttpErrorCode, what: string, hint: string]
 

@@ -1,4 +1,3 @@
-import { type Key, KvError } from '@cluster/kv'
 import { ClusterError } from '@cluster/prelude'
 
 /** Errors in a client's configuration and of `createV2Api`'s requests. The `Kv` port throws `KvError` instead. */
@@ -20,13 +19,3 @@ export type KvClientErrorCode =
 export class KvClientError extends ClusterError<KvClientErrorCode> {
   override readonly name: string = 'KvClientError'
 }
-
-/** The error of a `Kv` call whose signal fired. */
-export const abortedError = (cause?: unknown): KvError =>
-  new KvError('kv/aborted', 'the caller gave up the request', { cause })
-
-/** The error for a put below a key that is a value and not a directory, such as `/a/b` when `/a` has a value. */
-export const ancestorIsValueError = (key: Key, ancestor: Key): KvError =>
-  new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
-    hint: 'choose another key, or remove that value',
-  })

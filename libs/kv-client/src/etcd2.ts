@@ -2,6 +2,7 @@
  * Implements `Kv` with etcd's v2 API. Reads use `quorum=true`, so they are linearizable.
  * @see docs/rules/etcd-v2.md §1
  */
+
 import {
   type Conflict,
   type DeleteOptions,
@@ -17,9 +18,11 @@ import {
   toRevision,
 } from '@cluster/kv'
 import {
+  ancestorIsValueError,
   checkKey,
   checkPrefix,
   compareEntries,
+  keyIsDirectoryError,
   parseDeleteOptions,
   parsePutOptions,
   toWellFormed,
@@ -27,7 +30,6 @@ import {
   validateWatchArguments,
 } from '@cluster/kv/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { ancestorIsValueError } from './errors.ts'
 import { flattenV2NodeToEntries, v2NodeToKvEntry } from './etcd2-codec.ts'
 import {
   invalidResponseError,
@@ -81,7 +83,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
     if (onlyIf?.kind === 'value' && onlyIf.value === '') {
       // etcd ignores an empty `prevValue`, so compare the revision instead.
       const node = await read(key, signal)
-      if (node?.isDirectory === true) throw namesDirectory(key)
+      if (node?.isDirectory === true) throw keyIsDirectoryError(key)
       const entry = node && v2NodeToKvEntry(node, fromWire)
       if (entry?.value !== '') return conflict(key, entry)
       return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
@@ -95,11 +97,11 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
     const { answer, endpoint } = await ask('PUT', pathOf(key), signal, form)
     if (answer.kind === 'done') {
       // etcd accepts an update of a directory with an empty value, and changes only its TTL.
-      if (answer.node.isDirectory) throw namesDirectory(key)
+      if (answer.node.isDirectory) throw keyIsDirectoryError(key)
       return ok(revisionOf(answer.node, endpoint))
     }
     if ([keyNotFound, compareFailed, keyExists].includes(answer.errorCode)) return conflict(key, undefined)
-    if (answer.errorCode === notAFile) throw namesDirectory(key)
+    if (answer.errorCode === notAFile) throw keyIsDirectoryError(key)
     if (answer.errorCode === notADirectory) throw ancestorIsValueError(key, fromWire(answer.cause))
     throw refused(answer, endpoint)
   }
@@ -190,9 +192,6 @@ const isNothingThere = ({ errorCode }: KeysError): boolean => errorCode === keyN
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
-
-const namesDirectory = (key: Key): KvError =>
-  new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
 
 function revisionOf(node: V2Node, endpoint: string): Revision {
   if (node.modifiedIndex === 0) throw invalidResponseError(endpoint, 'a write at index 0')

@@ -13,10 +13,10 @@ import {
   readText,
 } from '@cluster/http'
 import { KvError, type KvErrorCode } from '@cluster/kv'
+import { abortedError } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
 import { type Endpoint, resolveEndpoint } from './endpoints.ts'
-import { abortedError } from './errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failover.ts'
 import { responseSizeBytesMax } from './limits.ts'
 import { omitLongValues } from './omit-long-values.ts'

@@ -1,5 +1,6 @@
 /** Lets one caller abort its wait without cancelling an operation that other callers share. */
-import { abortedError } from './errors.ts'
+
+import { abortedError } from '@cluster/kv/internal'
 
 /** Waits for the promise, but rejects as soon as the signal aborts. @throws KvError `kv/aborted` */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {

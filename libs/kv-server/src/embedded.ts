@@ -18,10 +18,13 @@ import {
   toRevision,
 } from '@cluster/kv'
 import {
+  abortedError,
+  ancestorIsValueError,
   checkKey,
   checkPrefix,
-  compareKeys,
+  compareEntries,
   isKeyUnderPrefix,
+  keyIsDirectoryError,
   parseDeleteOptions,
   parsePutOptions,
   validateAbortSignal,
@@ -67,7 +70,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
   const { replica, closed, failure, entryBytesMax } = store
   const checkOpen = (signal: AbortSignal | undefined): void => {
     validateAbortSignal(signal)
-    if (signal?.aborted === true) throw aborted()
+    if (signal?.aborted === true) throw abortedError()
     if (closed.aborted) throw storeClosed(failure())
   }
 
@@ -79,7 +82,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     if (onlyIf?.kind === 'present' || (onlyIf?.kind === 'value' && onlyIf.value === '')) {
       // Checked first: an update of a directory would change its TTL, and v2 cannot compare with an empty value.
       const found = find(key)
-      if (found === 'directory') throw namesDirectory(key)
+      if (found === 'directory') throw keyIsDirectoryError(key)
       if (onlyIf.kind === 'value') {
         if (found?.value !== '') return conflict(key, found)
         return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: found.revision } })
@@ -90,7 +93,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     const applied = await propose(command, key, signal)
     if (applied.kind === 'changed') {
       const { event } = applied
-      if (event.node?.value === undefined) throw namesDirectory(key)
+      if (event.node?.value === undefined) throw keyIsDirectoryError(key)
       return ok(toRevision(event.index))
     }
     switch (applied.refusal.code) {
@@ -99,9 +102,9 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
       case 105:
         return conflict(key, applied.found)
       case 102:
-        throw namesDirectory(key)
+        throw keyIsDirectoryError(key)
       case 104:
-        throw leadsThroughValue(key, decodeUtf8ByteString(applied.refusal.cause))
+        throw ancestorIsValueError(key, decodeUtf8ByteString(applied.refusal.cause))
       default:
         throw refusedBy(applied.refusal)
     }
@@ -158,7 +161,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
       } finally {
         reading.close()
       }
-      return { revision, entries: entries.sort((left, right) => compareKeys(left.key, right.key)) }
+      return { revision, entries: entries.sort(compareEntries) }
     },
     get: async (key, signal) => {
       checkKey(key)
@@ -416,16 +419,6 @@ const isNothingThere = ({ code }: StoreErrorResult): boolean => code === 100 || 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
 
-const namesDirectory = (key: Key): KvError =>
-  new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
-
-const leadsThroughValue = (key: Key, ancestor: string): KvError =>
-  new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
-    hint: 'choose another key, or remove that value',
-  })
-
-const aborted = (): KvError => new KvError('kv/aborted', 'the request was given up by its caller')
-
 const storeClosed = (failure: Error | undefined): KvError =>
   failure === undefined
     ? new KvError('kv/unavailable', 'the store in this process has been closed', { hint: 'open it again' })
@@ -441,7 +434,7 @@ function failedWith(failure: ProposalFailure): KvError {
     case 'timeout-connection-lost':
       return new KvError('kv/timeout', 'the log did not take the write in time; it may still do so')
     case 'aborted':
-      return aborted()
+      return abortedError()
     case 'stopped':
       return new KvError('kv/timeout', 'the store ended before the write was answered; it may have been written')
     case 'no-space':

@@ -30,3 +30,17 @@ export class KvError extends ClusterError<KvErrorCode> {
 
 /** Whether `error` is a `KvError`. */
 export const isKvError = (error: unknown): error is KvError => isClusterError(error) && error.code.startsWith('kv/')
+
+/** The error of a `Kv` call whose signal fired. */
+export const abortedError = (cause?: unknown): KvError =>
+  new KvError('kv/aborted', 'the caller gave up the request', { cause })
+
+/** The error for a put below a key that is a value and not a directory, such as `/a/b` when `/a` has a value. */
+export const ancestorIsValueError = (key: string, ancestor: string): KvError =>
+  new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
+    hint: 'choose another key, or remove that value',
+  })
+
+/** The error for a put of a key that has keys below it. */
+export const keyIsDirectoryError = (key: string): KvError =>
+  new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })

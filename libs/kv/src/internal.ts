@@ -4,12 +4,12 @@
  */
 
 export { parseDeleteOptions, parsePutOptions, validateAbortSignal, validateWatchArguments } from './arguments.ts'
+export { abortedError, ancestorIsValueError, keyIsDirectoryError } from './errors.ts'
 export {
   ancestorKeys,
   checkKey,
   checkPrefix,
   compareEntries,
-  compareKeys,
   isKeyUnderPrefix,
   toWellFormed,
 } from './key.ts'

@@ -1,4 +1,5 @@
 /** Validation and ordering of keys; `Key` describes the format. */
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { KvError } from './errors.ts'
 import type { Key, KvEntry } from './kv.ts'
 
@@ -61,22 +62,8 @@ export function ancestorKeys(key: Key): readonly Key[] {
   return directories
 }
 
-/** Orders keys by the bytes of their UTF-8 form, which is not JavaScript's order beyond U+FFFF. */
-export function compareKeys(left: Key, right: Key): number {
-  const length = Math.min(left.length, right.length)
-  for (let at = 0; at < length; at++) {
-    const a = left.charCodeAt(at)
-    const b = right.charCodeAt(at)
-    // A surrogate encodes a code point above U+FFFF, so it must sort after U+E000 to U+FFFF.
-    if (a !== b) return liftPairs(a) - liftPairs(b)
-  }
-  return left.length - right.length
-}
-
-const liftPairs = (unit: number): number => (unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit)
-
-/** Orders entries by key, as `compareKeys` does. */
-export const compareEntries = (left: KvEntry, right: KvEntry): number => compareKeys(left.key, right.key)
+/** Orders entries by the UTF-8 bytes of their keys, which is not JavaScript's order beyond U+FFFF. */
+export const compareEntries = (left: KvEntry, right: KvEntry): number => compareUtf8(left.key, right.key)
 
 /** Replaces lone surrogates with U+FFFD, as a round trip through UTF-8 does. */
 export const toWellFormed = (text: string): string =>

@@ -2,6 +2,7 @@
  * The role in a certificate: a URI in subjectAltName, such as `cluster:agent:MACHINE`. Only a profile adds it, and a
  * request cannot ask for it. Certificates from other tools therefore have no role, whatever their subject is.
  */
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import type { AlternativeName } from './alternative-names.ts'
 import type { Certificate } from './certificate.ts'
 
@@ -34,9 +35,5 @@ export function readCertificateRole(
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
   // This library never issues two roles in one certificate, so such a certificate gets none.
   if (others.length > 0 || !isCertificateRole(role)) return undefined
-  try {
-    return { role, holder: decodeURIComponent(holder) }
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined(() => ({ role, holder: decodeURIComponent(holder) }))
 }

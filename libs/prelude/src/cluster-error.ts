@@ -49,11 +49,17 @@ export function describeError(error: unknown): readonly string[] {
   return lines
 }
 
-function messageOf(error: unknown): string {
+/** The message of whatever was thrown, without its causes. */
+export function messageOf(error: unknown): string {
   if (error instanceof AggregateError && error.message === '') return error.errors.map(messageOf).join('; ')
   return error instanceof Error ? error.message : String(error)
 }
 
+/** The `code` of an error, such as the errno name of a failed system call (`ENOSPC`). */
+export function errnoOf(error: unknown): string | undefined {
+  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined
+}
+
 /** Whether the error, or an error in its chain of causes, has one of these codes: ours, or those of the system. */
 export const hasCause = (error: unknown, ...codes: readonly string[]): boolean =>
-  error instanceof Error && (('code' in error && codes.includes(String(error.code))) || hasCause(error.cause, ...codes))
+  error instanceof Error && (codes.includes(errnoOf(error) ?? '') || hasCause(error.cause, ...codes))

@@ -19,3 +19,12 @@ export const map = <T, U, E>(result: Result<T, E>, change: (value: T) => U): Res
 /** The value of a result, or `fallback` for an error. */
 export const valueOr = <T, const F>(result: Result<T, unknown>, fallback: F): T | F =>
   result.ok ? result.value : fallback
+
+/** The result of `call`, or undefined if it throws. For callers to whom the reason of a failure makes no difference. */
+export function tryOrUndefined<Value>(call: () => Value): Value | undefined {
+  try {
+    return call()
+  } catch {
+    return undefined
+  }
+}

@@ -2,8 +2,10 @@
  * Reads JSON as the original flannel does: with case-insensitive names, and access to the raw text of values. Source:
  * docs/rules/flannel.md §1 (value of a lease) and §2 (address text).
  */
+
 import { foldGoFieldName } from '@cluster/go-text'
 import type { JsonValue } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 
 /** One member of an object: its decoded name and its value as written, without white space around it. */
 export type JsonMember = {
@@ -19,12 +21,7 @@ export const jsonDepthMax = 100
 /** Parses JSON; `undefined` if it is invalid or deeper than `jsonDepthMax`. */
 export function parseJson(text: string): JsonValue | undefined {
   if (isJsonTooDeep(text)) return undefined
-  try {
-    const value: JsonValue = JSON.parse(text)
-    return value
-  } catch {
-    return undefined
-  }
+  return tryOrUndefined<JsonValue>(() => JSON.parse(text))
 }
 
 const token = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/gs

@@ -1,16 +1,8 @@
 /** Best-effort reads, for files and processes that may vanish or belong to another user. */
 
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import * as v from 'valibot'
-
-/** The result of `read`, or undefined if it throws. */
-export function tryOrUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
-}
 
 /** The text of a file; empty if it cannot be read. */
 export const readTextOrEmpty = (path: string, encoding: BufferEncoding = 'utf8'): string =>

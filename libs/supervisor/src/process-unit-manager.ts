@@ -11,6 +11,7 @@ import { join, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ensureDirectory } from '@cluster/fs'
 import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import {
   type JobKind,
@@ -26,7 +27,6 @@ import {
   requireManageableName,
 } from '@cluster/unit-manager/internal'
 import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
-import { tryOrUndefined } from './best-effort.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readProcessJournal, supervisorLogIdentifier } from './process-journal.ts'

@@ -1,8 +1,8 @@
 /** Allows one supervisor per directory. The lock also records the supervisor's protocol version. */
 
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { SystemdError } from '@cluster/unit-manager'
-import { tryOrUndefined } from './best-effort.ts'
 import type { ProcessIdentity } from './service/process-table.ts'
 import { protocolVersion } from './wire.ts'
 

@@ -12,8 +12,8 @@ import { dirname } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
 import { ensureDirectory } from '@cluster/fs'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { SystemdError } from '@cluster/unit-manager'
-import { tryOrUndefined } from './best-effort.ts'
 import { lineBytesMax } from './process-journal.ts'
 
 export type UnitOutputPipe = {

@@ -5,6 +5,7 @@
 
 import { execFile } from 'node:child_process'
 import type { Logger, Random } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -20,7 +21,6 @@ import {
   type UnitGraph,
   unitTypeOf,
 } from '@cluster/unit-manager/internal'
-import { tryOrUndefined } from './best-effort.ts'
 import { unitRefusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import type { UnitLoadResult } from './read-units.ts'

@@ -2,8 +2,10 @@
  * Stops containers that docker restarted at boot because of their `--restart` policy. Their units have moved to another
  * machine by now, or will start new containers.
  */
+
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { containerStopScript, restartPolicyRecordDirectory } from '@cluster/unit-manager/internal'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
@@ -49,9 +51,5 @@ export async function stopOrphanedContainers(
 
 /** Reads a unit's record of boot ID and container client; `''` if the unit has stopped and removed it meanwhile. */
 function textOf(file: string): string {
-  try {
-    return readFileSync(file, 'utf8')
-  } catch {
-    return ''
-  }
+  return tryOrUndefined(() => readFileSync(file, 'utf8')) ?? ''
 }

@@ -28,8 +28,6 @@ export type JoinHandlerOptions = {
   readonly clock: Pick<Clock, 'nowMs'>
   /** Receives the attempts to join, both admitted and refused. */
   readonly audit?: ((entry: TrustAuditEntry) => void) | undefined
-  /** Returns why no TCP connection can be made, or undefined. Default: `probeTcpPort`. */
-  readonly probePort?: ((host: string, port: number) => Promise<string | undefined>) | undefined
 }
 
 type Call = {
@@ -77,12 +75,12 @@ export function createJoinHandler(options: JoinHandlerOptions): Handler {
 }
 
 async function check(options: JoinHandlerOptions, { json, address }: Call): Promise<HttpResponse> {
-  const { authority, listMembers, clock, probePort = probeTcpPort } = options
+  const { authority, listMembers, clock } = options
   const parsed = v.safeParse(checkRequestSchema, json)
   if (!parsed.success) return textResponse(400, 'expected a secret and at most three ports')
   const { secret, ports } = parsed.output
   const probe = async (port: number) => {
-    const reason = await probePort(address, port)
+    const reason = await probeTcpPort(address, port)
     return reason === undefined ? [] : [{ port, reason }]
   }
   const probed = (await authority.verifyToken(secret)) === 'member' ? ports : []

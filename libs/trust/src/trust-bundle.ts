@@ -3,6 +3,7 @@
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { type Certificate, readCertificates } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 
 /** One line with the signature in base64, then the CA certificates. `key` belongs to the first CA. */
 export function signTrustBundle(authorities: readonly Certificate[], key: KeyObject): string {
@@ -25,9 +26,5 @@ export function verifyTrustBundle(bundle: string, newest: Certificate | undefine
 
 /** Parses untrusted text from the store. Text that is missing or malformed yields an empty list. */
 export function parsePemOrEmpty<Value>(read: (text: string) => readonly Value[], text?: string): readonly Value[] {
-  try {
-    return text === undefined ? [] : read(text)
-  } catch {
-    return []
-  }
+  return tryOrUndefined(() => (text === undefined ? [] : read(text))) ?? []
 }

@@ -43,12 +43,14 @@ export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
 export { createFencer, type Fencer } from './rules/fencer.ts'
 export { type ActiveStateChange, createJobQueue, type JobQueue } from './rules/job-queue.ts'
 export {
+  countStart,
   type ExecKey,
   type ExitStatusSet,
   execKeys,
   isCleanMainExit,
   restartPolicies,
   type ServiceLifecycleSettings,
+  type StartCount,
   shouldRestart,
 } from './rules/service-rules.ts'
 export { nextElapse } from './rules/timer-machine.ts'

@@ -3,11 +3,13 @@
  * which units the agent manages, and is the agent's only state after a restart. Rules: docs/rules/fleet.md §6.2, traps
  * 31 and 49.
  */
+
 import { constants, existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
+import { errnoOf, messageOf } from '@cluster/prelude/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { type AtMostOneSettings, hashRenderedUnit, readAtMostOne, readOptions } from '@cluster/unit-file/internal'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
@@ -187,7 +189,3 @@ async function onDisk<T>(what: string, path: string, act: () => Promise<T>): Pro
 
 const unlessMissing = <T>(path: string, read: () => Promise<T>): Promise<T | undefined> =>
   onDisk('read', path, () => read().catch((error) => (errnoOf(error) === 'ENOENT' ? undefined : Promise.reject(error))))
-
-const errnoOf = (error: unknown): unknown => (error instanceof Error && 'code' in error ? error.code : undefined)
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

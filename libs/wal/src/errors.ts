@@ -1,4 +1,5 @@
 import { ClusterError } from '@cluster/prelude'
+import { errnoOf } from '@cluster/prelude/internal'
 
 /** The error codes of the log and its snapshots. */
 export type WalErrorCode =
@@ -24,11 +25,6 @@ export type WalErrorCode =
 /** A failure of the log or of its snapshots. Recognise it by its code. */
 export class WalError extends ClusterError<WalErrorCode> {
   override readonly name = 'WalError'
-}
-
-/** The errno name of a failed system call (`ENOSPC`), undefined for other errors. */
-export function errnoOf(error: unknown): string | undefined {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined
 }
 
 /** Whether an error is ENOSPC (disk full) or EDQUOT (quota exceeded). */

@@ -1,7 +1,8 @@
 /** Reads a data directory without locking it, to dump, check or back up a directory that may be in use. */
 
+import { errnoOf } from '@cluster/prelude/internal'
 import type { Disk } from './disk.ts'
-import { errnoOf, WalError } from './errors.ts'
+import { WalError } from './errors.ts'
 import { logDirectory, parseSegmentName, snapshotDirectory } from './layout.ts'
 import type { HardState, LogEntry, LogIdentity } from './log-port.ts'
 import type { SnapshotPosition } from './payload.ts'

@@ -1,4 +1,5 @@
 /** Disks over node:fs: one with synchronous calls for the log, one with promises for snapshots. */
+
 import {
   closeSync,
   constants,
@@ -16,8 +17,8 @@ import {
   writeSync,
 } from 'node:fs'
 import { mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
+import { errnoOf } from '@cluster/prelude/internal'
 import type { AsyncDisk, Disk, DiskEntry, DiskFile, OpenMode } from './disk.ts'
-import { errnoOf } from './errors.ts'
 import { lockDataDirectory } from './node-lock.ts'
 
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants

@@ -2,12 +2,14 @@
  * Opens the log of a data directory. It creates a new log or recovers the existing one: sets a torn tail aside, chooses
  * the snapshot, and refuses corruption. `read-log.ts` analyses the files; this file acts on the result.
  */
+
 import { randomBytes as cryptoRandomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { performance } from 'node:perf_hooks'
+import { errnoOf } from '@cluster/prelude/internal'
 import { BatchBuffer } from './batch-buffer.ts'
 import { type Disk, type DiskFile, readFully, withFile } from './disk.ts'
-import { cleanUpIgnoringErrors, errnoOf, newerVersionError, toWalError, WalError } from './errors.ts'
+import { cleanUpIgnoringErrors, newerVersionError, toWalError, WalError } from './errors.ts'
 import {
   dataDirectoryEntries,
   isLogFileName,

@@ -1,5 +1,5 @@
 /** Encodes and decodes the payloads of log records; docs/formats/log.md has the tables. */
-import { assert } from '@cluster/prelude/internal'
+import { assert, tryOrUndefined } from '@cluster/prelude/internal'
 import type { HardState, LogIdentity } from './log-port.ts'
 
 /** The header of a segment, stored in its first record. */
@@ -146,9 +146,5 @@ export const toDataView = (bytes: Uint8Array): DataView =>
 export const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 function textOf(bytes: Uint8Array): string | undefined {
-  try {
-    return decoder.decode(bytes)
-  } catch {
-    return undefined // Invalid UTF-8; the caller reports the payload as damaged.
-  }
+  return tryOrUndefined(() => decoder.decode(bytes)) // Invalid UTF-8; the caller reports the payload as damaged.
 }

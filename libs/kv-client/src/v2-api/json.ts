@@ -1,6 +1,7 @@
 /** The request and response types of the v2 API, and the JSON bodies of the members, auth and health APIs. */
 
 import type { HttpHeaders } from '@cluster/http'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import * as v from 'valibot'
 import { notEtcdError, requestRejectedError, type V2ApiError } from './failure.ts'
 
@@ -59,10 +60,6 @@ export function jsonBody(body: object): V2RequestOptions['body'] {
 
 /** `undefined` for invalid JSON, and for an array, which valibot would accept as an object. */
 function parseJson(text: string): unknown {
-  try {
-    const value: unknown = JSON.parse(text)
-    return Array.isArray(value) ? undefined : value
-  } catch {
-    return undefined
-  }
+  const value: unknown = tryOrUndefined(() => JSON.parse(text))
+  return Array.isArray(value) ? undefined : value
 }

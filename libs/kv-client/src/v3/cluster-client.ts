@@ -5,11 +5,11 @@
 
 import { etcdMethods, isEtcdError } from '@cluster/etcd-api'
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
+import { abortedError } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { EtcdClientState } from '../connect-options.ts'
 import { type Endpoint, resolveEndpoint } from '../endpoints.ts'
-import { abortedError } from '../errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
 import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'

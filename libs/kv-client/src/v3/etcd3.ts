@@ -7,6 +7,7 @@
 import { type CompareInit, etcdMethods, type KeyValue, type RequestOpInit } from '@cluster/etcd-api'
 import { type Conflict, type Key, type Kv, type KvEntry, type PutOptions, type Revision, toRevision } from '@cluster/kv'
 import {
+  ancestorIsValueError,
   ancestorKeys,
   checkKey,
   checkPrefix,
@@ -18,7 +19,6 @@ import {
 } from '@cluster/kv/internal'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
-import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'

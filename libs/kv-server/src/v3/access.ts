@@ -95,8 +95,7 @@ export function createAccessControl({
     if (typeof name !== 'string') return name
     const user = state.users.get(name)
     if (isRoot(user)) return undefined
-    const known = rightsByState.get(state) ?? new Map<string, Rights>()
-    rightsByState.set(state, known)
+    const known = getOrCreate(rightsByState, state, () => new Map())
     const rights = user && getOrCreate(known, name, () => rightsOf(state, name))
     return rights && permits(rights, request, replica.v3.store.leases) ? undefined : etcdError('permissionDenied')
   }

@@ -49,7 +49,7 @@ export function withLimitedWrites(context: V3Context, gate: ClientAccessFilter, 
   const { store, mvcc, monotonicMs } = context
   const takeFromBudget = createWriteBudget()
   const renewals = new WeakMap<Lease, { readonly untilMs: number; readonly refusal: GrpcError | undefined }>()
-  /** The last grant of each client that has one in progress. */
+  /** The grants of one client run one after the other. */
   const enqueueGrant = createKeyedSerialQueue()
 
   function clientOf(call: ServerCall): Client | undefined {

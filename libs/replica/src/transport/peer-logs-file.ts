@@ -2,10 +2,11 @@
  * Saves each peer's last known log ID, term and index, so that they survive a restart of all members. See
  * docs/formats/peer.md.
  */
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue, tryOrUndefined } from '@cluster/prelude/internal'
 import * as v from 'valibot'
 import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
@@ -50,10 +51,6 @@ export function openPeerLogPositionsFile(directory: string, owner: string) {
 
 /** A missing or damaged file counts as empty, because peers report their log positions again when they connect. */
 function readPeers(path: string, owner: string): Record<string, ReportedLogPosition> | undefined {
-  try {
-    const stored = v.parse(fileSchema, JSON.parse(readFileSync(path, 'utf8')))
-    return stored.owner === owner ? stored.peers : undefined
-  } catch {
-    return undefined
-  }
+  const stored = tryOrUndefined(() => v.parse(fileSchema, JSON.parse(readFileSync(path, 'utf8'))))
+  return stored?.owner === owner ? stored.peers : undefined
 }

@@ -1,8 +1,8 @@
 /** Runs the command of `HealthCheck=exec` once, with the user and the environment of its service. */
 
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import type { Environment } from '@cluster/unit-file/internal'
 import { describeExecProbe, describeExecTimeout, type ServiceDefinition } from '@cluster/unit-manager/internal'
-import { tryOrUndefined } from '../best-effort.ts'
 import { newInvocationId } from '../unit-controller.ts'
 import { openUnitOutputPipe } from '../unit-output.ts'
 import { listProcesses, selectUnitProcesses } from './process-table.ts'

@@ -4,6 +4,7 @@
  */
 
 import {
+  countStart,
   type ExecKey,
   isCleanMainExit,
   type ServiceLifecycleSettings,
@@ -143,21 +144,13 @@ function spawn(step: Step, key: ExecKey, index = 0): Step {
 }
 
 function onStart(step: Step, invocationId: string, restarts: number): Step {
-  const { startLimit } = step.rules
-  const { startsSince, ...last } = step.state
-  let counted = startsSince
-  if (startLimit.burst > 0 && startLimit.intervalMs > 0) {
-    const isFresh = startsSince === undefined || startsSince.sinceMs + startLimit.intervalMs < step.nowMs
-    if (!isFresh && startsSince.count >= startLimit.burst) {
-      // Like systemd, keep the result of the last invocation if it failed.
-      const result = last.result === 'success' ? 'start-limit-hit' : last.result
-      return set(step, { subState: 'failed', result, deadlineMs: undefined })
-    }
-    counted = isFresh
-      ? { sinceMs: step.nowMs, count: 1 }
-      : { sinceMs: startsSince.sinceMs, count: startsSince.count + 1 }
+  const startsSince = countStart(step.rules, step.state.startsSince, step.nowMs)
+  if (startsSince === undefined) {
+    // Like systemd, keep the result of the last invocation if it failed.
+    const result = step.state.result === 'success' ? 'start-limit-hit' : step.state.result
+    return set(step, { subState: 'failed', result, deadlineMs: undefined })
   }
-  step.state = { ...initialServiceState, invocationId, restarts, startsSince: counted }
+  step.state = { ...initialServiceState, invocationId, restarts, startsSince }
   if (!has(step, 'ExecCondition')) return enterStartPre(step)
   return spawn(enter(step, 'condition', step.rules.startTimeoutMs), 'ExecCondition')
 }

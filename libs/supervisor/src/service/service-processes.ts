@@ -4,11 +4,11 @@
  */
 
 import { backoffMs } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file/internal'
 import { isDrainCommand, type ServiceDefinition } from '@cluster/unit-manager/internal'
 import { match } from 'ts-pattern'
-import { tryOrUndefined } from '../best-effort.ts'
 import type { UnitLog } from '../unit-log.ts'
 import { isAlive, listProcesses, type ProcessIdentity, readProcess, selectUnitProcesses } from './process-table.ts'
 import {

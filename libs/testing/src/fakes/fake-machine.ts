@@ -1,4 +1,5 @@
 /** The state of the fake systemd's machine, and the lifecycle of its units: jobs, starts, stops and exits. */
+
 import type { Clock } from '@cluster/prelude'
 import type { FleetSettings, UnitEvaluation } from '@cluster/unit-file'
 import {
@@ -10,6 +11,7 @@ import {
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import {
+  countStart,
   createFencer,
   createJobQueue,
   createUnitChangeEmitter,
@@ -19,6 +21,7 @@ import {
   nextElapse,
   noDependencies,
   type ServiceLifecycleSettings,
+  type StartCount,
   serviceAlreadyActiveMessage,
   shouldRestart,
   triggerNotLoadedMessage,
@@ -52,8 +55,7 @@ export type FakeUnit = {
   /** The main process, if the host runs it, and the settings of its start. */
   main?: { readonly process: FakeProcess; readonly rules: ServiceLifecycleSettings } | undefined
   previousRun?: UnitRuntimeState['previousRun']
-  /** The starts in the current `StartLimitIntervalSec=`. */
-  starts?: { readonly sinceMs: number; readonly count: number } | undefined
+  starts?: StartCount | undefined
   /** Cancels the timeout of the current substate. */
   timeout?: AbortController | undefined
   leftInactiveMs?: number
@@ -248,11 +250,10 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     setStateTimeout(unit, rules.restartMs, () => restart(name, unit, rules))
   }
 
-  function restart(name: string, unit: FakeUnit, { startLimit }: ServiceLifecycleSettings): void {
+  function restart(name: string, unit: FakeUnit, rules: ServiceLifecycleSettings): void {
     const { starts, invocationId, result, exit } = unit
-    const isFresh = starts === undefined || starts.sinceMs + startLimit.intervalMs < clock.nowMs()
-    unit.starts = isFresh ? { sinceMs: clock.nowMs(), count: 1 } : { ...starts, count: starts.count + 1 }
-    if (startLimit.burst > 0 && unit.starts.count > startLimit.burst)
+    unit.starts = countStart(rules, starts, clock.nowMs())
+    if (unit.starts === undefined)
       return void change(name, unit, { ...hasFailed, result: result === 'success' ? 'start-limit-hit' : result })
     unit.previousRun = result === 'success' ? undefined : { invocationId, result, exit }
     change(name, unit, isDead)

@@ -3,6 +3,7 @@
  * must follow from these alone. So state that survives from an earlier term, or a stale response that is counted, is a
  * violation at once, whether or not data is lost later.
  */
+import { getOrCreate } from '@cluster/prelude/internal'
 import type { Configuration, Message, RaftStatus } from '@cluster/raft'
 import { hasMajority } from './checker.ts'
 import { violated } from './violation.ts'
@@ -34,12 +35,7 @@ export class LeaderQuorumChecker {
   }
 
   #follower(member: string): Follower {
-    let follower = this.#followers.get(member)
-    if (follower === undefined) {
-      follower = { acknowledged: 0, round: 0, heardTick: 0 }
-      this.#followers.set(member, follower)
-    }
-    return follower
+    return getOrCreate(this.#followers, member, () => ({ acknowledged: 0, round: 0, heardTick: 0 }))
   }
 
   received(message: Message): void {

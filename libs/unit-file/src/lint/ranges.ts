@@ -1,5 +1,5 @@
 /** Maps offsets in logical lines to file positions, and builds edits. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate, partitionPoint } from '@cluster/prelude/internal'
 import {
   type AssignmentBlock,
   type InvalidLineBlock,
@@ -48,14 +48,7 @@ function partsOf(block: LogicalBlock): readonly Part[] {
 function positionIn(block: LogicalBlock, offset: number): Position {
   const parts = getOrCreate(partsByBlock, block, () => partsOf(block))
   // Binary search for the last part that starts at or before the offset.
-  let low = 0
-  let high = parts.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((parts[middle]?.start ?? 0) <= offset) low = middle + 1
-    else high = middle
-  }
-  const part = parts[low - 1]
+  const part = parts[partitionPoint(parts, ({ start }) => start <= offset) - 1]
   if (part === undefined) return block.at
   return { line: part.at.line, column: part.at.column + Math.min(offset - part.start, part.length) }
 }

@@ -141,8 +141,6 @@ const maskedReason = ({ name, lines }: Unit, masked: string): UnitFailureReason 
 
 /** Finds out why systemd rejected the file, by evaluating it with our own implementation of systemd's parser. */
 function badSetting({ name, text, lines }: Unit, problem: string): UnitFailureReason {
-  const refused = refusalReason({ name: '', text, lines }, problem)
-  if (refused?.kind === 'unsupported') return refused
   const { loadState, messages } = evaluateUnit(text, { unitName: name })
   const message = loadState === 'loaded' ? undefined : messages.findLast(({ priority }) => priority === 'error')
   if (message === undefined) return reason('bad-setting', `systemd refuses the unit file: ${problem}`)

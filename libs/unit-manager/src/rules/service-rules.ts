@@ -87,3 +87,14 @@ export function shouldRestart(
     'on-abort': result === 'signal',
   }[rules.restart]
 }
+
+/** The starts of a service in the current `StartLimitIntervalSec=`. */
+export type StartCount = { readonly sinceMs: number; readonly count: number }
+
+/** Counts one more start. Returns undefined if the start limit refuses it. */
+export function countStart({ startLimit }: ServiceLifecycleSettings, starts: StartCount | undefined, nowMs: number) {
+  const { burst, intervalMs } = startLimit
+  const isLimited = burst > 0 && intervalMs > 0
+  if (!isLimited || starts === undefined || starts.sinceMs + intervalMs < nowMs) return { sinceMs: nowMs, count: 1 }
+  return starts.count < burst ? { ...starts, count: starts.count + 1 } : undefined
+}
