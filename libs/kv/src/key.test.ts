@@ -1,19 +1,6 @@
-import { compareUtf8 } from '@cluster/prelude/internal'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { ancestorKeys, isKeyUnderPrefix, toWellFormed } from './key.ts'
-
-describe('compareUtf8', () => {
-  it('is the order of UTF-8 bytes', () => {
-    fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (left, right) => {
-        expect(Math.sign(compareUtf8(left, right))).toBe(
-          Math.sign(Buffer.compare(Buffer.from(left), Buffer.from(right))),
-        )
-      }),
-    )
-  })
-})
 
 it.each([
   ['/', '/a', true],

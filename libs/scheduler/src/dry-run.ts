@@ -1,10 +1,10 @@
 /** Dry run: applies changes to the planner's model, plans, and rolls everything back. */
 
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { MachineLoadChanges } from './indexes/machine-table.ts'
 import type { ClusterChange, EngineTask, Unit } from './model.ts'
-import { compareUtf8 } from './order.ts'
 
 /** The result of planning after a change. */
 export type ReplanResult = {

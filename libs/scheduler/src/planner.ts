@@ -3,6 +3,7 @@
  * affects. Under every policy the result equals a plan from scratch.
  */
 
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { beginDryRun, type DryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { SchedulerError } from './errors.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
@@ -10,7 +11,6 @@ import { compareByName } from './indexes/entries.ts'
 import { buildUnitEntriesYielding, largeClusterUnits } from './indexes/prepare-units.ts'
 import type { Amounts, ClusterChange, ClusterState, EngineTask, Machine, Unit } from './model.ts'
 import { checkOptions } from './options.ts'
-import { compareUtf8 } from './order.ts'
 import type { Policy } from './policy.ts'
 import { allRules } from './rules/all-rules.ts'
 import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'

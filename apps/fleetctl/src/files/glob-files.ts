@@ -1,8 +1,8 @@
 /** Expands shell patterns with fast-glob. */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import fastGlob from 'fast-glob'
-import { tryOrUndefined } from './try-or-undefined.ts'
 
 /** Like a shell, treat an unreadable directory as empty. */
 const quiet = { extglob: false, onlyFiles: false, suppressErrors: true }

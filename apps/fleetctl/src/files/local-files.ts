@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
-import { tryOrUndefined } from './try-or-undefined.ts'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024

@@ -3,10 +3,9 @@ import { lstatSync, readdirSync, readFileSync, realpathSync, type Stats, statSyn
 import { basename, join, relative } from 'node:path'
 import type { LocalDirectory } from '@cluster/fleet-ops'
 import { err, ok } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
 import type { FileContent, SourceEntry } from '@cluster/rollout'
 import { classifyFileError } from './local-files.ts'
-import { tryOrUndefined } from './try-or-undefined.ts'
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
 

@@ -1,7 +1,8 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
-import { compareUtf8 } from '../order.ts'
 import { createPlanner, createPlannerYielding, type Planner } from '../planner.ts'
 import { matchesMetadata } from '../rules/api-metadata.ts'
 import { isConflict } from '../rules/conflict.ts'

@@ -1,7 +1,6 @@
 /** Finds `MachineOf=` cycles. No unit in one can be placed first (docs/rules/fleet.md trap 40). */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { compareUtf8, getOrCreate } from '@cluster/prelude/internal'
 import type { Unit } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 
 /**
  * Returns one cycle per strongly connected group of units, in name order. Each unit in a cycle names the next in

@@ -1,12 +1,11 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
 import { isClusterError } from '@cluster/prelude'
-import { groupBy } from '@cluster/prelude/internal'
+import { compareUtf8, groupBy } from '@cluster/prelude/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import type { DryRun } from '../dry-run.ts'
 import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'
 import { refuseUnknownKeys } from '../options.ts'
-import { compareUtf8 } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
 import { amountTexts, freeAmount, isKnownCapacity, missingAmount, type Shortage } from '../rules/resources.ts'

@@ -1,9 +1,8 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, compareUtf8, getOrCreate } from '@cluster/prelude/internal'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, ClusterState, Machine } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import type { PlannerOptions } from '../rules/rule.ts'

@@ -2,8 +2,9 @@
  * The planner's internal form of units and machines. Names get integer sort keys (ranks) and globs integer IDs, so that
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { Amounts, Machine, Unit } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 import type { InternedRequirements } from './shape.ts'
 
 export type UnitEntry = {

@@ -1,7 +1,7 @@
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { compareUtf8 } from '../order.ts'
 import { indexGlobs } from './glob-index.ts'
 import { createLoadIndex } from './load-index.ts'
 import { createOrderedBitSet } from './ordered-bits.ts'

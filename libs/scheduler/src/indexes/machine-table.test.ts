@@ -1,6 +1,6 @@
+import { compareUtf8 } from '@cluster/prelude/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { compareUtf8 } from '../order.ts'
 import { createMachineTable } from './machine-table.ts'
 
 it('keeps machines in order of load and ID while they join, leave and change', () => {

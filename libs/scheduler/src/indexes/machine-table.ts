@@ -1,8 +1,8 @@
 /** The live machines, indexed by ID and load. Each metadata requirement has a load index of its matching machines. */
 
+import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
-import { compareUtf8, partitionPoint } from '../order.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import { checkAmounts } from '../rules/resources.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'

@@ -1,7 +1,8 @@
 /** Converts the units of a cluster state into the planner's entries, and interns their globs and requirements. */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
 import { checkAmounts } from '../rules/resources.ts'

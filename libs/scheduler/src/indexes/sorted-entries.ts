@@ -1,6 +1,6 @@
 /** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
 
-import { compareUtf8, partitionPoint } from '../order.ts'
+import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
 import { compareByName, type UnitEntry } from './entries.ts'
 
 const chunkMax = 512

@@ -2,8 +2,9 @@
  * The placements in the registry, assuming that the last plan was carried out. Tracks the units that are on a lost
  * machine or on none.
  */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterState, Unit } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'

@@ -3,10 +3,10 @@
  * examines each machine as a whole. Used by tests, and by callers that want to verify a plan.
  */
 
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { applyTasks } from '../apply-tasks.ts'
 import type { Amounts, ClusterState, EngineTask, Machine, Unit } from '../model.ts'
 import { type CheckedOptions, checkOptions } from '../options.ts'
-import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
 import { isConflict, isReplacing } from './conflict.ts'

@@ -2,10 +2,9 @@
  * Derives the constraints that depend on more than a unit's own text: homes, moves, and the hold on a draining machine.
  * Each of them applies to all companions of a unit: the units that are tied to it by `MachineOf=`, in either direction.
  */
-import { SetMultimap } from '@cluster/prelude/internal'
+import { compareUtf8, SetMultimap } from '@cluster/prelude/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Unit, UnitConstraints, UnitMove } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 
 type Units = ReadonlyMap<string, Unit>
 

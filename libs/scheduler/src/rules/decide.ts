@@ -1,8 +1,9 @@
 /** Computes one plan from the cluster model, and applies it to the model. Rules: docs/rules/fleet.md §5.4. */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 import { runSync } from '../run-sync.ts'
 import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'

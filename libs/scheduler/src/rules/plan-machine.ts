@@ -1,7 +1,8 @@
 /** Plans the agent's tasks from one machine's target and current units. Rules: docs/rules/fleet.md §6.3. */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { CurrentAgentUnit, MachineTask, TargetUnit } from '../model.ts'
 import { checkPolicy } from '../options.ts'
-import { compareUtf8 } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { effectiveTargetState } from './target-state.ts'
 import type { MachineTargetUnits } from './target-units.ts'

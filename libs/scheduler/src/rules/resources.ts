@@ -1,7 +1,8 @@
 /** Arithmetic and wording for the amounts that units need and machines have. */
+
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { SchedulerError } from '../errors.ts'
 import type { Amounts, Machine, Unit } from '../model.ts'
-import { compareUtf8 } from '../order.ts'
 
 /** An amount that must fit on the unit's machine. */
 export type Need = { readonly resource: string; readonly amount: number }
