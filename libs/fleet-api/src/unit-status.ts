@@ -151,7 +151,7 @@ function kindOfRun(state: State, unit: Unit): UnitStatusKind {
     if (health === undefined || health.status === 'passing') return 'running'
     return health.status === 'starting' && health.text === undefined ? 'starting' : 'not-ready'
   }
-  if (subState.startsWith('auto-restart')) return 'restarting'
+  if (subState.includes('auto-restart')) return 'restarting'
   if (unit?.targetState === 'loaded') return 'loaded'
   // Every start of a container passes through `pulling`. After an automatic restart it only finds the image there.
   if (subState === 'pulling') return restarts ? 'starting' : 'pulling'

@@ -42,6 +42,9 @@ export function createFailureDetailReader(connection: () => BusConnection): (uni
     const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
     if (unit.unmet.asOf !== testedAsOf) unit.unmet = { condition: await unmetCondition(unit), asOf: testedAsOf }
     unit.run.failedCommand = await failedCommand(unit)
+    // Before systemd 254, a service is `failed` for an instant on its way to `auto-restart`, which would read as the
+    // start limit. systemd signals the next state before it answers a call.
+    if (properties['ActiveState'] === 'failed') await ofUnit(unit, 'InvocationID')
     const runs = { 'start-pre': 'ExecStartPre', start: 'ExecStart' }[propertyAsString(properties['SubState']) ?? '']
     unit.isPulling = runs !== undefined && isPullingImage(await ofType(unit, runs))
     const { job, jobEnd } = unit

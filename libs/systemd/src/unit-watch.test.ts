@@ -149,3 +149,20 @@ it('a failed run is reported with the automatic restart that follows it, also if
   // A start job resets the count of restarts.
   expect(await failAndStart(3, 0)).toBeUndefined()
 })
+
+it('the failed state on the way to an automatic restart is not published', async () => {
+  const bus = createBus()
+  const { watch, tell } = watchOn(bus)
+  await watch.add([name])
+  tell(unitInterface, running)
+  await watch.settled()
+  bus.isSlow = true
+  tell(serviceInterface, { Result: 'timeout' })
+  tell(unitInterface, { ActiveState: 'failed', SubState: 'failed' })
+  await new Promise(setImmediate)
+  expect(watch.runtimeOf(name)?.subState).toBe('running')
+  tell(unitInterface, { ActiveState: 'activating', SubState: 'auto-restart' })
+  bus.answer()
+  await watch.settled()
+  expect(watch.runtimeOf(name)?.subState).toBe('auto-restart')
+})

@@ -67,6 +67,7 @@ it.each<[string, UnitStatusKind, FleetUnit, string, Partial<FleetUnitState>?]>([
     { report: { restarts: 1 } },
   ],
   ['a service between two runs', 'restarting', simple, 'activating auto-restart'],
+  ['a service on its way to a restart', 'restarting', simple, 'inactive dead-before-auto-restart'],
   ['an active service with another unit file', 'outdated', simple, 'active running', { hash: 'old' }],
   [
     'an old run whose replacement was refused',
