@@ -198,9 +198,9 @@ const rows: readonly Row[] = [
     failed('resources'),
     [
       'missing-file',
-      '/etc/web.env is not on this machine, or cannot be read',
+      'systemd could not prepare its start, for which it needs /etc/web.env',
       'line 3: EnvironmentFile=/etc/web.env',
-      'put it there, or write EnvironmentFile=-/etc/web.env to do without it',
+      'if it is missing, put it there, or write EnvironmentFile=-/etc/web.env to do without it',
     ],
   ],
   [
@@ -283,7 +283,12 @@ const rows: readonly Row[] = [
   [
     service('MemoryMax=64M\nExecStart=/usr/bin/web'),
     failed('oom-kill'),
-    ['out-of-memory', 'it used more memory than it may', 'line 2: MemoryMax=64M', 'raise MemoryMax='],
+    [
+      'out-of-memory',
+      'it was killed for lack of memory',
+      'line 2: MemoryMax=64M',
+      'raise MemoryMax=, or give it a machine with more',
+    ],
   ],
   // jobs that did nothing
   [

@@ -328,9 +328,11 @@ function runReason(subject: Subject): UnitFailureReason | undefined {
     }
     case 'oom-kill': {
       const limit = lines.find('MemoryMax', 'MemoryLimit')
-      if (limit) return reason('out-of-memory', 'it used more memory than it may', limit, `raise ${limit.key}=`)
-      const hint = 'give it a machine with more, or set MemoryMax='
-      return reason('out-of-memory', 'it was killed for lack of memory', line, hint)
+      // systemd does not say whether the unit's limit or the machine's memory was exhausted.
+      const hint = limit
+        ? `raise ${limit.key}=, or give it a machine with more`
+        : 'give it a machine with more, or set MemoryMax='
+      return reason('out-of-memory', 'it was killed for lack of memory', limit ?? line, hint)
     }
     case 'resources':
       return resourcesReason(subject)
@@ -534,8 +536,9 @@ function resourcesReason({ name, lines, runtime }: Subject): UnitFailureReason {
       const secret = missingSecretReason(files)
       if (secret !== undefined) return secret
       const names = files.map(({ value }) => value).join(' or ')
-      const hint = `put it there, or write EnvironmentFile=-${first.value} to do without it`
-      return reason('missing-file', `${names} is not on this machine, or cannot be read`, first, hint)
+      // systemd reports only the result `resources`, which a full disk or a failed fork has too.
+      const hint = `if it is missing, put it there, or write EnvironmentFile=-${first.value} to do without it`
+      return reason('missing-file', `systemd could not prepare its start, for which it needs ${names}`, first, hint)
     }
     case 'socket': {
       if (runtime.job?.kind !== 'stop' && runtime.job?.result === 'done') return socketActivationReason(name, lines)
