@@ -108,13 +108,16 @@ it('shows pages where they are asked for', async () => {
 })
 
 it.each([
-  'restore --data-dir /no/data /no/backup',
-  'recover --data-dir /no/data',
-  'migrate --finish --without-missing http://127.0.0.1:1 http://127.0.0.1:2',
-])('%s needs --yes without a terminal, and has a dry run', async (line) => {
+  ['restore --data-dir /no/data /no/backup', '/no/backup', 1],
+  ['recover --data-dir /no/data', '/no/data', 1],
+  ['migrate --finish --without-missing http://127.0.0.1:1 http://127.0.0.1:2', 'this is a dry run', 0],
+])('%s needs --yes without a terminal, and its dry run says %j', async (line, said, exit) => {
   expect(await run(line.split(' '), { program: 'kvctl' })).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('Add --yes'),
   })
-  expect(await run([...line.split(' '), '--dry-run'], { program: 'kvctl' })).toMatchObject({ exit: 0 })
+  expect(await run([...line.split(' '), '--dry-run'], { program: 'kvctl' })).toMatchObject({
+    exit,
+    stderr: expect.stringContaining(said),
+  })
 })

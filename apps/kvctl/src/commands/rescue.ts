@@ -7,6 +7,7 @@ import { dirname, join, resolve } from 'node:path'
 import { confirm, confirmationFlags, type FlagValues, stringFlag } from '@cluster/cli'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { copyDataDirectory } from '../copy-directory.ts'
+import { inspectDataDirectory } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 
@@ -69,6 +70,8 @@ export const restore = defineKvctlCommand({
     await refuseOnFleetMember(service)
     const { dataDir, unit } = service
     if (backup === undefined) throw kvctlError('no backup given', 'name a directory that "kvctl backup" has made')
+    // A dry run must not promise to restore what is no backup.
+    if (service.dryRun) inspectDataDirectory(backup)
     const effects = [`Moves ${dataDir} aside, and restarts ${unit} as a cluster of one with the data of ${backup}.`]
     const ended = await confirm(context, service, { effects, question: 'Restore?' })
     if (ended !== undefined) return ended
@@ -97,6 +100,7 @@ export const recover = defineKvctlCommand({
   argsMax: 0,
   run: async (context, { flags: service }) => {
     await refuseOnFleetMember(service)
+    if (service.dryRun) inspectDataDirectory(service.dataDir)
     const effects = ['Removes all other members from the store. Writes that this member never got are lost.']
     const ended = await confirm(context, service, { effects, question: 'Continue with this member alone?' })
     if (ended !== undefined) return ended
