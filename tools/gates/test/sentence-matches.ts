@@ -10,7 +10,7 @@ const ts: typeof Ts = createRequire(import.meta.url)('typescript')
 
 /** Fields and variables that hold sentences, or lists of them. */
 const sentenceName =
-  /^(message|reason|cause|hint|detail|remedy|problem|warning|note|summary|headline|waitsFor)s?$|[a-z](Message|Reason|Hint)$/
+  /^(message|reason|cause|hint|detail|remedy|problem|warning|note|summary|headline|waitsFor|why|advice|explanation|sentence)s?$|[a-z](Message|Reason|Hint)$/
 /** A variable with one of these names may be anything, but a field is a sentence. */
 const sentenceField = /^(text|next|lines|stack)$/
 /** This code parses files and commands, so `text`, `lines` and several words in a pattern mean no sentence there. */
@@ -25,7 +25,7 @@ const setting = /^(\[X-Fleet\]|Secret|(\/\W*)?([A-Z][a-z]+){2,}([|=].+)?)$/
 /** These never hold a code, so even a comparison with one word reads a sentence. */
 const neverCode = /^(message|hint|headline)$/
 const renderer = /^(describe[A-Z]\w*|errorMessage|messageOf|verdictText|render\w*(Reason|Failure|Outcome|Remedy))$/
-const errorName = /^(e|err|error)$/
+const errorName = /^(e|err|error|thrown)$/
 
 const searches = /^(includes|startsWith|endsWith|indexOf|lastIndexOf|search|match|matchAll|split|replace|replaceAll)$/
 const cuts = /^(slice|substring|substr)$/
@@ -75,8 +75,12 @@ function createMatchTest(
     const found = new Set<Origin>(node && [node])
     for (const each of found) {
       if (typeof each === 'string') continue
-      if (ts.isCallExpression(each) && ts.isIdentifier(each.expression))
-        for (const callee of originsOf(each.expression)) if (isGetter(callee)) found.add(callee)
+      // A function or an object of this file may pass a field on under another name.
+      if ((ts.isCallExpression(each) || ts.isPropertyAccessExpression(each)) && ts.isIdentifier(each.expression))
+        for (const origin of originsOf(each.expression)) {
+          const passed = ts.isCallExpression(each) ? resultOf(origin) : fieldOf(origin, nameOf(each))
+          if (passed && ts.isPropertyAccessExpression(passed)) found.add(passed)
+        }
       for (const origin of ts.isIdentifier(each) ? originsOf(each) : partsOf(each)) found.add(origin)
     }
     return [...found]
@@ -178,8 +182,19 @@ function namesMessage(origin: Origin): boolean {
   return /^(event|row|reason|problem|refusal)$/.test(nameOf(receiverOf(origin) ?? ''))
 }
 
-const isGetter = (origin: Origin): boolean =>
-  typeof origin !== 'string' && ts.isArrowFunction(origin) && ts.isPropertyAccessExpression(origin.body)
+/** What a function returns in its last statement. */
+function resultOf(origin: Origin): Ts.Node | undefined {
+  if (typeof origin === 'string' || !(ts.isArrowFunction(origin) || ts.isFunctionDeclaration(origin))) return undefined
+  if (origin.body === undefined || !ts.isBlock(origin.body)) return origin.body
+  return origin.body.statements.findLast(ts.isReturnStatement)?.expression
+}
+
+/** The value that an object literal gives to a field. */
+function fieldOf(origin: Origin, field: string): Ts.Node | undefined {
+  if (typeof origin === 'string' || !ts.isObjectLiteralExpression(origin)) return undefined
+  return origin.properties.filter(ts.isPropertyAssignment).find(({ name }) => nameOf(name) === field)?.initializer
+}
+
 const isVariable = (origin: Origin): boolean => typeof origin !== 'string' && ts.isIdentifier(origin)
 const isSentenceField = (origin: Origin): boolean => !isVariable(origin) && sentenceField.test(nameOf(origin))
 
@@ -202,7 +217,7 @@ function partsOf(node: Ts.Node): readonly Ts.Node[] {
   if (ts.isBinaryExpression(node)) return /^(\?\?|\|\||\+)$/.test(operatorOf(node)) ? [node.left, node.right] : []
   if (ts.isTemplateExpression(node)) return node.templateSpans.map(({ expression }) => expression)
   if (ts.isArrayLiteralExpression(node)) return node.elements
-  if (ts.isArrowFunction(node)) return [node.body]
+  if (ts.isArrowFunction(node)) return [resultOf(node) ?? node.body]
   if (!ts.isCallExpression(node) && !ts.isNewExpression(node)) return []
   const name = nameOf(node.expression)
   if (/^(String|RegExp|Set|Map|stringify|union|regex|map|flatMap)$/.test(name)) return node.arguments ?? []

@@ -114,6 +114,11 @@ it.each([
   "for (const each of status.notes) each.includes('lost')",
   "function has(whole, word) { return whole.includes(word) }; has(problem.message, 'away')",
   "const said = (each) => each.message; said(problem).includes('away')",
+  "function said(each) { return each.message }; said(problem).includes('away')",
+  "all.map((each) => { return each.message }).join().includes('away')",
+  "const row = { said: problem.message }; row.said.includes('away')",
+  "job.why.startsWith('Dependency')",
+  "String(thrown).includes('403')",
 ])('finds %s', (source) => expect(matchesIn(source)).not.toEqual([]))
 
 it.each([

@@ -30,7 +30,10 @@ export type HandshakeRejection = {
   readonly problem?: string
 }
 
-/** A rejection that names member and cluster, so that an unrelated server's 409 or 410 cannot shut a member down. */
+/**
+ * A rejection that names member and cluster, so that an unrelated server's 409 or 410 cannot shut a member down. These
+ * bodies are part of the wire format: another wording needs a new version.
+ */
 const exclusion = (why: Refused, member: string, clusterId: string): HandshakeRejection => ({
   status: exclusionStatus[why],
   reason:
