@@ -1,6 +1,14 @@
 /** The flags that several commands share. They are marked as pure, so that a command's bundle has only its own. */
 
-import { booleanFlag, defineFlag, integerFlag, outputFlag, parseDuration, renderDuration } from '@cluster/cli'
+import {
+  booleanFlag,
+  choiceFlag,
+  defineFlag,
+  integerFlag,
+  outputFlag,
+  parseDuration,
+  renderDuration,
+} from '@cluster/cli'
 import { err, ok, type Result } from '@cluster/prelude'
 
 /** `--timeout`, in seconds. It takes a duration, or a plain number of seconds. */
@@ -52,6 +60,17 @@ export const showAllFlag = /* @__PURE__ */ booleanFlag({
 
 /** `--output`, for a command that has no other flag. */
 export const outputFlags = { output: outputFlag }
+
+/** The flags of a command that prints one table. */
+export const tableFlags = { output: outputFlag, noLegend: noLegendFlag }
+
+/** `--output`, for a command whose text is not a table. */
+export const textOrJsonFlag = /* @__PURE__ */ choiceFlag({
+  choices: ['text', 'json'],
+  default: 'text',
+  placeholder: 'FORM',
+  help: 'Output format: text or json',
+})
 
 /** Arguments with which fleetctl lists names for shell completion. */
 export const unitCompletionArgs = 'list-unit-files --no-legend --fields unit'

@@ -2,6 +2,7 @@
 import {
   type Command,
   type CommandDeclaration,
+  type CommandSummary,
   defineCommand,
   exitCodes,
   type Flags,
@@ -9,7 +10,7 @@ import {
   type Invocation,
   runUntilStdoutCloses,
 } from '@cluster/cli'
-import { catchUnsupportedRoute } from '@cluster/fleet-api'
+import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { quadletSuffix } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
@@ -20,6 +21,8 @@ import { printFailure, printHint, printSourceProblems, printStderr } from './pri
 export type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
+  /** Printed before a refusal in fleetd's own words. Absent: a refusal has the format of the original fleetctl. */
+  readonly refusalPrefix?: string
   /** The exit code if the client cannot be opened, or if `run` throws. Default 1. */
   readonly errorExitCode?: number
   /** Which generated units a podman Quadlet file argument expands to. Absent: the command takes no such files. */
@@ -31,6 +34,7 @@ export type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetC
 /** Declares a command whose `run` receives a client of fleetd. */
 export const defineFleetCommand = <F extends Flags = Record<never, never>>({
   errorPrefix = '',
+  refusalPrefix,
   errorExitCode = exitCodes.failed,
   quadlet,
   isEndless = () => false,
@@ -51,7 +55,9 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
       const invocation = { ...given, args: expanded.args }
       const runWith = (signal: AbortSignal): Promise<number> =>
         run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) => {
-          printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
+          if (refusalPrefix !== undefined && isFleetApiError(error) && error.answer?.status === 409)
+            printStderr(context, `${refusalPrefix}${error.answer.message}`)
+          else printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
           return errorExitCode
         })
       return await (isEndless(given.flags)
@@ -59,6 +65,15 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
         : runWith(context.signal))
     },
   })
+
+/** Declares a subcommand of `group` whose `run` receives a client of fleetd. */
+export function defineFleetSubcommand<F extends Flags>(
+  group: string,
+  { name, summary, ...declaration }: CommandSummary & FleetCommandDeclaration<F>,
+) {
+  const errorPrefix = `Error with "${group} ${name}": `
+  return { name, summary, ...defineFleetCommand<F>({ errorPrefix, refusalPrefix: errorPrefix, ...declaration }) }
+}
 
 /** Declares a command that changes the units it is given. As in the original, giving none is not an error. */
 export const defineUnitsCommand = <F extends Flags>({

@@ -7,7 +7,7 @@ import type { ClientTls } from '@cluster/http'
 import { mayUseContext } from './choose-context.ts'
 import type { CommandContext } from './context.ts'
 import type { GlobalFlagValues } from './global-flags.ts'
-import { createRequestLog, FleetctlError, printLogLine, settingsError } from './print/messages.ts'
+import { createRequestLog, FleetctlError, printLogLine, settingsError, withoutRepeats } from './print/messages.ts'
 
 type OpenContext = Pick<
   CommandContext,
@@ -22,12 +22,7 @@ type Client = FleetClient & AsyncDisposable
  */
 export async function openFleetClient(context: OpenContext): Promise<Client> {
   const { settings } = context
-  const told = new Set<string>()
-  const onWarning = (text: string): void => {
-    // Print each warning once; polling would repeat it.
-    if (!told.has(text)) printLogLine(context, 'WARN', withMachineLabels(text))
-    told.add(text)
-  }
+  const onWarning = withoutRepeats((text) => printLogLine(context, 'WARN', withMachineLabels(text)))
   const listeners = { onWarning, onRequestLog: createRequestLog(context) }
   const named = mayUseContext(context) && (await import('./open-context.ts')).openContext(context, listeners)
   if (named) return named
@@ -55,7 +50,8 @@ export async function openFleetClient(context: OpenContext): Promise<Client> {
 }
 
 async function readLogin({ settings, askPassword }: OpenContext, endpoint: string) {
-  const [user, text] = [settings.user, await readPath(settings.passwordFile)]
+  const { user } = settings
+  const text = await readPath(settings.passwordFile)
   if (user === '' && text === undefined) return undefined
   if (user === '' || user.includes(':'))
     throw settingsError(

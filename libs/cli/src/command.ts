@@ -120,6 +120,10 @@ export const aliasesBelow = (parent: string, aliases: Aliases = {}): readonly Co
     return group === parent && name !== undefined ? { name, summary: `The same as "${target}"` } : []
   })
 
+/** The subcommands that help and usage errors name, aliases included. */
+export const listSubcommands = <Context>(group: CommandSummary & CommandGroup<Context>, aliases?: Aliases) =>
+  aliasesBelow(group.name, aliases).concat(visibleCommands(group.subcommands))
+
 /** A loaded command or group. A subcommand's `name` includes its group: `cluster join`. */
 export type LoadedCommand<Context> = CommandSummary & (Command<Context> | CommandGroup<Context>)
 

@@ -1,11 +1,11 @@
 /** Renders help pages: the summary first, then examples, then usage and flags. */
 import {
-  aliasesBelow,
   builtInFlags,
   type CommandLine,
   type CommandSummary,
   type Example,
   type LoadedCommand,
+  listSubcommands,
   visibleCommands,
 } from './command.ts'
 import { type Flag, type Flags, visibleFlags } from './flags.ts'
@@ -32,14 +32,8 @@ const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: Hel
   ].join('\n')
 
 /** Renders the help page of the whole program. */
-export function renderHelp<Context>({
-  program,
-  summary,
-  examples,
-  commands,
-  aliases,
-  flags,
-}: CommandLine<Context>): string {
+export function renderHelp<Context>(line: CommandLine<Context>): string {
+  const { program, summary, examples, commands, aliases, flags } = line
   const shown = visibleCommands(commands)
   const width = Math.max(...shown.map(({ name }) => name.length))
   const titleOf = ({ section: title = 'Commands' }: CommandSummary): string => title
@@ -67,9 +61,7 @@ export function renderCommandHelp<Context>(
   const page = { summary: `${summary}.`, examples }
   const paragraphs = description === '' ? [] : [description]
   if ('subcommands' in command) {
-    const rows = [...aliasesBelow(name, aliases), ...visibleCommands(command.subcommands)].map(
-      (one) => [one.name, one.summary] as const,
-    )
+    const rows = listSubcommands(command, aliases).map((one) => [one.name, one.summary] as const)
     const last = `Help for one command: ${program} ${name} COMMAND --help`
     return renderHelpPage({ ...page, paragraphs, lists: [['Commands', rows]], last })
   }

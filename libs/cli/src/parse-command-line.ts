@@ -11,6 +11,7 @@ import {
   createInvocation,
   type Invocation,
   type LoadedCommand,
+  listSubcommands,
   loadCommand,
   visibleCommands,
 } from './command.ts'
@@ -77,9 +78,7 @@ export async function parseCommandLine<Context, Globals extends Flags>(
     if (named === undefined || !('subcommands' in named) || named.defaultSubcommand === 'help') {
       return { kind: 'help', command: named }
     }
-    const names = [...aliasesBelow(named.name, line.aliases), ...visibleCommands(named.subcommands)].map(
-      ({ name }) => name,
-    )
+    const names = listSubcommands(named, line.aliases).map(({ name }) => name)
     return usageError({ message: `${named.name} needs a command: ${names.join(', ')}` })
   }
   const own = convertFlagValues(ownFlags, occurrences, dialect)
@@ -148,8 +147,11 @@ async function resolveCommand<Context>(
   const subcommand = subcommandOf(command, subcommandName)
   if (subcommand !== undefined) return { command: subcommand, rest, isHelp }
   if (!isHelp && defaultSubcommandOf(command)?.usage !== undefined) return { command, rest: operands, isHelp }
-  const known = [...command.subcommands, ...aliasesBelow(command.name, line.aliases)]
-  const error = unknownCommand(`${line.program} ${command.name}`, known, subcommandName)
+  const error = unknownCommand(
+    `${line.program} ${command.name}`,
+    listSubcommands(command, line.aliases),
+    subcommandName,
+  )
   return { command, rest, isHelp, error }
 }
 

@@ -1,6 +1,6 @@
 /** What the commands of applications share: flags, refusals, and the progress and the end of an update. */
 
-import { booleanFlag, choiceFlag, exitCodes, isInterruption, printJson, renderLines, startProgress } from '@cluster/cli'
+import { booleanFlag, exitCodes, isInterruption, printJson, renderLines, startProgress } from '@cluster/cli'
 import {
   type ApplicationInstance,
   type ApplicationPlan,
@@ -30,22 +30,9 @@ import {
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
-import { noBlockFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
-import {
-  describeFailure,
-  FleetctlError,
-  printErrorLines,
-  printStderr,
-  requireSupportedRoute,
-} from '../print/messages.ts'
+import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
+import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'
 import { hasDifferences } from './plan-text.ts'
-
-export const textOrJsonFlag = choiceFlag({
-  choices: ['text', 'json'],
-  default: 'text',
-  placeholder: 'FORM',
-  help: 'Output format: text or json',
-})
 
 /** The flags of every command that commits and then watches. */
 export const watchFlags = {
@@ -75,27 +62,21 @@ export async function askAbout<Value>(context: FleetContext, name: string, reque
     const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
     if (status >= 500 || message === '') throw error
     const lines = forTerminal(`Nothing done: ${message}`.split('\n'), await readKnownMachinesOrNone(context))
-    throw new FleetctlError('fleetctl/refused', lines.join('\n'))
+    throw refusal(...lines)
   })
   // The cast is safe, but the compiler does not narrow a type parameter.
   if (reply !== 'no-such-application') return reply as Exclude<Value, 'no-such-application'>
   throw await unknownNameError(context, parseName(`${name}/`))
 }
 
+type ResultDetails = { plan?: ApplicationPlan | undefined; status?: ApplicationStatus | undefined }
+
 /** The result of a command for `--output json`. Scripts rely on these keys. */
 export const printResultJson = (
   { io }: FleetContext,
   application: string | null,
   outcome: ApplicationOutcome['kind'] | 'committed' | 'refused' | 'interrupted' | 'unknown',
-  {
-    plan,
-    status,
-    problems,
-  }: {
-    plan?: ApplicationPlan | undefined
-    status?: ApplicationStatus | undefined
-    problems?: readonly SourceProblem[]
-  },
+  { plan, status, problems }: ResultDetails & { problems?: readonly SourceProblem[] },
 ): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems })
 
 /** The part of a preview that follows from a plan. Any difference needs confirmation, also a first deployment. */
@@ -128,7 +109,8 @@ export async function followApplication(
 ): Promise<number> {
   const { io, clock } = context
   const { noBlock, output } = flags
-  const [isJson, plan] = [output === 'json', 'plan' in goal ? goal.plan : undefined]
+  const isJson = output === 'json'
+  const plan = 'plan' in goal ? goal.plan : undefined
   const goesOn = `The update continues; to see its progress: fleetctl status ${name}/`
   if (noBlock) {
     if (isJson) printResultJson(context, name, 'committed', { plan })

@@ -45,18 +45,15 @@ export async function printApplicationStatus(
     const rows = instancesOf(status).map((instance) => {
       const { unit, machine, revision, role, step } = instance
       const hint = instance.status.reason?.kind === 'no-machine' ? `fleetctl why ${unit}` : undefined
-      const notes = [hint, role === 'regular' ? undefined : role, step && `${step} under way`].filter(
-        (note) => note !== undefined,
-      )
+      const notes = [hint, role !== 'regular' && role, step && `${step} under way`].filter(Boolean)
       const text = `${describeUnitStatus(instance.status)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
       return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
     })
     const waits = groups.flatMap((group) =>
       group.waitsFor === undefined || waitsForItself(group) ? [] : [`${group.name} waits: ${group.waitsFor.message}`],
     )
-    io.stdout.write(
-      renderLines([...forTerminal([heading, ...[...details, ...waits].map((line) => `  ${line}`)], machines), '']),
-    )
+    const lines = [heading, ...[...details, ...waits].map((line) => `  ${line}`), '']
+    io.stdout.write(renderLines(forTerminal(lines, machines)))
     io.stdout.write(renderTable([['UNIT', 'MACHINE', 'REVISION', 'STATE'], ...rows]))
   }
   return isWell ? exitCodes.done : exitCodes.failed

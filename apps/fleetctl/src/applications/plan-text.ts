@@ -90,15 +90,12 @@ function notesOf(
   { instances, data, secrets = [], scaled, replicas, interrupts, others, source }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
-  const homes = (list: readonly Instance[]) =>
-    joinTruncated(
-      [...new Set(list.flatMap(({ home }) => (home === undefined ? [] : [machineLabel(home, machines)])))],
-      4,
-    )
-  const [staying, left] = [
-    homes(instances.filter(({ change }) => change !== 'remove')),
-    homes(instances.filter(({ change }) => change === 'remove')),
-  ]
+  const homes = (list: readonly Instance[]): string => {
+    const labels = list.flatMap(({ home }) => (home === undefined ? [] : machineLabel(home, machines)))
+    return joinTruncated([...new Set(labels)], 4)
+  }
+  const staying = homes(instances.filter(({ change }) => change !== 'remove'))
+  const left = homes(instances.filter(({ change }) => change === 'remove'))
   const sticky = staying === '' ? 'sticky: stays on the machine that gets it' : `sticky on ${staying}`
   return [
     ...secrets.map(

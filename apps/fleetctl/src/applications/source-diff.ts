@@ -8,7 +8,8 @@ import { revisionInstances } from '@cluster/rollout/internal'
 import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 
-type DiffStyle = { readonly paint: TerminalColors /** Of each file. */; readonly linesMax: number }
+/** `linesMax` applies to each file. */
+type DiffStyle = { readonly paint: TerminalColors; readonly linesMax: number }
 
 const section = (heading: string, lines: readonly string[], { paint, linesMax }: DiffStyle): string =>
   renderLines([
@@ -52,11 +53,8 @@ export async function renderManualChanges(
     if (stored === undefined) continue
     const wanted =
       instances.get(stored.name)?.text ?? revision.groups.find(({ name }) => name === group.name)?.text ?? ''
-    text += section(
-      `${stored.name} (- in the cluster, + after apply)`,
-      await diffOf(renderOptions(stored.options), wanted, style),
-      style,
-    )
+    const lines = await diffOf(renderOptions(stored.options), wanted, style)
+    text += section(`${stored.name} (- in the cluster, + after apply)`, lines, style)
   }
   return text
 }

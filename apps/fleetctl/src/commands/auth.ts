@@ -10,7 +10,6 @@ import {
   integerFlag,
   type Preview,
   printJson,
-  printTable,
   repeatedFlag,
 } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
@@ -25,9 +24,17 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { escapeInvisibleChars } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { noLegendFlag, outputFlags } from '../flags.ts'
-import { defineFleetCommand } from '../fleet-command.ts'
-import { FleetctlError, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { outputFlags, tableFlags } from '../flags.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
+import {
+  printDone,
+  printErrorLines,
+  printList,
+  printStderr,
+  printUsage,
+  refusal,
+  requireSupportedRoute,
+} from '../print/messages.ts'
 
 const confirmingFlags = { ...outputFlags, ...confirmationFlags }
 
@@ -50,31 +57,28 @@ const subcommandWith =
     summary: string,
     usage: string | undefined,
     run: (context: AuthContext<F>, user: string, others: readonly string[]) => Promise<number>,
-  ) => ({
-    name,
-    summary,
-    ...defineFleetCommand({
+  ) =>
+    defineFleetSubcommand('auth', {
+      name,
+      summary,
       usage,
       argsMax: usage === undefined ? 0 : undefined,
       flags: declared,
-      errorPrefix: `Error with "auth ${name}": `,
       run: async (context, { args: [user, ...others], flags }) => {
         const rules = await requireSupportedRoute('show who may do what', context.fleet.accessRules(context.signal))
         if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
         const isJson = flags.output === 'json'
-        const report = (text: string): number => {
-          if (!isJson) context.io.stdout.write(`${text}\n`)
-          return exitCodes.done
-        }
+        const report = (text: string): number => (isJson ? exitCodes.done : printDone(context, text))
         return await run({ ...context, rules, flags, isJson, report }, user ?? '', others)
       },
-    }),
-  })
+    })
 
 const subcommand = subcommandWith(outputFlags)
 const confirming = subcommandWith(confirmingFlags)
 
-const loginLine = defineFleetCommand({
+const loginLine = defineFleetSubcommand('auth', {
+  name: 'login-line',
+  summary: 'Print a line that logs a user in on another computer',
   usage: 'USER [--role ROLE]... [--minutes N]',
   description:
     'Creates the user if necessary. Paste the line on a computer that has fleetctl and reaches port 2381 of the members.\n' +
@@ -88,31 +92,28 @@ const loginLine = defineFleetCommand({
     }),
   },
   argsMax: 1,
-  errorPrefix: 'Error with "auth login-line": ',
   run: async (context, { args: [user], flags: { minutes, role } }) => {
-    const { io, fleet, signal } = context
+    const { fleet, signal } = context
     if (user === undefined) return printUsage(context, 'Name a user', 'auth login-line ann --role admin')
     const info = await requireSupportedRoute('make a login line', fleet.clusterInfo(signal))
     const request = { minutes, roles: role.length === 0 ? undefined : role }
     const { code, roles } = await fleet.createLoginCode(user, request, signal)
     const validity = `It works once, within ${pluralize(minutes, 'minute')}`
-    printStderr(
-      context,
-      `This line logs ${user} in as ${roles.join(', ')}${role.length === 0 ? ' (see --role)' : ''}. ${validity}.`,
-    )
-    io.stdout.write(`echo ${shellQuoted(renderLoginToken(info, code))} | fleetctl login\n`)
-    return exitCodes.done
+    const rights = `${roles.join(', ')}${role.length === 0 ? ' (see --role)' : ''}`
+    printStderr(context, `This line logs ${user} in as ${rights}. ${validity}.`)
+    return printDone(context, `echo ${shellQuoted(renderLoginToken(info, code))} | fleetctl login`)
   },
 })
 
-const credentials = defineFleetCommand({
+const credentials = defineFleetSubcommand('auth', {
+  name: 'credentials',
+  summary: 'List logins, tokens and passwords, with their first and last use',
   usage: '[USER]',
   description:
     'An admin sees those of all users. The last use is up to an hour behind, and each use postpones the expiry.\n' +
     'For join tokens, see "fleetctl token list".',
-  flags: { ...outputFlags, noLegend: noLegendFlag },
+  flags: tableFlags,
   argsMax: 1,
-  errorPrefix: 'Error with "auth credentials": ',
   run: async ({ io, fleet, signal }, { args: [wanted], flags }) => {
     const all = await requireSupportedRoute('list credentials', fleet.listCredentials(signal))
     const json = all.filter(({ user }) => user === (wanted ?? user))
@@ -125,36 +126,37 @@ const credentials = defineFleetCommand({
       )
     })
     const heading = ['ID', 'USER', 'KIND', 'FIRST USE', 'LAST USE', 'EXPIRES']
-    printTable(io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json })
-    return exitCodes.done
+    return printList({ io }, flags, { heading, rows, json })
   },
 })
 
-const end = defineFleetCommand({
+const end = defineFleetSubcommand('auth', {
+  name: 'end',
+  summary: 'End one login, login line, token or password',
   usage: 'ID',
   description: 'The user keeps the roles and the other credentials.',
   flags: confirmationFlags,
   argsMax: 1,
-  errorPrefix: 'Error with "auth end": ',
   run: async (context, { args: [id = ''], flags }) => {
+    const { fleet, signal } = context
     // A pasted token must not become part of a URL, which logs repeat.
     if (!/^[0-9a-f]{12}$/.test(id))
       return printUsage(context, 'Name an ID from "fleetctl auth credentials"', 'auth end 3f9a1c0b7e42')
     const ended = await confirm(context, flags, async () => {
-      const found = (await context.fleet.listCredentials(context.signal)).find((each) => each.id === id)
-      if (found === undefined)
-        throw new FleetctlError('fleetctl/refused', `There is no credential ${id}. See "fleetctl auth credentials"`)
+      const found = (await fleet.listCredentials(signal)).find((each) => each.id === id)
+      if (found === undefined) throw refusal(`There is no credential ${id}. See "fleetctl auth credentials"`)
       return { effects: [`Ends the ${found.kind} ${id} of ${escapeInvisibleChars(found.user)}.`], question: 'End it?' }
     })
     if (ended !== undefined) return ended
-    const { user, kind } = await requireSupportedRoute(
-      'end a credential',
-      context.fleet.revokeCredential(id, context.signal),
-    )
-    context.io.stdout.write(`The ${kind} ${id} of ${escapeInvisibleChars(user)} has ended.\n`)
-    return exitCodes.done
+    const { user, kind } = await requireSupportedRoute('end a credential', fleet.revokeCredential(id, signal))
+    return printDone(context, `The ${kind} ${id} of ${escapeInvisibleChars(user)} has ended.`)
   },
 })
+
+const switchTo = (isOn: boolean) => async (context: AuthContext) => {
+  await context.fleet.switchAccess(isOn, context.signal)
+  return context.report(isOn ? 'Roles are enforced from now on.' : rolesOffText)
+}
 
 export const command: CommandGroup<CommandContext> = {
   description:
@@ -178,26 +180,11 @@ export const command: CommandGroup<CommandContext> = {
   defaultSubcommand: 'list',
   subcommands: [
     subcommand('list', 'List the users and their roles', undefined, list),
-    { name: 'login-line', summary: 'Print a line that logs a user in on another computer', ...loginLine },
-    {
-      name: 'credentials',
-      summary: 'List logins, tokens and passwords, with their first and last use',
-      ...credentials,
-    },
-    { name: 'end', summary: 'End one login, login line, token or password', ...end },
-    subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, report }) => {
-      await fleet.switchAccess(true, signal)
-      return report('Roles are enforced from now on.')
-    }),
-    subcommand(
-      'off',
-      'Stop enforcing the roles for client certificates',
-      undefined,
-      async ({ fleet, signal, report }) => {
-        await fleet.switchAccess(false, signal)
-        return report(rolesOffText)
-      },
-    ),
+    loginLine,
+    credentials,
+    end,
+    subcommand('on', 'Enforce the roles for client certificates too', undefined, switchTo(true)),
+    subcommand('off', 'Stop enforcing the roles for client certificates', undefined, switchTo(false)),
     subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
     confirming('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
     confirming('token', 'Print a new token for a user, and end their logins', 'USER', createToken),
@@ -212,9 +199,8 @@ async function grant(context: AuthContext, user: string, roles: readonly string[
   if (roles.length === 0) return printUsage(context, 'Name a role', `auth grant ${user} viewer`)
   const before = rules.users.find(({ name }) => name === user)?.roles ?? []
   await fleet.setRoles(user, [...new Set([...before, ...roles])], signal)
-  return report(
-    `${user} has ${roles.join(', ')}.${rules.isOn ? '' : ' For a client certificate, roles apply after: fleetctl auth on'}`,
-  )
+  const note = rules.isOn ? '' : ' For a client certificate, roles apply after: fleetctl auth on'
+  return report(`${user} has ${roles.join(', ')}.${note}`)
 }
 
 async function revoke(context: ConfirmingContext, user: string, roles: readonly string[]): Promise<number> {

@@ -3,11 +3,11 @@
 import { statSync } from 'node:fs'
 import { booleanFlag, confirm, confirmationFlags, exitCodes } from '@cluster/cli'
 import { writeFileAtomic } from '@cluster/fs'
-import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
-import { defineAuthorityCommand } from '../shared/authority-command.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printStderr, printUsage, refusal } from '../print/messages.ts'
 import { keyRotationPreview } from '../shared/exposed-secrets.ts'
 
-export const command = defineAuthorityCommand('backup', {
+export const command = defineFleetCommand({
   usage: '[FILE] | --nightly | key [--new]',
   description:
     'Without FILE, the backup goes to stdout. Each member also makes one every night, in /var/lib/fleet/backups, and keeps\n' +
@@ -25,6 +25,8 @@ export const command = defineAuthorityCommand('backup', {
   },
   completions: ['key'],
   argsMax: 1,
+  errorPrefix: 'Error with "backup": ',
+  refusalPrefix: 'Error with "backup": ',
   run: async (context, { args: [file], flags }) => {
     const { io, fleet, signal } = context
     if ((flags.new && file !== 'key') || (flags.nightly && file !== undefined))
@@ -41,14 +43,10 @@ export const command = defineAuthorityCommand('backup', {
     } else if (statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
       return printUsage(context, `${file} is not a regular file`, 'backup cluster.backup')
     } else {
-      const failure = await writeFileAtomic(file, await fleet.backup(signal), { mode: 0o600, fsync: true }).catch(
-        (error: NodeJS.ErrnoException) => error.code ?? error.message,
-      )
-      if (failure)
-        return printErrorLines(
-          context,
-          `${file} cannot be written (${failure}); name a file in a folder of yours, on a disk with room`,
-        )
+      await writeFileAtomic(file, await fleet.backup(signal), { mode: 0o600, fsync: true }).catch((error) => {
+        const remedy = 'name a file in a folder of yours, on a disk with room'
+        throw refusal(`${file} cannot be written (${error.code ?? error.message}); ${remedy}`)
+      })
       printStderr(context, `${file} is written. To restore it, you need what "fleetctl backup key" prints.`)
     }
     return exitCodes.done

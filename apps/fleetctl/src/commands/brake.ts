@@ -36,11 +36,8 @@ export const command = defineFleetCommand({
     const effect = isHeld
       ? `${pluralize(brake.wouldMove, 'unit')} may leave ${brake.lostMachines.map((id) => machineLabel(id, machines)).join(', ')}`
       : notHeld
-    const ended = await confirm(context, flags, {
-      effects: [effect],
-      question: 'Release the brake?',
-      isHarmless: !isHeld,
-    })
+    const preview = { effects: [effect], question: 'Release the brake?', isHarmless: !isHeld }
+    const ended = await confirm(context, flags, preview)
     if (ended !== undefined) return ended
     const isReleased = (await fleet.releaseBrake(signal)) === 'done' && isHeld
     if (flags.output === 'json') printJson(io, { released: isReleased ? brake.lostMachines : [] })

@@ -4,9 +4,9 @@ import { booleanFlag, type CommandGroup, confirm, confirmationFlags, exitCodes, 
 import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
-import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
+import { printDone, printErrorLines, printStderr, printUsage, refusal } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
-import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
 
 const addressHelp = 'ADDRESS is where other machines reach this one; name it if there are several.'
 
@@ -88,7 +88,7 @@ const recover = defineLocalSubcommand('cluster', {
   run: async (context, { flags }) => await (await import('../setup/rescue.ts')).recover(context, flags),
 })
 
-const renew = defineAuthoritySubcommand('cluster', {
+const renew = defineFleetSubcommand('cluster', {
   name: 'renew',
   summary: 'Give each machine a new certificate now',
   description: 'Certificates are renewed without this command, too. No unit and no fleetd restarts.',
@@ -100,15 +100,14 @@ const renew = defineAuthoritySubcommand('cluster', {
     const names = pending.map((id) => machineLabel(id, machines)).join(', ')
     if (!isDone)
       return printErrorLines(context, `These machines have no new certificate yet: ${names}`, 'See: fleetctl status')
-    context.io.stdout.write(
-      `${certificates.length - pending.length} of ${certificates.length} machines have a new certificate.\n`,
-    )
+    const renewed = certificates.length - pending.length
+    printDone(context, `${renewed} of ${certificates.length} machines have a new certificate.`)
     if (pending.length > 0) printStderr(context, `These are down, and get theirs when they return: ${names}`)
     return exitCodes.done
   },
 })
 
-const rotateCa = defineAuthoritySubcommand('cluster', {
+const rotateCa = defineFleetSubcommand('cluster', {
   name: 'rotate-ca',
   summary: 'Give the cluster a new CA, and each machine a new certificate',
   description: 'Cancels all join tokens. The cluster keeps working, and each step waits for every machine.',
@@ -126,8 +125,7 @@ const rotateCa = defineAuthoritySubcommand('cluster', {
     if (!isDone) {
       const remedy =
         pending.length === 0 ? [] : ['Start these machines, or revoke them with "fleetctl machine revoke":']
-      return printErrorLines(
-        context,
+      throw refusal(
         'The rotation is not finished. It continues by itself; if you revoke a member meanwhile, run this command again.',
         ...remedy,
         ...pending.map(lineOf),

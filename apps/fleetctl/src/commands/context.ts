@@ -1,16 +1,14 @@
 /** `fleetctl context`: lists, chooses and deletes the logins of `fleetctl login`. Not in the original. */
 
-import { type CommandGroup, confirm, confirmationFlags, defineCommand, exitCodes, printTable } from '@cluster/cli'
+import { type CommandGroup, confirm, confirmationFlags, defineCommand, exitCodes } from '@cluster/cli'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { readContexts, requireContext, updateContexts, withoutContext } from '../files/contexts-file.ts'
-import { noLegendFlag, outputFlags } from '../flags.ts'
-import { printUsage } from '../print/messages.ts'
+import { tableFlags } from '../flags.ts'
+import { printDone, printList, printUsage } from '../print/messages.ts'
 
-const listFlags = { ...outputFlags, noLegend: noLegendFlag }
-
-const list = defineCommand<CommandContext, typeof listFlags>({
-  flags: listFlags,
+const list = defineCommand<CommandContext, typeof tableFlags>({
+  flags: tableFlags,
   argsMax: 0,
   run: async (context, { flags }) => {
     const file = readContexts(contextsPath(context))
@@ -26,8 +24,7 @@ const list = defineCommand<CommandContext, typeof listFlags>({
       endpoints.join() || 'the fleetd of this machine',
     ])
     const heading = ['NAME', 'CURRENT', 'USER', 'ENDPOINTS']
-    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json })
-    return exitCodes.done
+    return printList(context, flags, { heading, rows, json })
   },
 })
 
@@ -40,8 +37,7 @@ const use = defineCommand({
       ...file,
       current: name === localContextName ? undefined : requireContext(file, name).name,
     }))
-    context.io.stdout.write(`The current context is ${name}.\n`)
-    return exitCodes.done
+    return printDone(context, `The current context is ${name}.`)
   },
 })
 

@@ -1,8 +1,8 @@
 /** `fleetctl diff`: the plan of `apply` alone, with the exit codes of diff(1). Not in the original. */
 import { printJson } from '@cluster/cli'
-import { textOrJsonFlag } from '../applications/application-command.ts'
 import { nameFlag, planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
+import { textOrJsonFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage } from '../print/messages.ts'
 

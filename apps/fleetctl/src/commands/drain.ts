@@ -9,7 +9,6 @@ import {
   outputFlag,
   type Preview,
   printJson,
-  startProgress,
 } from '@cluster/cli'
 import {
   type ClusterMirror,
@@ -44,7 +43,7 @@ import {
   unwrapOrThrow,
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
+import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
@@ -89,18 +88,11 @@ export const command = defineFleetCommand({
       readMirror(context),
       requireSupportedRoute('drain', fleet.listCordons(signal)),
     ])
-    const ids = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine)).map(
-      ({ id }) => id,
-    )
+    const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
+    const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
-    const drain = {
-      context,
-      flags,
-      snapshot,
-      ids,
-      named,
-      expected: predict(snapshot, { drained: ids, isForced: flags.force }),
-    }
+    const expected = predict(snapshot, { drained: ids, isForced: flags.force })
+    const drain = { context, flags, snapshot, ids, named, expected }
     return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
@@ -120,21 +112,15 @@ function previewOf({ context, flags, snapshot, ids, named, expected }: Drain): P
 async function carryOut(drain: Drain): Promise<number> {
   const { context, snapshot, ids, named, flags } = drain
   const cordoned: string[] = []
-  const progress = startProgress(context.io, context.clock)
-  const printWaits = createWaitPrinter(context, progress, snapshot.knownMachines)
-  const timeoutMs = timeoutMsOf(flags)
+  const progress = startStepProgress(context, snapshot.knownMachines)
+  const options = { snapshot, timeoutMs: timeoutMsOf(flags), isForced: flags.force }
   try {
-    const result = await runOperation(
-      drainAndWait(context, ids, { snapshot, timeoutMs, isForced: flags.force }),
-      (event) => {
-        if (event.kind === 'cordoned') return void cordoned.push(event.machineId)
-        const { leaving, stopping, starting, waitsFor } = event
-        printWaits(waitsFor)
-        progress.show(
-          `${pluralize(leaving.length, 'unit')} to leave, ${stopping.length} to stop, ${starting.length} to start`,
-        )
-      },
-    ).finally(progress.clear)
+    const result = await runOperation(drainAndWait(context, ids, options), (event) => {
+      if (event.kind === 'cordoned') return void cordoned.push(event.machineId)
+      const { leaving, stopping, starting, waitsFor } = event
+      const text = `${pluralize(leaving.length, 'unit')} to leave, ${stopping.length} to stop, ${starting.length} to start`
+      progress.show(text, waitsFor)
+    }).finally(progress.clear)
     return report(drain, result)
   } catch (error) {
     const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids, snapshot)}" ends that`
@@ -154,12 +140,7 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   if (flags.output === 'json') {
     // Scripts rely on the keys of this JSON output.
     const predicted = whatIfReportToJson(expected, snapshot.machines)
-    const failures = failed.map(({ name, machineId, report }) => ({
-      unit: name,
-      machine: machineId,
-      reason: report?.reason ?? null,
-    }))
-    const units = { moved, leaving, stopping, staying, sticky, starting, failed: failures, waitsFor }
+    const units = { moved, leaving, stopping, staying, sticky, starting, failed: failuresJson(failed), waitsFor }
     printJson(io, { machines: ids, isDone: result.isDone, isOver, isEmpty, ...units, expected: predicted })
   } else if (flags.output === 'plain')
     io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, held: [], unplaced: [] }))
@@ -177,12 +158,9 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
       printStderr(context, `"fleetctl status ${late[0]}" shows what it waits for`)
     }
     printStderr(context, 'The drain continues; run "fleetctl drain" again to wait for it')
-    if (waitsFor.length > 0 && !flags.force) {
-      printStderr(
-        context,
-        `To continue although other instances are unavailable: fleetctl drain --force ${argumentsOf(ids, snapshot)}`,
-      )
-    }
+    const force = `fleetctl drain --force ${argumentsOf(ids, snapshot)}`
+    if (waitsFor.length > 0 && !flags.force)
+      printStderr(context, `To continue although other instances are unavailable: ${force}`)
   }
   if (sticky.length > 0) {
     const owners = new Set(
@@ -203,10 +181,8 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   }
   if (failed.length > 0) {
     const cell = (id: string): string => machineLabel(id, snapshot.knownMachines, flags)
-    printStderr(
-      context,
-      ...failed.flatMap((state) => renderFailureReasons(`${state.name} does not run`, [state], { cell })),
-    )
+    for (const state of failed)
+      printStderr(context, ...renderFailureReasons(`${state.name} does not run`, [state], { cell }))
     const restart = `fleetctl start ${failed.map(({ name }) => shellQuoted(name)).join(' ')}`
     printStderr(context, `Repair the cause, then run "${restart}" and this drain again`)
   }

@@ -1,5 +1,5 @@
 /** `fleetctl events`: what happened to a unit, an application or a machine, and why. Not in the original. */
-import { booleanFlag, exitCodes, type Invocation, outputFlag, printTable, stringFlag } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, outputFlag, stringFlag } from '@cluster/cli'
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
 import { followEvents, type MachinesById, type ResolvedName } from '@cluster/fleet-ops'
 import {
@@ -17,7 +17,14 @@ import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { formatLocalTime } from '../print/local-time.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import {
+  printErrorLines,
+  printList,
+  printStderr,
+  printUsage,
+  requireSupportedRoute,
+  unwrapOrThrow,
+} from '../print/messages.ts'
 
 const eventsFlags = {
   follow: booleanFlag({ short: 'f', help: 'Keep printing new events; in JSON, one object per line' }),
@@ -68,13 +75,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
     machineId: flags.machine === '' ? undefined : resolveMachine(flags.machine, machines),
     sinceMs: Math.max(0, Math.floor(sinceMs)),
   }
-  const print = (events: readonly RecordedEvent[]): void =>
-    printTable(io, flags.output, {
-      heading: [],
-      withoutHeading: true,
-      rows: events.map((event) => rowOf(event, machines)),
-      json: events.map(jsonOf),
-    })
+  const print = (events: readonly RecordedEvent[]): void => {
+    const rows = events.map((event) => rowOf(event, machines))
+    printList(context, { ...flags, noLegend: true }, { heading: [], rows, json: events.map(jsonOf) })
+  }
 
   if (flags.follow) {
     const follow = async (): Promise<void> => {

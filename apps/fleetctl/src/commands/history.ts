@@ -1,5 +1,5 @@
 /** `fleetctl history`: the revisions of an application, or the changes of one. Not in the original. */
-import { exitCodes, outputFlag, printJson, printTable, renderLines } from '@cluster/cli'
+import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { ApplicationHistoryEntry } from '@cluster/fleet-api'
 import {
   formatUtcMinute,
@@ -10,12 +10,11 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { applicationCompletionArgs, askAbout, forTerminal } from '../applications/application-command.ts'
 import { renderSourceChanges } from '../applications/source-diff.ts'
-import { noLegendFlag } from '../flags.ts'
+import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printUsage } from '../print/messages.ts'
+import { printList, printUsage, refusal } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
-const timeOf = ({ atMs }: ApplicationHistoryEntry): string => formatUtcMinute(new Date(atMs).toISOString())
 const outcomeOf = ({ outcome = 'under way', isGood }: ApplicationHistoryEntry) => `${outcome}${isGood ? ' (good)' : ''}`
 
 export const command = defineFleetCommand({
@@ -25,7 +24,7 @@ export const command = defineFleetCommand({
     { line: 'fleetctl history shop/', about: 'When, who, what, and the outcome' },
     { line: 'fleetctl history shop/ 7', about: 'The changed lines of revision 7, and why it failed' },
   ],
-  flags: { noLegend: noLegendFlag, output: outputFlag },
+  flags: tableFlags,
   completionsFrom: applicationCompletionArgs,
   errorPrefix: 'Error reading the history: ',
   run: async (context, { args: [arg, number, ...rest], flags }) => {
@@ -36,35 +35,19 @@ export const command = defineFleetCommand({
     const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
     if (number === undefined) {
       const rows = history.map((entry) => {
-        const files = joinTruncated(
-          entry.sources.map(({ path }) => path),
-          3,
-        )
-        return [
-          `${entry.number}`,
-          timeOf(entry),
-          entry.user,
-          outcomeOf(entry),
-          `${entry.cause.message}${files && `: ${files}`}`,
-        ]
+        const paths = entry.sources.map(({ path }) => path)
+        const change = `${entry.cause.message}${paths.length === 0 ? '' : `: ${joinTruncated(paths, 3)}`}`
+        return [`${entry.number}`, formatUtcMinute(entry.atMs), entry.user, outcomeOf(entry), change]
       })
-      printTable(io, flags.output, {
-        heading: ['REVISION', 'TIME', 'BY', 'OUTCOME', 'CHANGE'],
-        rows,
-        withoutHeading: flags.noLegend,
-        json: history,
-      })
-      return exitCodes.done
+      const heading = ['REVISION', 'TIME', 'BY', 'OUTCOME', 'CHANGE']
+      return printList(context, flags, { heading, rows, json: history })
     }
     const entry = history.find((each) => each.number === Number(number))
     if (entry === undefined)
-      return printErrorLines(
-        context,
-        `${name} has no revision ${number}. It has ${history.map((each) => each.number).join(', ')}.`,
-      )
+      throw refusal(`${name} has no revision ${number}. It has ${history.map((each) => each.number).join(', ')}.`)
     if (flags.output === 'json') printJson(io, entry)
     else {
-      const heading = `${name}: revision ${entry.number}, ${entry.cause.message} by ${entry.user} at ${timeOf(entry)}: ${outcomeOf(entry)}`
+      const heading = `${name}: revision ${entry.number}, ${entry.cause.message} by ${entry.user} at ${formatUtcMinute(entry.atMs)}: ${outcomeOf(entry)}`
       const lines = [heading, ...renderUpdateFailure(entry.failure).map((line) => `  ${line}`)]
       io.stdout.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
       const style = { ...detectTextStyle(context, 'stdout'), linesMax: Infinity }

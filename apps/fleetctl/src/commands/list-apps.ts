@@ -1,19 +1,15 @@
 /** `fleetctl list-apps`: lists the applications. Not in the original. */
-import { booleanFlag, exitCodes, outputFlag, printTable, renderLines } from '@cluster/cli'
+import { booleanFlag, exitCodes, renderLines } from '@cluster/cli'
 import { countReady, formatUtcMinute } from '@cluster/fleet-ops/internal'
-import { noLegendFlag } from '../flags.ts'
+import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printHint, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printHint, printList, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
 export const command = defineFleetCommand({
   usage: '[--quiet]',
   description: 'REVISION is the target revision. "fleetctl status NAME/" shows the instances.',
   examples: [{ line: 'fleetctl list-apps', about: 'What is deployed, and is it ready?' }],
-  flags: {
-    noLegend: noLegendFlag,
-    output: outputFlag,
-    quiet: booleanFlag({ short: 'q', help: 'Print only the names' }),
-  },
+  flags: { ...tableFlags, quiet: booleanFlag({ short: 'q', help: 'Print only the names' }) },
   errorPrefix: 'Error listing applications: ',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
@@ -22,24 +18,12 @@ export const command = defineFleetCommand({
     const rows = applications.map((status) => {
       const { name, state, wanted, newest } = status
       const { ready, size } = countReady(status)
-      return [
-        `${name}/`,
-        state,
-        `${wanted}`,
-        `${ready}/${size}`,
-        formatUtcMinute(new Date(newest.atMs).toISOString()),
-        newest.user,
-      ]
+      return [`${name}/`, state, `${wanted}`, `${ready}/${size}`, formatUtcMinute(newest.atMs), newest.user]
     })
+    const heading = ['APPLICATION', 'STATE', 'REVISION', 'READY', 'APPLIED', 'BY']
+    const json = applications.map((status) => ({ ...status, ...countReady(status) }))
     if (flags.quiet) io.stdout.write(renderLines(rows.map(([name]) => name)))
-    else {
-      printTable(io, flags.output, {
-        heading: ['APPLICATION', 'STATE', 'REVISION', 'READY', 'APPLIED', 'BY'],
-        rows,
-        withoutHeading: flags.noLegend,
-        json: applications.map((status) => ({ ...status, ...countReady(status) })),
-      })
-    }
+    else printList(context, flags, { heading, rows, json })
     if (rows.length === 0) printHint(context, 'There is no application yet: fleetctl apply DIRECTORY')
     return exitCodes.done
   },

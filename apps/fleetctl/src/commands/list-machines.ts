@@ -1,6 +1,6 @@
 /** `fleetctl list-machines`: lists the machines, also those that are down. */
 
-import { booleanFlag, exitCodes, listFlag, outputFlag, printTable, renderLines, stringFlag } from '@cluster/cli'
+import { booleanFlag, exitCodes, listFlag, renderLines, stringFlag } from '@cluster/cli'
 import {
   filterMachines,
   type InventoryMachine,
@@ -10,9 +10,9 @@ import {
   shortMachineId,
 } from '@cluster/fleet-ops/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
-import { fullIdsFlag, machineCompletionArgs, noLegendFlag, watchFlag } from '../flags.ts'
+import { fullIdsFlag, machineCompletionArgs, tableFlags, watchFlag } from '../flags.ts'
 import { cordonNotes, utcSeconds } from '../print/cordon-notes.ts'
-import { describeFailure, printErrorLines } from '../print/messages.ts'
+import { describeFailure, printErrorLines, printList } from '../print/messages.ts'
 import { buildListTable, defineListCommand, type ListColumns } from '../shared/lists.ts'
 
 /** One word, because a machine chooses its name and version, and scripts split columns at blanks. */
@@ -76,8 +76,7 @@ export const command = defineListCommand({
     }),
     full: fullIdsFlag,
     metadata: listFlag({ placeholder: 'KEY[=VALUE]', help: 'Show only machines with this metadata' }),
-    noLegend: noLegendFlag,
-    output: outputFlag,
+    ...tableFlags,
     watch: watchFlag,
   },
   completionsFrom: machineCompletionArgs,
@@ -96,11 +95,8 @@ export const command = defineListCommand({
     // Scripts for the original fleetctl take every row for a machine that is up.
     const showsDown = flags.all || flags.output === 'json' || fields.includes('state')
     const machines = showsDown ? selected : selected.filter(isMachineUp)
-    printTable(io, flags.output, {
-      ...buildListTable(columnsFor(flags.full), fields, machines),
-      withoutHeading: flags.noLegend,
-      json: machines.map(jsonOf),
-    })
+    const table = buildListTable(columnsFor(flags.full), fields, machines)
+    printList(context, flags, { ...table, json: machines.map(jsonOf) })
     const warnings = machines.flatMap(({ id, mismatches }) => mismatches.map((text) => `Warning: ${id} ${text}`))
     const isDefaultTable = reader === 'terminal' && flags.output !== 'json' && !given.fields && !isScript
     const notes = cordonNotes(isDefaultTable ? machines.map(({ id }) => id) : [], machinesById(all), flags.full)

@@ -1,8 +1,9 @@
 /** `fleetctl list-timers`: when the timers of the cluster last ran and will run next. Not in the original. */
-import { printTable } from '@cluster/cli'
+
 import type { MachinesById } from '@cluster/fleet-ops'
 import { listTimers, machineLabel, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
+import { printList } from '../print/messages.ts'
 import { timerCells } from '../print/timers.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
@@ -32,7 +33,7 @@ export const command = defineListCommand({
   ),
   columns,
   run: async (context, invocation) => {
-    const { io, fleet, signal } = context
+    const { fleet, signal } = context
     const { flags } = invocation
     const [units, states, machines] = await Promise.all([
       fleet.listUnits(signal),
@@ -50,11 +51,8 @@ export const command = defineListCommand({
       missing: (unit) => `No timer ${unit.replace(/\.service$/, '')} is loaded`,
     })
     if (rows === undefined) return exitCode
-    printTable(io, flags.output, {
-      ...buildListTable(columnsFor(machines, flags.full), flags.fields.split(','), rows),
-      withoutHeading: flags.noLegend,
-      json: rows.map(jsonOf),
-    })
+    const table = buildListTable(columnsFor(machines, flags.full), flags.fields.split(','), rows)
+    printList(context, flags, { ...table, json: rows.map(jsonOf) })
     return exitCode
   },
 })

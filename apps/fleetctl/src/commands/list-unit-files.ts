@@ -1,6 +1,5 @@
 /** `fleetctl list-unit-files`: lists all stored units, with their target state and machine. */
 
-import { printTable } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
 import { isGlobalUnit, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
@@ -8,7 +7,7 @@ import { targetStates } from '@cluster/scheduler/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { shortHash } from '@cluster/unit-file/internal'
 import { unitCompletionArgs } from '../flags.ts'
-import { printStderr } from '../print/messages.ts'
+import { printList, printStderr } from '../print/messages.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
@@ -51,7 +50,7 @@ export const command = defineListCommand({
   quadlet: 'inspect',
   columns: columnsFor(new Map(), false),
   run: async (context, invocation) => {
-    const { io, fleet, signal } = context
+    const { fleet, signal } = context
     const { flags } = invocation
     const fields = flags.fields.split(',')
     if (fields.includes('tmachine'))
@@ -65,9 +64,8 @@ export const command = defineListCommand({
       missing: (unit) => `${unit} is not in the cluster`,
     })
     if (rows === undefined) return exitCode
-    printTable(io, flags.output, {
+    printList(context, flags, {
       ...buildListTable(columnsFor(machines, flags.full, machineFormatFor(context)), fields, rows),
-      withoutHeading: flags.noLegend,
       json: rows.map((row) => ({
         unit: row.name,
         hash: row.hash,

@@ -1,12 +1,13 @@
 /** `fleetctl list-units`: lists systemd's state of each unit on each machine, and the reasons for failures. */
 
-import { printTable, renderLines } from '@cluster/cli'
+import { renderLines } from '@cluster/cli'
 import { type FleetUnitState, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
 import { type MachinesById, readUnitStatuses } from '@cluster/fleet-ops'
 import { machineLabel, readKnownMachines, renderFailureReasons, systemdStates } from '@cluster/fleet-ops/internal'
 import { shortHash } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
+import { printList } from '../print/messages.ts'
 import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
@@ -88,9 +89,8 @@ export const command = defineListCommand({
       : !isScript && rows.some(hasPortsOrCheck)
     const fields = !given.fields && showsReadiness ? [...originalFields, ...readinessFields] : flags.fields.split(',')
     const style = { full: flags.full, format: machineFormatFor(context), nowMs: context.clock.nowMs() }
-    printTable(io, flags.output, {
+    printList(context, flags, {
       ...buildListTable(columnsFor(machines, style), fields, rows),
-      withoutHeading: flags.noLegend,
       json: rows.map((state) => ({
         unit: state.name,
         machine: state.machineId,

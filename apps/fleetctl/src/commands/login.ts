@@ -1,6 +1,6 @@
 /** `fleetctl login`: exchanges a login line for a session, and saves it as the current context. Not in the original. */
 
-import { defineCommand, exitCodes } from '@cluster/cli'
+import { defineCommand } from '@cluster/cli'
 import {
   connectSession,
   type FleetSession,
@@ -13,7 +13,7 @@ import { pluralize } from '@cluster/fleet-ops/internal'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { type NamedContext, updateContexts } from '../files/contexts-file.ts'
-import { createRequestLog, printFailure, printStderr, printUsage } from '../print/messages.ts'
+import { createRequestLog, printDone, printFailure, printStderr, printUsage } from '../print/messages.ts'
 
 export const command = defineCommand({
   usage: '[NAME]',
@@ -38,7 +38,7 @@ export const command = defineCommand({
 })
 
 async function run(context: CommandContext, given: string | undefined): Promise<number> {
-  const { io, signal } = context
+  const { signal } = context
   const path = contextsPath(context)
   const login = parseLoginToken(await context.askPassword('Paste the login line: '))
   // The line works only once, so find out first whether the result can be saved.
@@ -63,8 +63,10 @@ async function run(context: CommandContext, given: string | undefined): Promise<
     printStderr(context, `Replaced the context ${name}.${hasEnded ? '' : ' Its old login could not be ended.'}`)
   }
   const cluster = `a cluster of ${pluralize(session.members.length, 'member')}`
-  io.stdout.write(`Logged in to ${cluster} as ${session.user} (${roles.join(', ')}). The current context is ${name}.\n`)
-  return exitCodes.done
+  return printDone(
+    context,
+    `Logged in to ${cluster} as ${session.user} (${roles.join(', ')}). The current context is ${name}.`,
+  )
 }
 
 function unusedName({ user, members }: FleetSession, contexts: readonly NamedContext[]): string {

@@ -1,12 +1,12 @@
 /** `fleetctl logout`: ends the session of a context in its cluster, and then deletes the context. Not in the original. */
 
-import { defineCommand, exitCodes } from '@cluster/cli'
+import { defineCommand } from '@cluster/cli'
 import { connectSession, logOut } from '@cluster/fleet-api/remote'
 import { contextsPath } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { updateContexts, withoutContext } from '../files/contexts-file.ts'
 import { findContext } from '../open-context.ts'
-import { createRequestLog, printErrorLines, printFailure } from '../print/messages.ts'
+import { createRequestLog, printDone, printErrorLines, printFailure } from '../print/messages.ts'
 
 export const command = defineCommand({
   usage: '[NAME]',
@@ -30,7 +30,6 @@ export const command = defineCommand({
       )
     }
     await updateContexts(contextsPath(context), (file) => withoutContext(file, session.name))
-    context.io.stdout.write(`Logged out, and deleted the context ${session.name}.\n`)
-    return exitCodes.done
+    return printDone(context, `Logged out, and deleted the context ${session.name}.`)
   },
 })

@@ -1,14 +1,6 @@
 /** `fleetctl machine`: revokes, replaces and readdresses machines, and lists their certificates. Not in the original. */
 
-import {
-  type CommandGroup,
-  confirm,
-  confirmationFlags,
-  exitCodes,
-  type Preview,
-  printTable,
-  stringFlag,
-} from '@cluster/cli'
+import { type CommandGroup, confirm, confirmationFlags, exitCodes, type Preview, stringFlag } from '@cluster/cli'
 import {
   type CertifiedMachines,
   findCertifiedMachines,
@@ -19,11 +11,11 @@ import {
   waitForRevocations,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { machineCompletionArgs, noLegendFlag, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
+import { machineCompletionArgs, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
 import { joinLine } from '../print/join-line.ts'
-import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { printDone, printList, printStderr, printUsage, refusal, unwrapOrThrow } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
-import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
 import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
 import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
@@ -72,8 +64,7 @@ async function revokeMachines(
   // After the wait, because a machine can get further grants until the store refuses it.
   const exposed = await describeExposedSecrets(context, { ids, names: namesOf(ids), hasMember: members.length > 0 })
   if (!isDone)
-    return printErrorLines(
-      context,
+    throw refusal(
       'The revocation is stored, but not confirmed yet. It continues by itself; see: fleetctl status',
       ...exposed,
     )
@@ -96,7 +87,7 @@ async function revokeMachines(
   return exitCodes.done
 }
 
-const revoke = defineAuthoritySubcommand('machine', {
+const revoke = defineFleetSubcommand('machine', {
   name: 'revoke',
   summary: 'Remove machines from the cluster permanently',
   usage: 'MACHINE... | --token ID',
@@ -132,16 +123,12 @@ const revoke = defineAuthoritySubcommand('machine', {
     const certified = token === '' ? before : await readCertifiedMachines(context)
     const ids = choose(certified)
     if (ids.length > 0) return await revokeMachines(context, ids, certified, 'nothing', timeoutMsOf(flags))
-    return isCancelled
-      ? exitCodes.done
-      : printErrorLines(
-          context,
-          `Nothing done: no machine joined with token ${token}; see: fleetctl machine certificates`,
-        )
+    if (isCancelled) return exitCodes.done
+    throw refusal(`Nothing done: no machine joined with token ${token}; see: fleetctl machine certificates`)
   },
 })
 
-const replace = defineAuthoritySubcommand('machine', {
+const replace = defineFleetSubcommand('machine', {
   name: 'replace',
   summary: 'Revoke a machine, and print the join line for its replacement',
   usage: 'MACHINE',
@@ -161,8 +148,7 @@ const replace = defineAuthoritySubcommand('machine', {
     if (exit !== exitCodes.done) return exit
     const token = await context.fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, context.signal)
     printStderr(context, 'Paste this line on the new machine:')
-    context.io.stdout.write(`${joinLine(token)}\n`)
-    return exitCodes.done
+    return printDone(context, joinLine(token))
   },
 })
 
@@ -188,29 +174,19 @@ const readdress = defineLocalSubcommand('machine', {
     await (await import('../setup/rescue.ts')).readdress(context, flags, args[0]),
 })
 
-const certificates = defineAuthoritySubcommand('machine', {
+const certificates = defineFleetSubcommand('machine', {
   name: 'certificates',
   summary: 'List every machine that holds a certificate, with the token by which it joined',
-  flags: { ...outputFlags, noLegend: noLegendFlag },
+  flags: tableFlags,
   argsMax: 0,
   run: async ({ io, fleet, signal }, { flags }) => {
     const json = await fleet.certificates(signal)
-    const rows = json.map(
-      ({ machineId, hostName = '-', address = '-', role = '-', joinedAt, token = '-', notAfter }) => {
-        return [
-          machineId,
-          hostName,
-          address,
-          role,
-          joinedAt ? formatUtcMinute(joinedAt) : '-',
-          token,
-          formatUtcMinute(notAfter),
-        ]
-      },
-    )
+    const rows = json.map(({ machineId, hostName, address, role, joinedAt, token, notAfter }) => {
+      const joined = joinedAt && formatUtcMinute(joinedAt)
+      return [machineId, hostName, address, role, joined, token, formatUtcMinute(notAfter)].map((cell) => cell || '-')
+    })
     const heading = ['MACHINE', 'NAME', 'ADDRESS', 'ROLE', 'JOINED', 'TOKEN', 'EXPIRES']
-    printTable(io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json })
-    return exitCodes.done
+    return printList({ io }, flags, { heading, rows, json })
   },
 })
 

@@ -2,16 +2,13 @@
 
 import {
   booleanFlag,
-  choiceFlag,
   confirm,
   confirmationFlags,
   exitCodes,
   type FlagValues,
   type Preview,
   printJson,
-  startProgress,
 } from '@cluster/cli'
-import { isFleetApiError } from '@cluster/fleet-api'
 import { type ClusterMirror, type MoveResult, moveUnit, predict, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
   describePrediction,
@@ -29,25 +26,27 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
+import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
-  FleetctlError,
+  conflictReason,
+  printDone,
   printErrorLines,
   printStderr,
   printUsage,
+  refusal,
   requireSupportedRoute,
   unwrapOrThrow,
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
+import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
 
 const moveFlags = {
   ...confirmationFlags,
   force: booleanFlag({ help: 'Do not wait for other instances of its group that are unavailable' }),
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
-  output: choiceFlag({ choices: ['text', 'json'], default: 'text', placeholder: 'FORM', help: 'text or json' }),
+  output: textOrJsonFlag,
   timeout: timeoutFlag(300),
 }
 
@@ -77,10 +76,8 @@ export const command = defineFleetCommand({
     if (typed === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
     const { fleet, signal } = context
     const [snapshot] = await Promise.all([readMirror(context), requireSupportedRoute('move', fleet.listSteps(signal))])
-    const to =
-      machine === undefined
-        ? undefined
-        : unwrapOrThrow('Nothing done: ', findUpMachine(machine, snapshot.knownMachines)).id
+    const found = machine === undefined ? undefined : findUpMachine(machine, snapshot.knownMachines)
+    const to = found && unwrapOrThrow('Nothing done: ', found).id
     const argument = await requireOneUnit(context, typed)
     const move = { context, flags, snapshot, name: argument.name }
     const result = await carryOut(move, to)
@@ -93,7 +90,7 @@ export const command = defineFleetCommand({
 async function previewMove({ context, flags, snapshot, name }: Move, to: string | undefined): Promise<Preview> {
   const request = { kind: 'move', to, leavesData: flags.leaveData, isDryRun: true } as const
   const plan = await context.fleet.requestStep(name, request, context.signal)
-  if (plan === 'no-such-unit') throw new FleetctlError('fleetctl/refused', `Unit ${name} does not exist.`)
+  if (plan === 'no-such-unit') throw refusal(`Unit ${name} does not exist.`)
   const label = (id: string | undefined) =>
     id === undefined ? 'any machine' : machineLabel(id, snapshot.knownMachines, flags)
   const stays = plan.from === plan.to
@@ -115,8 +112,7 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
 async function carryOut(move: Move, to: string | undefined): Promise<MoveResult | number> {
   const { context, flags, snapshot, name } = move
   const { knownMachines } = snapshot
-  const progress = startProgress(context.io, context.clock)
-  const printWaits = createWaitPrinter(context, progress, knownMachines)
+  const progress = startStepProgress(context, knownMachines)
   const timeoutMs = timeoutMsOf(flags)
   const options = { snapshot, to, leavesData: flags.leaveData, isForced: flags.force, timeoutMs }
   let isRequested = false
@@ -125,22 +121,16 @@ async function carryOut(move: Move, to: string | undefined): Promise<MoveResult 
     if (ended !== undefined) return ended
     return await runOperation(moveUnit(context, name, options), (event) => {
       isRequested = true
-      if (event.kind === 'moving') {
-        printWaits(event.waitsFor)
-        progress.show(`Moving ${name}`)
-      } else if (event.companions.length > 0) printStderr(context, `With it move: ${event.companions.join(', ')}`)
+      if (event.kind === 'moving') progress.show(`Moving ${name}`, event.waitsFor)
+      else if (event.companions.length > 0) printStderr(context, `With it move: ${event.companions.join(', ')}`)
     }).finally(progress.clear)
   } catch (error) {
     if (isRequested) return printAbortedWait(context, `${name} moves; "fleetctl list-units" shows where it is`, error)
-    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    const reason = withMachineLabels(conflictReason(error), knownMachines, flags)
     const needsFlag = !flags.leaveData && findUnitsWithData(snapshot).get(name)?.kind === 'sticky'
-    return printErrorLines(
-      context,
-      `Nothing done: ${withMachineLabels(error.answer.message, knownMachines, flags)}`,
-      needsFlag
-        ? `When you have copied its data, or can do without it: ${leaveDataCommand(name, to && machineArgument(to, knownMachines))}`
-        : undefined,
-    )
+    const retry = leaveDataCommand(name, to && machineArgument(to, knownMachines))
+    const hint = needsFlag ? `When you have copied its data, or can do without it: ${retry}` : undefined
+    return printErrorLines(context, `Nothing done: ${reason}`, hint)
   }
 }
 
@@ -149,19 +139,10 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
   const cell = (id: string): string => machineLabel(id, snapshot.knownMachines, flags)
   const machine = 'machine' in result ? result.machine : undefined
   const failed = result.kind === 'moved' ? result.failed : []
-  if (flags.output === 'json') {
-    // Scripts rely on the keys of this JSON output.
-    const failures = failed.map(({ name: unit, machineId, report }) => ({
-      unit,
-      machine: machineId,
-      reason: report?.reason ?? null,
-    }))
-    printJson(context.io, { unit: name, outcome: result.kind, machine: machine ?? null, failed: failures })
-  }
-  const done = (line: string): number => {
-    if (flags.output === 'text') context.io.stdout.write(`${line}\n`)
-    return exitCodes.done
-  }
+  // Scripts rely on the keys of this JSON output.
+  if (flags.output === 'json')
+    printJson(context.io, { unit: name, outcome: result.kind, machine: machine ?? null, failed: failuresJson(failed) })
+  const done = (line: string): number => (flags.output === 'json' ? exitCodes.done : printDone(context, line))
   switch (result.kind) {
     case 'already-there':
       return done(
@@ -172,13 +153,9 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
         machine === undefined ? `Unit ${name} has no home now` : `Unit ${name} will start on ${cell(machine)}`,
       )
     case 'dropped':
-      return printErrorLines(
-        context,
-        `Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`,
-      )
+      throw refusal(`Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`)
     case 'timeout':
-      return printErrorLines(
-        context,
+      throw refusal(
         machine === undefined
           ? `Unit ${name} has not moved after ${flags.timeout} s; the request stays in effect`
           : `Unit ${name} has moved to ${cell(machine)}, but is not ready after ${flags.timeout} s`,
@@ -187,12 +164,9 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
     case 'moved':
       if (!flags.leaveData) printStderr(context, ...renderLeftData(unitsThatLeftData(move, to), snapshot.knownMachines))
       if (failed.length === 0) return done(`Unit ${name} moved to ${cell(result.machine)}`)
-      return printErrorLines(
-        context,
-        ...failed.flatMap((state) =>
-          renderFailureReasons(`${state.name} has moved, but does not run`, [state], { cell }),
-        ),
-      )
+      for (const state of failed)
+        printStderr(context, ...renderFailureReasons(`${state.name} has moved, but does not run`, [state], { cell }))
+      return exitCodes.failed
     default:
       return result satisfies never
   }

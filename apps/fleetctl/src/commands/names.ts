@@ -1,12 +1,12 @@
 /** `fleetctl names`: lists the DNS names of the cluster, and sets a machine up to resolve them. Not in the original. */
-import { booleanFlag, type CommandGroup, exitCodes, outputFlag, printTable } from '@cluster/cli'
+import { booleanFlag, type CommandGroup, exitCodes } from '@cluster/cli'
 import type { ClusterName } from '@cluster/fleet-api'
 import { type ResolvedName, resolveNames } from '@cluster/fleet-ops'
 import { compileName, machineLabel, readKnownMachines, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
-import { noLegendFlag } from '../flags.ts'
+import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printHint, requireSupportedRoute } from '../print/messages.ts'
+import { printHint, printList, requireSupportedRoute } from '../print/messages.ts'
 import { defineLocalSubcommand } from '../setup/local-command.ts'
 
 const list = defineFleetCommand({
@@ -18,7 +18,7 @@ const list = defineFleetCommand({
     { line: 'fleetctl names', about: 'All names, with their instances' },
     { line: 'fleetctl names web --output json', about: 'The instances of web.cluster.internal, for a script' },
   ],
-  flags: { noLegend: noLegendFlag, output: outputFlag },
+  flags: tableFlags,
   errorPrefix: 'Error listing names: ',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
@@ -40,14 +40,8 @@ const list = defineFleetCommand({
             status,
           ]),
     )
-    if (unknown.length === 0 || names.length > 0) {
-      printTable(io, flags.output, {
-        heading: ['NAME', 'INSTANCE', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
-        rows,
-        withoutHeading: flags.noLegend,
-        json: names,
-      })
-    }
+    const heading = ['NAME', 'INSTANCE', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE']
+    if (unknown.length === 0 || names.length > 0) printList(context, flags, { heading, rows, json: names })
     for (const { name, groups, conflicts = [] } of names) {
       for (const group of conflicts)
         io.stderr.write(`${group} has no name, because ${groups[0]} has ${name}: rename it\n`)

@@ -9,9 +9,8 @@ import {
   printJson,
   renderLines,
   renderTable,
-  startProgress,
 } from '@cluster/cli'
-import { type FleetRebalancePlan, isFleetApiError } from '@cluster/fleet-api'
+import { type FleetRebalancePlan } from '@cluster/fleet-api'
 import { type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
   defaultRebalanceMoves,
@@ -30,9 +29,9 @@ import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { conflictReason, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { createWaitPrinter } from '../print/step-progress.ts'
+import { startStepProgress } from '../print/step-progress.ts'
 
 const rebalanceFlags = {
   cancel: booleanFlag({ help: 'Withdraw the moves that have not begun' }),
@@ -125,8 +124,7 @@ async function start(run: Run, plan: FleetRebalancePlan): Promise<number> {
   try {
     await fleet.startRebalance({ moves: plan.moves }, signal)
   } catch (error) {
-    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    printStderr(context, `Refused: ${withMachineLabels(error.answer.message, machines, flags)}`)
+    printStderr(context, `Refused: ${withMachineLabels(conflictReason(error), machines, flags)}`)
     return finish(run, { outcome: 'refused', ...plan }, exitCodes.failed)
   }
   say(run, '')
@@ -169,8 +167,7 @@ async function follow(run: Run, plan: Omit<Report, 'outcome'>): Promise<number> 
     say(run, 'The cluster makes the moves; "fleetctl status" shows how many are left.')
     return finish(run, { outcome: 'under-way', ...plan })
   }
-  const progress = startProgress(context.io, context.clock)
-  const printWaits = createWaitPrinter(context, progress, machines)
+  const progress = startStepProgress(context, machines)
   const outcomes = new Map<string, RebalanceMoveOutcome['outcome']>()
   const report = (outcome: Report['outcome']): Report => ({
     outcome,
@@ -180,11 +177,7 @@ async function follow(run: Run, plan: Omit<Report, 'outcome'>): Promise<number> 
   const intent = 'the rebalance continues; to end it: fleetctl rebalance --cancel'
   try {
     const isOver = await runOperation(followRebalance(context, plan.moves, timeoutMsOf(flags)), (event) => {
-      if (event.kind === 'moving') {
-        printWaits(event.waitsFor)
-        progress.show(`${pluralize(event.left, 'move')} left`)
-        return
-      }
+      if (event.kind === 'moving') return progress.show(`${pluralize(event.left, 'move')} left`, event.waitsFor)
       progress.clear()
       outcomes.set(event.unit, event.outcome)
       printOutcome(run, event)

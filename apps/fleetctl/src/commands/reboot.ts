@@ -6,12 +6,10 @@ import {
   confirmationFlags,
   exitCodes,
   type FlagValues,
-  outputFlag,
   type Preview,
   printJson,
-  printTable,
 } from '@cluster/cli'
-import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
+import { type FleetReboot } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
   describeReboots,
@@ -31,15 +29,18 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { machineCompletionArgs, noBlockFlag, noLegendFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
+import { machineCompletionArgs, noBlockFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
+  conflictReason,
   printErrorLines,
   printHint,
+  printList,
   printStderr,
   printUsage,
   requireSupportedRoute,
   unwrapOrThrow,
+  withoutRepeats,
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 
@@ -50,8 +51,7 @@ const rebootFlags = {
   }),
   force: booleanFlag({ help: 'Do not count instances that are already down against budgets; still one at a time' }),
   noBlock: noBlockFlag,
-  noLegend: noLegendFlag,
-  output: outputFlag,
+  ...tableFlags,
   timeout: timeoutFlag(0),
   ...confirmationFlags,
 }
@@ -88,10 +88,8 @@ export const command = defineFleetCommand({
     ])
     const call = { context, flags, machines }
     if (!hasTargets) return printQueue(call, queue)
-    const named = unwrapOrThrow(
-      'Nothing done: ',
-      findMachines(args, machines, flags.cancel ? undefined : findUpMachine),
-    )
+    const find = flags.cancel ? undefined : findUpMachine
+    const named = unwrapOrThrow('Nothing done: ', findMachines(args, machines, find))
     if (flags.cancel)
       return await cancel(call, queue, flags.all ? queue.map(({ machineId }) => machineId) : named.map(({ id }) => id))
     if (!flags.all) return await reboot(call, named)
@@ -110,11 +108,10 @@ const labelsOf = (call: Call, ids: readonly string[]): string =>
     ids.map((id) => labelOf(call, id)),
     20,
   )
-const utcMinute = (atMs: number): string => formatUtcMinute(new Date(atMs).toISOString())
 
 const waitText = ({ problem, waitsFor, windowOpensAtMs }: FleetReboot): string | undefined =>
   problem ??
-  (windowOpensAtMs === undefined ? waitsFor?.message : `${waitsFor?.message} until ${utcMinute(windowOpensAtMs)}`)
+  (windowOpensAtMs === undefined ? waitsFor?.message : `${waitsFor?.message} until ${formatUtcMinute(windowOpensAtMs)}`)
 
 /** The remedy for a reboot that a budget holds up. */
 function forceHint({ machines }: Call, { machineId, waitsFor, isForced }: FleetReboot): string | undefined {
@@ -125,18 +122,14 @@ function forceHint({ machines }: Call, { machineId, waitsFor, isForced }: FleetR
 
 function printQueue(call: Call, queue: readonly FleetReboot[]): number {
   const { context, flags } = call
-  printTable(context.io, flags.output, {
-    heading: ['MACHINE', 'STATE', 'SINCE', 'BY', 'WAITS'],
-    rows: queue.map((entry) => [
-      labelOf(call, entry.machineId),
-      entry.state,
-      utcMinute(entry.slotSinceMs ?? entry.requestedAtMs),
-      entry.user ?? entry.source ?? '-',
-      waitText(entry) ?? '-',
-    ]),
-    withoutHeading: flags.noLegend,
-    json: queue,
-  })
+  const rows = queue.map((entry) => [
+    labelOf(call, entry.machineId),
+    entry.state,
+    formatUtcMinute(entry.slotSinceMs ?? entry.requestedAtMs),
+    entry.user ?? entry.source ?? '-',
+    waitText(entry) ?? '-',
+  ])
+  printList(context, flags, { heading: ['MACHINE', 'STATE', 'SINCE', 'BY', 'WAITS'], rows, json: queue })
   const [hint] = queue.flatMap((entry) => forceHint(call, entry) ?? [])
   printHint(context, queue.length === 0 ? 'The reboot queue is empty' : hint)
   return exitCodes.done
@@ -146,14 +139,14 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
   const { context, flags, machines } = call
   // The end of the queue goes first. Otherwise the leader would give a freed slot to a machine that is to be cancelled.
   const queued = queue.filter(({ machineId }) => ids.includes(machineId)).reverse()
-  const [cancelled, refusals]: [string[], string[]] = [[], []]
+  const cancelled: string[] = []
+  const refusals: string[] = []
   for (const { machineId, state, source } of queued) {
     try {
       await context.fleet.cancelReboot(machineId, flags.force ? { isForced: true } : {}, context.signal)
     } catch (error) {
-      if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-      const reason = error.answer.message.replaceAll(machineId, machineArgument(machineId, machines))
-      refusals.push(...`Not cancelled: ${reason.replace('\n', '\n  -> ')}`.split('\n'))
+      const reason = conflictReason(error).replaceAll(machineId, machineArgument(machineId, machines))
+      refusals.push(`Not cancelled: ${reason.replace('\n', '\n  -> ')}`)
       continue
     }
     cancelled.push(machineId)
@@ -193,8 +186,7 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
     if (ended !== undefined) return ended
     await request({ isForced: flags.force })
   } catch (error) {
-    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    return printErrorLines(context, ...error.answer.message.split('\n').map((line) => `Nothing done: ${line}`))
+    return printErrorLines(context, conflictReason(error).replace(/^/gm, 'Nothing done: '))
   }
   if (!flags.noBlock) return await watch(call, targets, own)
   if (flags.output === 'json') printJson(io, { rebooted: [], cancelled: [], pending: ids })
@@ -217,19 +209,16 @@ async function previewReboots(call: Call, ids: readonly string[], warnings: read
 
 async function watch(call: Call, targets: readonly MachineDetails[], own: string | undefined): Promise<number> {
   const { context, flags, machines } = call
-  const printed = new Set<string | undefined>()
-  const printOnce = (...lines: readonly (string | undefined)[]): void => {
-    printStderr(context, ...lines.filter((line) => !printed.has(line)))
-    for (const line of lines) printed.add(line)
-  }
+  const printOnce = withoutRepeats((line) => printStderr(context, line))
   const print = (event: RebootEvent): void => {
     if (event.kind === 'unavailable') printStderr(context, 'The cluster does not answer; waiting for it')
     else if (event.kind === 'changed') {
       const { machineId, state, waitsFor } = event.reboot
       // It is the normal course that the others wait for the one with the slot.
       if (state === 'wanted' && (waitsFor === undefined || waitsFor.kind === 'slots-taken')) return
-      const line = [labelOf(call, machineId), state, waitText(event.reboot)].filter(Boolean).join(': ')
-      printOnce(line, state === 'wanted' ? forceHint(call, event.reboot) : undefined)
+      printOnce([labelOf(call, machineId), state, waitText(event.reboot)].filter(Boolean).join(': '))
+      const hint = forceHint(call, event.reboot)
+      if (state === 'wanted' && hint !== undefined) printOnce(hint)
     } else if (flags.output !== 'json') context.io.stdout.write(`${labelOf(call, event.machineId)}: ${event.kind}\n`)
   }
   const bootIds = new Map(targets.map(({ id, bootId }) => [id, bootId]))

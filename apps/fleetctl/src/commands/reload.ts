@@ -7,7 +7,7 @@ import type { UnitOption } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
-import { printFailure, printStderr } from '../print/messages.ts'
+import { printStderr } from '../print/messages.ts'
 import { createMachineLabelCache, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
 
@@ -20,6 +20,7 @@ export const command = defineUnitsCommand({
     'The processes keep running. The first reload that fails ends the command.',
   examples: [{ line: 'fleetctl reload edge', about: 'Reload the configuration of a proxy' }],
   flags: reloadFlags,
+  errorPrefix: 'Error reloading units: ',
   run,
 })
 
@@ -28,32 +29,28 @@ const isReloadSetting = ({ name, value }: UnitOption): boolean => name === 'Exec
 async function run(context: FleetContext, { args, flags }: Invocation<typeof reloadFlags>): Promise<number> {
   using results = createUnitResultCollector(context.io, flags.output)
   const labels = createMachineLabelCache(context)
-  try {
-    const named = await resolveNames(context, args)
-    const exitCode = await printUnitsNotFound(context, results, named)
-    // Few units of an application can be reloaded. If none can, the first one says so.
-    const able = named.units.filter(({ name, options }) => !named.implied.has(name) || options.some(isReloadSetting))
-    const units = able.length > 0 ? able : named.units
-    const options = { timeoutMs: timeoutMsOf(flags), onlyIfRunning: named.implied }
-    const isDone = await runWithProgress(context, reloadUnits(context, units, options), async (event) => {
-      if (event.kind === 'waiting') return
-      const { unit, machineId } = event
-      const on = await labels.on(machineId === undefined ? [] : [machineId])
-      if (event.kind === 'reloaded') {
-        results.note(unit, { action: 'reloaded', machine: machineId ?? null })
-        return results.line(`Unit ${unit} reloaded${on}`)
-      }
-      const { reason, remaining, remainingMachines } = event
-      results.note(unit, { action: 'failed', machine: machineId ?? null, reason: reason.text })
-      printStderr(context, `Unable to reload ${unit}${on}: ${reason.text}`)
-      for (const line of reason.log ?? []) printStderr(context, `  it said: ${line}`)
-      if (reason.hint !== undefined) printStderr(context, `  ${reason.hint}`)
-      if (remainingMachines.length > 0)
-        printStderr(context, `${unit} was not reloaded${await labels.on(remainingMachines)}.`)
-      if (remaining.length > 0) printStderr(context, `Not reloaded: ${remaining.join(' ')}.`)
-    })
-    return isDone ? exitCode : exitCodes.failed
-  } catch (error) {
-    return printFailure(context, 'Error reloading units: ', error)
-  }
+  const named = await resolveNames(context, args)
+  const exitCode = await printUnitsNotFound(context, results, named)
+  // Few units of an application can be reloaded. If none can, the first one says so.
+  const able = named.units.filter(({ name, options }) => !named.implied.has(name) || options.some(isReloadSetting))
+  const units = able.length > 0 ? able : named.units
+  const options = { timeoutMs: timeoutMsOf(flags), onlyIfRunning: named.implied }
+  const isDone = await runWithProgress(context, reloadUnits(context, units, options), async (event) => {
+    if (event.kind === 'waiting') return
+    const { unit, machineId } = event
+    const on = await labels.on(machineId === undefined ? [] : [machineId])
+    if (event.kind === 'reloaded') {
+      results.note(unit, { action: 'reloaded', machine: machineId ?? null })
+      return results.line(`Unit ${unit} reloaded${on}`)
+    }
+    const { reason, remaining, remainingMachines } = event
+    results.note(unit, { action: 'failed', machine: machineId ?? null, reason: reason.text })
+    printStderr(context, `Unable to reload ${unit}${on}: ${reason.text}`)
+    for (const line of reason.log ?? []) printStderr(context, `  it said: ${line}`)
+    if (reason.hint !== undefined) printStderr(context, `  ${reason.hint}`)
+    if (remainingMachines.length > 0)
+      printStderr(context, `${unit} was not reloaded${await labels.on(remainingMachines)}.`)
+    if (remaining.length > 0) printStderr(context, `Not reloaded: ${remaining.join(' ')}.`)
+  })
+  return isDone ? exitCode : exitCodes.failed
 }

@@ -59,11 +59,8 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
     if (ended !== undefined) return ended
     using results = createUnitResultCollector(io, flags.output)
     const exitCode = await printUnitsNotFound(context, results, named)
-    if (
-      given.length === 0 &&
-      exitCode === exitCodes.done &&
-      toRun.every(({ targetState }) => targetState !== 'launched')
-    )
+    const isIdle = toRun.every(({ targetState }) => targetState !== 'launched')
+    if (given.length === 0 && exitCode === exitCodes.done && isIdle)
       printStderr(context, 'None of these units runs, so none is restarted. See "fleetctl start".')
     const argumentOf = (name: string) => given.find((unit) => unit.name === name) ?? { name, path: name }
     const restart = restartUnits(context, toRun, {

@@ -48,13 +48,8 @@ export const command = defineFleetCommand({
     const isSet = resolved.kind === 'application' || resolved.kind === 'pattern'
     if (isSet && !resolved.exists) throw await unknownNameError(context, resolved)
     const covered = new Set(resolved.units.map((unit) => parseFleetName(unit.name)?.template))
-    const typed = isSet
-      ? requireOne(
-          'template',
-          arg,
-          templates.filter((name) => covered.has(name)),
-        )
-      : resolved.name
+    const candidates = templates.filter((name) => covered.has(name))
+    const typed = isSet ? requireOne('template', arg, candidates) : resolved.name
     const group = [typed, typed.replace(/(?=\.\w+$)/, '@')].find((name) => owners.has(name)) ?? typed
     const name = owners.get(group)
     if (name === undefined) {

@@ -1,15 +1,10 @@
 /** `fleetctl secret`: the cluster's key, and the secrets of applications. No command prints a value. Not in the original. */
 import {
   booleanFlag,
-  type CommandDeclaration,
   type CommandGroup,
-  type CommandSummary,
   confirm,
   confirmationFlags,
   exitCodes,
-  type Flags,
-  printJson,
-  printTable,
   repeatedFlag,
   startProgress,
 } from '@cluster/cli'
@@ -25,35 +20,33 @@ import {
   requireNames,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
 import {
   askAbout,
   askToChange,
   followApplication,
   forceFlag,
   isOutcomeUnknown,
+  printResultJson,
   watchFlags,
 } from '../applications/application-command.ts'
 import { renderPlan } from '../applications/plan-text.ts'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { noLegendFlag, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
-import { defineFleetCommand } from '../fleet-command.ts'
-import { FleetctlError, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
+import {
+  printDone,
+  printErrorLines,
+  printList,
+  printStderr,
+  printUsage,
+  refusal,
+  requireSupportedRoute,
+} from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { damagedIndexNote, keyRotationPreview } from '../shared/exposed-secrets.ts'
 
 /** How long `rotate-key` waits for the leader to encrypt one more value anew. */
 const rotationStallMs = 60_000
-
-const define = <F extends Flags>({
-  name,
-  summary,
-  ...declaration
-}: CommandSummary & CommandDeclaration<FleetContext, F>) => ({
-  name,
-  summary,
-  ...defineFleetCommand<F>(declaration),
-})
 
 /** Awaits a request, and gives its refusal as fleetd words it. */
 const ask = <Value>(context: FleetContext, request: Promise<Value>) =>
@@ -87,7 +80,7 @@ function printKey(context: FleetContext, { key, isBackupKey }: { key: string; is
   )
 }
 
-const init = define({
+const init = defineFleetSubcommand('secret', {
   name: 'init',
   summary: "Create the cluster's key for secrets, and print it",
   usage: '[--force]',
@@ -111,7 +104,7 @@ const init = define({
   },
 })
 
-const set = define({
+const set = defineFleetSubcommand('secret', {
   name: 'set',
   summary: 'Store a value from stdin, and update the units that name it',
   usage: '[--only KEY=VALUE] APPLICATION/NAME',
@@ -186,7 +179,7 @@ const set = define({
     // An unchanged value may belong to an update that is under way or has failed, so its outcome counts too.
     if (plan !== undefined && (isRolling || (await isUnsettled(context, application))))
       return await followApplication(context, application, { kind: 'revision', revision: plan.revision, plan }, flags)
-    if (flags.output === 'json') printJson(io, { application, outcome: 'done', plan: plan ?? null, status: null })
+    if (flags.output === 'json') printResultJson(context, application, 'done', { plan })
     return exitCodes.done
   },
 })
@@ -202,11 +195,11 @@ const keyNotes: Readonly<Record<FleetSecrets['key']['state'], string | undefined
   ready: undefined,
 }
 
-const list = define({
+const list = defineFleetSubcommand('secret', {
   name: 'list',
   summary: 'List the secrets, with their units and the machines that have a grant',
   usage: '[APPLICATION/]',
-  flags: { ...outputFlags, noLegend: noLegendFlag },
+  flags: tableFlags,
   argsMax: 1,
   run: async (context, { args: [arg], flags }) => {
     const [{ key, secrets: all }, machines] = await Promise.all([
@@ -217,51 +210,47 @@ const list = define({
     const secrets = all.filter(({ application }) => name === undefined || application === name)
     if (name !== undefined && secrets.length === 0) await requireNames(context, [`${name}/`])
     const cell = (items: readonly string[]) => joinTruncated(items, 4).replaceAll(', ', ',') || '-'
-    const rows = secrets.map((secret) =>
-      [
-        `${secret.application}/${secret.name}`,
-        `${secret.version}${secret.key === 'unknown' ? ' (unreadable)' : ''}`,
-        formatUtcMinute(new Date(secret.atMs).toISOString()),
-        secret.user,
-        secret.only.join() || '-',
-        cell(secret.units),
-        cell(secret.machines.map((id) => machineLabel(id, machines))),
-      ].map(escapeControlCharacters),
-    )
+    const rows = secrets.map((secret) => [
+      `${secret.application}/${secret.name}`,
+      `${secret.version}${secret.key === 'unknown' ? ' (unreadable)' : ''}`,
+      formatUtcMinute(secret.atMs),
+      secret.user,
+      secret.only.join() || '-',
+      cell(secret.units),
+      cell(secret.machines.map((id) => machineLabel(id, machines))),
+    ])
     const heading = ['SECRET', 'VERSION', 'SET', 'BY', 'ONLY', 'UNITS', 'MACHINES']
-    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: secrets })
+    printList(context, flags, { heading, rows, json: secrets })
     const note = keyNotes[key.state]
     if (note !== undefined) printStderr(context, note)
     return exitCodes.done
   },
 })
 
-const grants = define({
+const grants = defineFleetSubcommand('secret', {
   name: 'grants',
   summary: 'List the machines that have ever been given each secret',
   description:
     'It includes revoked machines and removed secrets. A machine that may lead can open all secrets without a grant.',
-  flags: { ...outputFlags, noLegend: noLegendFlag },
+  flags: tableFlags,
   argsMax: 0,
   run: async (context, { flags }) => {
     const [{ secrets, unreadable }, known] = await Promise.all([
       ask(context, context.fleet.grantHistory(context.signal)),
       readKnownMachinesOrNone(context),
     ])
-    const rows = secrets.map(({ application, name, isRemoved, machines }) =>
-      [
-        `${application}/${name}${isRemoved ? ' (removed)' : ''}`,
-        machines.map((id) => machineLabel(id, known)).join() || '-',
-      ].map(escapeControlCharacters),
-    )
+    const rows = secrets.map(({ application, name, isRemoved, machines }) => [
+      `${application}/${name}${isRemoved ? ' (removed)' : ''}`,
+      machines.map((id) => machineLabel(id, known)).join() || '-',
+    ])
     const heading = ['SECRET', 'MACHINES']
-    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: secrets })
+    printList(context, flags, { heading, rows, json: secrets })
     printStderr(context, ...unreadable.map(damagedIndexNote))
     return exitCodes.done
   },
 })
 
-const remove = define({
+const remove = defineFleetSubcommand('secret', {
   name: 'remove',
   summary: 'Delete a secret that no unit names',
   usage: 'APPLICATION/NAME',
@@ -274,7 +263,7 @@ const remove = define({
     const missing = `There is no secret ${application}/${name}. To see all: fleetctl secret list`
     const send = async (options?: { readonly isDryRun: true }): Promise<void> => {
       const request = context.fleet.removeSecret(application, { secret: name, ...options }, context.signal)
-      if ((await ask(context, request)) === 'no-such-secret') throw new FleetctlError('fleetctl/refused', missing)
+      if ((await ask(context, request)) === 'no-such-secret') throw refusal(missing)
     }
     const ended = await confirm(context, flags, async () => {
       await send({ isDryRun: true })
@@ -282,12 +271,11 @@ const remove = define({
     })
     if (ended !== undefined) return ended
     await send()
-    context.io.stdout.write(`${application}/${name} is removed\n`)
-    return exitCodes.done
+    return printDone(context, `${application}/${name} is removed`)
   },
 })
 
-const recover = define({
+const recover = defineFleetSubcommand('secret', {
   name: 'recover',
   summary: 'Restore the key for secrets from stdin',
   usage: '< KEY_FILE',
@@ -302,12 +290,11 @@ const recover = define({
       return printUsage(context, 'The key comes from stdin, never from an argument', 'secret recover < cluster.key')
     const key = new TextDecoder().decode(await readInput(context, "The cluster's key: "))
     await ask(context, context.fleet.recoverSecretKey(key, context.signal))
-    context.io.stdout.write('The cluster has its key. Units that wait for secrets start by themselves.\n')
-    return exitCodes.done
+    return printDone(context, 'The cluster has its key. Units that wait for secrets start by themselves.')
   },
 })
 
-const rotateKey = define({
+const rotateKey = defineFleetSubcommand('secret', {
   name: 'rotate-key',
   summary: 'Encrypt all secrets to a new key, and print it',
   description:
@@ -341,13 +328,14 @@ async function awaitReencryption(
   const deadlineMs = clock.monotonicMs() + timeoutMs
   const progress = startProgress(io, clock)
   try {
-    for (let [fewest, untilMs] = [Infinity, 0]; ; await clock.sleep(250, signal)) {
+    let best = { left: Infinity, untilMs: 0 }
+    for (; ; await clock.sleep(250, signal)) {
       const { secrets } = await fleet.listSecrets(signal)
       const left = secrets.filter(({ key }) => key === 'earlier').length
       if (left === 0) return undefined
-      if (left < fewest) [fewest, untilMs] = [left, clock.monotonicMs() + rotationStallMs]
+      if (left < best.left) best = { left, untilMs: clock.monotonicMs() + rotationStallMs }
       const text = `${pluralize(left, 'secret')} must still be encrypted to the new key`
-      if (clock.monotonicMs() > Math.min(untilMs, deadlineMs)) return text
+      if (clock.monotonicMs() > Math.min(best.untilMs, deadlineMs)) return text
       progress.show(text)
     }
   } finally {

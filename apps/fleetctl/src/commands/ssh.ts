@@ -8,7 +8,7 @@ import { defineFleetCommand } from '../fleet-command.ts'
 import { findSupervisorDir } from '../machines/published-status.ts'
 import { checkSshAddress, runSsh, sshFailedExitCode } from '../machines/run-on-machine.ts'
 import { knownHostsFile, sshCommandLine } from '../machines/ssh.ts'
-import { printErrorLines, printHint } from '../print/messages.ts'
+import { printHint, refusal } from '../print/messages.ts'
 
 const sshFlags = {
   forwardAgent: booleanFlag({ short: 'A', help: 'Let the machine use your SSH keys' }),
@@ -37,7 +37,7 @@ export const command = defineFleetCommand({
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof sshFlags>): Promise<number> {
   const { io, host } = context
-  const [machineName, unitName] = [flags.machine, flags.unit]
+  const { machine: machineName, unit: unitName } = flags
   const isNamed = machineName !== '' || unitName !== ''
   const words = isNamed ? args : args.slice(1)
   const found = await resolveSshTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
@@ -48,10 +48,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   }
   const machine = found.value
   if ((await findSupervisorDir(context, machine.id)) !== undefined)
-    return printErrorLines(
-      context,
-      `${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed`,
-    )
+    throw refusal(`${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed`)
   if (!checkSshAddress(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
   const [program, ...call] = sshCommandLine(context, machine.primaryIp, {

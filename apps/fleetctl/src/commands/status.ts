@@ -3,7 +3,7 @@
  * others, prints their published state, and falls back to `systemctl status` over SSH.
  */
 
-import { choiceFlag, exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
+import { exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
 import { readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
 import {
@@ -15,7 +15,7 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
-import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
+import { sshPortFlag, textOrJsonFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   findSupervisorDir,
@@ -32,15 +32,7 @@ import { unitStatusJson } from '../print/readiness.ts'
 import { readTimerRows } from '../print/timers.ts'
 import { createDataDescriber } from '../shared/homes.ts'
 
-const statusFlags = {
-  output: choiceFlag({
-    choices: ['text', 'json'],
-    default: 'text',
-    placeholder: 'FORM',
-    help: 'Output format: text or json',
-  }),
-  sshPort: sshPortFlag,
-}
+const statusFlags = { output: textOrJsonFlag, sshPort: sshPortFlag }
 
 const errorPrefix = 'Error retrieving unit: '
 

@@ -2,15 +2,17 @@
 
 import {
   booleanFlag,
+  type CommandDeclaration,
   type CommandGroup,
+  type CommandSummary,
   confirm,
   confirmationFlags,
   exitCodes,
+  type Flags,
   type FlagValues,
+  type Invocation,
   isInterruption,
-  type OutputFormat,
-  outputFlag,
-  printTable,
+  printJson,
   renderLines,
 } from '@cluster/cli'
 import { type FleetStoreMember, type FleetStoreMembership, isFleetApiError } from '@cluster/fleet-api'
@@ -30,14 +32,18 @@ import {
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
-import { defineFleetCommand } from '../fleet-command.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
 import {
   describeFailure,
   printErrorLines,
   printFailure,
+  printList,
+  printStderr,
   printUsage,
+  refusal,
   requireSupportedRoute,
   unwrapOrThrow,
+  withoutRepeats,
 } from '../print/messages.ts'
 import { buildListTable, type ListColumns } from '../shared/lists.ts'
 
@@ -50,19 +56,24 @@ const removeFlags = {
 
 const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletionArgs } as const
 
-/** Runs `fleetctl store add` or `remove`, after reading the store's members and the cluster's machines. */
-async function runChange(
-  context: FleetContext,
-  name: string,
-  wanted: string,
-  change: (store: FleetStoreMembership, machines: MachinesById) => Promise<number>,
-): Promise<number> {
-  if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
-  return await withStore(context, name, async (store) => {
-    // Without a quorum fleetd cannot list machines, but members can still be named by address.
-    return await change(store, await readKnownMachinesOrNone(context))
+type StoreContext = FleetContext & { readonly store: FleetStoreMembership }
+
+/** Declares a subcommand whose `run` receives the membership of the store. */
+const subcommand = <F extends Flags>({ run, ...declaration }: CommandSummary & CommandDeclaration<StoreContext, F>) =>
+  defineFleetSubcommand<F>('store', {
+    ...declaration,
+    run: async (context, invocation) => {
+      if (declaration.usage !== undefined && !invocation.args[0])
+        return printUsage(context, 'Name a machine', `store ${declaration.name} 10.0.0.12`)
+      try {
+        const store = await requireSupportedRoute('show the store', context.fleet.store(context.signal))
+        return await run({ ...context, store }, invocation)
+      } catch (error) {
+        if (!isFleetApiError(error) || error.code !== 'fleet-api/refused') throw error
+        throw refusal(`Nothing done: ${error.answer?.message || describeFailure(error).message}`)
+      }
+    },
   })
-}
 
 export const command: CommandGroup<CommandContext> = {
   description:
@@ -75,58 +86,39 @@ export const command: CommandGroup<CommandContext> = {
   ],
   defaultSubcommand: 'status',
   subcommands: [
-    {
+    subcommand({
       name: 'status',
       summary: 'Show the members, and the failure tolerance',
-      ...defineFleetCommand({
-        flags: { output: outputFlag },
-        argsMax: 0,
-        run: (context, { flags }) =>
-          withStore(context, 'status', async (store) => printStore(context, store, flags.output)),
-      }),
-    },
-    {
+      flags: outputFlags,
+      argsMax: 0,
+      run: printStore,
+    }),
+    subcommand({
       name: 'add',
       summary: 'Add a machine as a member of the store',
-      ...defineFleetCommand({
-        ...changeOperand,
-        description: 'Waits until the machine has caught up and votes.',
-        flags: addFlags,
-        run: (context, { args: [wanted = ''], flags }) =>
-          runChange(context, 'add', wanted, (store, machines) => add(context, store, wanted, machines, flags)),
-      }),
-    },
-    {
+      ...changeOperand,
+      description: 'Waits until the machine has caught up and votes.',
+      flags: addFlags,
+      run: add,
+    }),
+    subcommand({
       name: 'remove',
       summary: 'Remove a member from the store',
-      ...defineFleetCommand({
-        ...changeOperand,
-        description: 'Refused if the others would not form a quorum.',
-        flags: removeFlags,
-        run: (context, { args: [wanted = ''], flags }) =>
-          runChange(context, 'remove', wanted, (store, machines) => remove(context, store, wanted, machines, flags)),
-      }),
-    },
+      ...changeOperand,
+      description: 'Refused if the others would not form a quorum.',
+      flags: removeFlags,
+      run: remove,
+    }),
   ],
 }
 
-/** Reads the membership of the store for a subcommand, and prints its errors. */
-async function withStore(
-  context: FleetContext,
-  name: string,
-  use: (store: FleetStoreMembership) => Promise<number>,
-): Promise<number> {
-  try {
-    return await use(await requireSupportedRoute('show the store', context.fleet.store(context.signal)))
-  } catch (error) {
-    if (isFleetApiError(error) && error.code === 'fleet-api/refused')
-      return printErrorLines(context, `Nothing done: ${error.answer?.message || describeFailure(error).message}`)
-    return printFailure(context, `Error with "store ${name}": `, error)
-  }
-}
+type ChangeFlags = FlagValues<typeof addFlags>
 
-async function printStore(context: FleetContext, store: FleetStoreMembership, form: OutputFormat): Promise<number> {
-  const { io } = context
+/** With `--output json`, stdout is kept for the resulting membership. */
+const textStream = ({ io }: FleetContext, { output }: ChangeFlags) => (output === 'json' ? io.stderr : io.stdout)
+
+async function printStore(context: StoreContext, { flags }: Invocation<typeof outputFlags>): Promise<number> {
+  const { io, store } = context
   // Without a quorum the request for names would only time out.
   const machines: MachinesById = store.mayFail < 0 ? new Map() : await readKnownMachinesOrNone(context)
   const columns: ListColumns<FleetStoreMember> = {
@@ -134,8 +126,9 @@ async function printStore(context: FleetContext, store: FleetStoreMembership, fo
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
     state: describeStoreMember,
   }
-  printTable(io, form, { ...buildListTable(columns, Object.keys(columns), store.members), json: store })
-  if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
+  printList(context, flags, { ...buildListTable(columns, Object.keys(columns), store.members), json: store })
+  if (flags.output === 'table')
+    io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
   return store.members.every(canAcknowledge) ? exitCodes.done : exitCodes.failed
 }
 
@@ -152,24 +145,14 @@ function faultToleranceLines(store: FleetStoreMembership): readonly string[] {
 /** If the new member has not started after this time, print the settings that it needs. */
 const startMs = 5000
 
-async function add(
-  context: FleetContext,
-  store: FleetStoreMembership,
-  wanted: string,
-  machines: MachinesById,
-  flags: FlagValues<typeof addFlags>,
-): Promise<number> {
-  const { io, fleet, clock, signal } = context
-  const url = unwrapOrThrow('Nothing done: ', derivePeerUrl(wanted, store, machines))
+async function add(context: StoreContext, { args: [wanted = ''], flags }: Invocation<typeof addFlags>) {
+  const { fleet, store, clock, signal } = context
+  const url = unwrapOrThrow('Nothing done: ', derivePeerUrl(wanted, store, await readKnownMachinesOrNone(context)))
   const isIt = ({ peerUrls }: FleetStoreMember): boolean => peerUrls.includes(url)
   if (!store.members.some(isIt)) await fleet.addStoreMember(url, signal)
-  io.stdout.write(`${url} may join the store. Waiting for its fleetd.\n`)
+  const tellOnce = withoutRepeats(textStream(context, flags).write)
+  tellOnce(`${url} may join the store. Waiting for its fleetd.\n`)
   const sinceMs = clock.monotonicMs()
-  const told = new Set<string>()
-  const tellOnce = (text: string): void => {
-    if (!told.has(text)) io.stdout.write(text)
-    told.add(text)
-  }
   const peers = [...store.members.flatMap(({ peerUrls }) => peerUrls).filter((one) => one !== url), url]
   const intent = `${url} joins as soon as its fleetd runs. To take that back: fleetctl store remove ${url}`
   return await untilStore(context, flags, intent, ({ members }) => {
@@ -190,21 +173,16 @@ function settingsFor(url: string, peers: readonly string[]): string {
   return `Its fleet.conf needs these lines, and no etcd_servers:\n${lines}${url.startsWith('https:') ? byToken : ''}`
 }
 
-async function remove(
-  context: FleetContext,
-  store: FleetStoreMembership,
-  wanted: string,
-  machines: MachinesById,
-  { force: isForced, ...flags }: FlagValues<typeof removeFlags>,
-): Promise<number> {
-  const { io, fleet, signal } = context
-  const [member, ...more] = findStoreMembers(wanted, store, machines)
-  if (member === undefined || more.length > 0) {
-    const places = (more.length > 0 && member ? [member, ...more] : store.members).map(storeMemberAddress).join(', ')
-    const why =
-      more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} is not a store member; these are: ${places}`
-    return printErrorLines(context, `Nothing done: ${why}`)
-  }
+async function remove(context: StoreContext, { args: [wanted = ''], flags }: Invocation<typeof removeFlags>) {
+  const { fleet, store, signal } = context
+  const { write } = textStream(context, flags)
+  const isForced = flags.force
+  // Without a quorum fleetd cannot list machines, but members can still be named by address.
+  const [member, ...more] = findStoreMembers(wanted, store, await readKnownMachinesOrNone(context))
+  const addressesOf = (members: readonly FleetStoreMember[]): string => members.map(storeMemberAddress).join(', ')
+  if (member === undefined)
+    throw refusal(`Nothing done: ${wanted} is not a store member; these are: ${addressesOf(store.members)}`)
+  if (more.length > 0) throw refusal(`Nothing done: ${wanted} may be any of ${addressesOf([member, ...more])}`)
   const remaining = store.members.filter((other) => other !== member && other.votes)
   const mayFail = failureTolerance(remaining)
   const ended = await confirm(context, flags, async () => {
@@ -214,26 +192,22 @@ async function remove(
   })
   if (ended !== undefined) return ended
   await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
-  io.stdout.write(`${storeMemberAddress(member)} is no longer a member of the store.\n`)
+  write(`${storeMemberAddress(member)} is no longer a member of the store.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.
-  if (isForced && mayFail < 0) {
-    io.stdout.write(faultToleranceText({ mayFail, members: remaining }))
-    return exitCodes.done
-  }
+  if (isForced && mayFail < 0) return printOutcome(context, flags, { mayFail, members: remaining })
   const isLed = ({ members }: FleetStoreMembership): boolean =>
     members.some(({ id, leads }) => leads && id !== member.id)
   if (member.behind === undefined) return await untilStore(context, flags, 'the member is removed', isLed)
-  io.stdout.write(
-    'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n',
-  )
+  write('Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n')
   // The removed member may be the fleetd that this command is connected to.
-  return await untilStore(
-    context,
-    flags,
-    'the member is removed',
-    isLed,
-    'On another machine, see: fleetctl store status\n',
-  )
+  const ifGone = 'On another machine, see: fleetctl store status\n'
+  return await untilStore(context, flags, 'the member is removed', isLed, ifGone)
+}
+
+function printOutcome({ io }: FleetContext, { output }: ChangeFlags, store: FleetStoreMembership): number {
+  if (output === 'json') printJson(io, store)
+  else io.stdout.write(faultToleranceText(store))
+  return exitCodes.done
 }
 
 /**
@@ -243,30 +217,24 @@ async function remove(
  */
 async function untilStore(
   context: FleetContext,
-  flags: { readonly timeout: number },
+  flags: ChangeFlags,
   intent: string,
   isWanted: (store: FleetStoreMembership) => boolean,
   ifGone?: string,
 ): Promise<number> {
-  const { io } = context
+  const options = { retries: ifGone === undefined, timeoutMs: timeoutMsOf(flags) }
   try {
-    for await (const store of pollStoreMembership(context, {
-      retries: ifGone === undefined,
-      timeoutMs: timeoutMsOf(flags),
-    })) {
-      if (!isWanted(store)) continue
-      io.stdout.write(faultToleranceText(store))
-      return exitCodes.done
-    }
+    for await (const store of pollStoreMembership(context, options))
+      if (isWanted(store)) return printOutcome(context, flags, store)
     return printErrorLines(context, `Not finished after ${flags.timeout} s; ${intent}`)
   } catch (error) {
     if (isInterruption(error)) {
-      io.stderr.write(`Interrupted. ${intent}\n`)
+      printStderr(context, `Interrupted. ${intent}`)
       return exitCodes.interrupted
     }
     if (ifGone === undefined || !isClusterError(error))
       return printFailure(context, 'Error waiting for the store: ', error)
-    io.stdout.write(ifGone)
+    textStream(context, flags).write(ifGone)
     return exitCodes.done
   }
 }

@@ -7,17 +7,16 @@ import {
   confirmationFlags,
   exitCodes,
   integerFlag,
-  printTable,
   stringFlag,
 } from '@cluster/cli'
 import { formatUtcMinute, machineLabel, readCertifiedMachines } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
-import { noLegendFlag, outputFlags } from '../flags.ts'
+import { tableFlags } from '../flags.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
 import { joinLine } from '../print/join-line.ts'
-import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
-import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
+import { printDone, printList, printStderr, printUsage, refusal } from '../print/messages.ts'
 
-const create = defineAuthoritySubcommand('token', {
+const create = defineFleetSubcommand('token', {
   name: 'create',
   summary: 'Print a line that lets other machines join the cluster',
   usage: '[--store] [--minutes N] [--uses N]',
@@ -41,15 +40,14 @@ const create = defineAuthoritySubcommand('token', {
       return printUsage(context, '--minutes and --uses must be 1 or more: every token expires')
     const replaces = replace === '' ? undefined : replace.split(',')
     const request = { role: store ? ('member' as const) : undefined, minutes, uses, replaces }
-    context.io.stdout.write(`${joinLine(await context.fleet.createJoinToken(request, context.signal))}\n`)
-    return exitCodes.done
+    return printDone(context, joinLine(await context.fleet.createJoinToken(request, context.signal)))
   },
 })
 
-const list = defineAuthoritySubcommand('token', {
+const list = defineFleetSubcommand('token', {
   name: 'list',
   summary: 'List the valid tokens, and the machines that joined with them',
-  flags: { ...outputFlags, noLegend: noLegendFlag },
+  flags: tableFlags,
   argsMax: 0,
   run: async (context, { flags }) => {
     const [tokens, { machines }] = await Promise.all([
@@ -58,21 +56,15 @@ const list = defineAuthoritySubcommand('token', {
     ])
     const rows = tokens.map(({ id, role, expiresAt, usesMax, machines: joined }) => {
       const names = joined.slice(0, 5).map((machine) => machineLabel(machine, machines))
-      return [
-        id,
-        role,
-        formatUtcMinute(expiresAt),
-        `${joined.length}/${usesMax}`,
-        [...names, ...(joined.length > 5 ? ['...'] : [])].join() || '-',
-      ]
+      if (joined.length > 5) names.push('...')
+      return [id, role, formatUtcMinute(expiresAt), `${joined.length}/${usesMax}`, names.join() || '-']
     })
     const heading = ['ID', 'ROLE', 'EXPIRES', 'USES', 'MACHINES']
-    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: tokens })
-    return exitCodes.done
+    return printList(context, flags, { heading, rows, json: tokens })
   },
 })
 
-const cancel = defineAuthoritySubcommand('token', {
+const cancel = defineFleetSubcommand('token', {
   name: 'cancel',
   summary: 'Cancel tokens',
   usage: 'ID... | --all',
@@ -84,12 +76,10 @@ const cancel = defineAuthoritySubcommand('token', {
     if (flags.all === args.length > 0)
       return printUsage(context, 'Name tokens by their IDs, or say --all', 'token cancel --all')
     const tokens = await fleet.listJoinTokens(signal)
+    const ids = tokens.map(({ id }) => id)
     // A pasted token is not repeated, because it may still be valid.
-    if (!args.every((arg) => tokens.some(({ id }) => id === arg)))
-      return printErrorLines(
-        context,
-        `Nothing done: there is no such token. These exist: ${tokens.map(({ id }) => id).join(' ') || 'none'}`,
-      )
+    if (!args.every((arg) => ids.includes(arg)))
+      throw refusal(`Nothing done: there is no such token. These exist: ${ids.join(' ') || 'none'}`)
     const chosen = tokens.filter(({ id }) => flags.all || args.includes(id))
     if (chosen.length === 0) io.stdout.write('There is no token.\n')
     const ended = await confirm(context, flags, {

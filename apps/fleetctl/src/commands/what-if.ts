@@ -48,14 +48,7 @@ import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from 
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import {
-  FleetctlError,
-  printErrorLines,
-  printHint,
-  printLogLine,
-  printUsage,
-  unwrapOrThrow,
-} from '../print/messages.ts'
+import { printHint, printLogLine, printUsage, refusal, unwrapOrThrow } from '../print/messages.ts'
 import { detectTextStyle, renderTruncatedTable, type TextStyle } from '../print/text-style.ts'
 import { renderLeftBehind, renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
@@ -107,16 +100,9 @@ export const command = defineFleetCommand({
     const [snapshot, found] = await Promise.all([readMirror(context), withUnits(context, asked.value)])
     const question = withMachineIds(found, snapshot)
     const plan = planWhatIf(question, snapshot)
-    if (!plan.ok)
-      return printErrorLines(
-        context,
-        ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())),
-      )
-    const title = renderWhatIfQuestion(
-      question,
-      (id) => machineLabel(id, snapshot.knownMachines),
-      snapshot.machines.size,
-    )
+    if (!plan.ok) throw refusal(...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())))
+    const labelOf = (id: string): string => machineLabel(id, snapshot.knownMachines)
+    const title = renderWhatIfQuestion(question, labelOf, snapshot.machines.size)
     const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
     const asking = { context, snapshot, question, title, flags, style }
     return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
@@ -143,7 +129,7 @@ async function readUnitTexts(context: FleetContext, directories: readonly string
   const texts = new Map<string, FileReadResult>()
   for (const path of directories) {
     const read = await readDirectory(context, path)
-    if (!read.ok) throw new FleetctlError('fleetctl/refused', 'No answer')
+    if (!read.ok) throw refusal('No answer')
     for (const { name, text } of revisionInstances(read.value.revision, {}).values()) {
       const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
       texts.set(name, { kind: 'text', text: renderOptions(options) })
@@ -254,13 +240,10 @@ function setsTable(
   nameOf: (ids: readonly string[]) => string,
   style: TextStyle,
 ): string {
-  const rows = each
-    .toSorted(compareLosses)
-    .map((set) =>
-      [nameOf(set.machines), set.machines.length, ...Object.values(countsOf(set)), set.isSafe ? 'yes' : 'no'].map(
-        String,
-      ),
-    )
+  const rows = each.toSorted(compareLosses).map((set) => {
+    const counts = [set.machines.length, ...Object.values(countsOf(set))]
+    return [nameOf(set.machines), ...counts.map(String), set.isSafe ? 'yes' : 'no']
+  })
   return renderTruncatedTable(['SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE', 'HELD', 'SAFE'], rows, style)
 }
 

@@ -5,6 +5,7 @@ import type { MachinesById } from '@cluster/fleet-ops'
 import { type LogLocation, locateLogs, machineLabel } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
+import { printStderr } from '../print/messages.ts'
 import { sshFailedExitCode } from './run-on-machine.ts'
 import { type LogRequest, printUnitLog } from './unit-log.ts'
 
@@ -32,9 +33,8 @@ export async function followLogs(
   units: readonly string[],
   request: LogRequest,
 ): Promise<number> {
-  const { io, clock, signal } = context
+  const { clock, signal } = context
   const readers = new Map<string, Reader>()
-  const say = (text: string): void => io.stderr.write(`${text}\n`)
   let machines: MachinesById = new Map()
   let seenMs: number | undefined
   try {
@@ -52,17 +52,19 @@ export async function followLogs(
           if (wanted.has(key)) continue
           await stop()
           readers.delete(key)
-          if (!seen.machines.has(place.machineId)) say(`${machineLabel(place.machineId, machines)} is lost`)
+          if (!seen.machines.has(place.machineId))
+            printStderr(context, `${machineLabel(place.machineId, machines)} is lost`)
         }
         for (const [key, place] of wanted) {
           if (readers.has(key)) continue
-          if (seenMs !== undefined) say(`${place.unit} runs on ${machineLabel(place.machineId, machines)} from here on`)
+          if (seenMs !== undefined)
+            printStderr(context, `${place.unit} runs on ${machineLabel(place.machineId, machines)} from here on`)
           const { lines: _, ...all } = request
           const asked = seenMs === undefined ? request : { ...all, sinceMs: seenMs - clockSkewMs }
           readers.set(key, read(context, place, asked))
         }
         if (seen.areGone) {
-          say(`${units.join(' ')}: destroyed`)
+          printStderr(context, `${units.join(' ')}: destroyed`)
           return exitCodes.done
         }
         seenMs = clock.nowMs()

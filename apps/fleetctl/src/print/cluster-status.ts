@@ -3,8 +3,7 @@
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetStoreMembership } from '@cluster/fleet-api'
 import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
-import type { Remedy } from '@cluster/fleet-ops'
-import { type ClusterStatus, type MachinesById, readClusterStatus } from '@cluster/fleet-ops'
+import { type ClusterStatus, type MachinesById, type Remedy, readClusterStatus } from '@cluster/fleet-ops'
 import {
   describeRemedy,
   explainedUnitsMax,
@@ -34,17 +33,8 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
 /** The cluster status for `--output json`. Scripts rely on these keys. */
 function jsonOf(status: ClusterStatus): unknown {
   if (status.kind === 'unavailable') return { store: status.store, troubles: status.problems }
-  const {
-    machines,
-    engine = null,
-    store = null,
-    certificates,
-    unitsByState,
-    restarts,
-    notes,
-    inProgress,
-    problems,
-  } = status
+  const { machines, engine = null, store = null, certificates } = status
+  const { unitsByState, restarts, notes, inProgress, problems } = status
   const { running, waiting, failed, pulling } = unitsByState
   const counts = { units: unitTotal(unitsByState), running, waiting, failed, pulling, unitsByState, restarts }
   return { machines: machines.size, engine, store, certificates, ...counts, notes, inProgress, troubles: problems }

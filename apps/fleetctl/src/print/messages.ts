@@ -1,12 +1,13 @@
 /** Errors and other messages on stderr, with the original fleetctl's wording where scripts may depend on it. */
 
-import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
+import { exitCodes, isInterruption, type OutputFormat, printTable, renderLines, type Table } from '@cluster/cli'
 import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 
 import type { CommandContext } from '../context.ts'
+import { formatLocalTime } from './local-time.ts'
 
 type FleetctlErrorCode =
   /** A flag or the configuration is invalid. */
@@ -24,10 +25,19 @@ export class FleetctlError extends ClusterError<FleetctlErrorCode> {
 export const settingsError = (message: string, hint?: string): FleetctlError =>
   new FleetctlError('fleetctl/invalid-settings', message, { hint })
 
+/** A reason why the command cannot go on. It is printed as it is, without the command's prefix. */
+export const refusal = (...lines: readonly string[]) => new FleetctlError('fleetctl/refused', lines.join('\n'))
+
+/** fleetd's reason for a refusal with status 409. @throws any other error */
+export function conflictReason(error: unknown): string {
+  if (isFleetApiError(error) && error.answer?.status === 409) return error.answer.message
+  throw error
+}
+
 /** The value of a successful result. @throws FleetctlError `fleetctl/refused`, with `prefix` and the result's error */
 export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, string>): Value {
   if (result.ok) return result.value
-  throw new FleetctlError('fleetctl/refused', `${prefix}${result.error}`)
+  throw refusal(`${prefix}${result.error}`)
 }
 
 /** Awaits a request that the original fleetd lacks. @throws FleetctlError `fleetctl/refused` if unsupported */
@@ -77,6 +87,27 @@ type Output = Pick<CommandContext, 'io'>
 export const printStderr = ({ io }: Output, ...lines: readonly (string | undefined)[]): void =>
   io.stderr.write(renderLines(lines))
 
+/** Prints the result of a command to stdout, and returns exit code 0. */
+export function printDone({ io }: Output, ...lines: readonly string[]): number {
+  io.stdout.write(renderLines(lines))
+  return exitCodes.done
+}
+
+/** Prints a table as `tableFlags` ask for it, and returns exit code 0. */
+export function printList({ io }: Output, flags: { output: OutputFormat; noLegend?: boolean }, table: Table): number {
+  printTable(io, flags.output, { ...table, withoutHeading: flags.noLegend ?? false })
+  return exitCodes.done
+}
+
+/** Wraps `print`, so that a loop which polls prints each text only once. */
+export function withoutRepeats(print: (text: string) => void): (text: string) => void {
+  const printed = new Set<string>()
+  return (text) => {
+    if (!printed.has(text)) print(text)
+    printed.add(text)
+  }
+}
+
 /** Prints why a command cannot go on, and returns exit code 1. */
 export function printErrorLines(context: Output, ...lines: readonly (string | undefined)[]): number {
   printStderr(context, ...lines)
@@ -121,9 +152,5 @@ export function printLogLine(
   level: 'DEBUG' | 'INFO' | 'WARN',
   text: string,
 ): void {
-  const now = new Date(clock.nowMs())
-  const two = (value: number): string => String(value).padStart(2, '0')
-  const date = [now.getFullYear(), two(now.getMonth() + 1), two(now.getDate())].join('/')
-  const time = [now.getHours(), now.getMinutes(), now.getSeconds()].map(two).join(':')
-  io.stderr.write(`${date} ${time} ${level} fleetctl: ${text}\n`)
+  io.stderr.write(`${formatLocalTime(clock.nowMs()).replaceAll('-', '/')} ${level} fleetctl: ${text}\n`)
 }

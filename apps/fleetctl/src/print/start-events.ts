@@ -144,7 +144,8 @@ async function printResults(
   const statesWith = (kind: string): readonly FleetUnitState[] =>
     results.flatMap(({ state, outcome }) => (outcome.kind === kind && state.report !== undefined ? [state] : []))
   const style = { cell: await output.labels.of(results.map(({ state }) => state.machineId)), source }
-  const [failed, ended] = [statesWith('failed'), statesWith('ended')]
+  const failed = statesWith('failed')
+  const ended = statesWith('ended')
   if (failed[0] !== undefined)
     output.results.note(unit, { action: 'failed', reason: deriveUnitFailureReason(failed[0]).text })
   const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined

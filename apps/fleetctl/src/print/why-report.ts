@@ -44,6 +44,7 @@ export function renderUnitExplanation(answer: PlacementDiagnosis & Partial<UnitE
   const { machines, paint, full, all, width } = style
   const { summary, reasons, machineId, remedies, source } = replaceMachineIdsByLabels(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
+  const wrap = (text: string): string => wrapText(text, { width, hanging: '  ' })
   const [head = '', ...more] = summary
   // The summary explains a unit without a machine, and the statuses have the problems on machines.
   const problems = (answer.problems ?? [])
@@ -57,16 +58,11 @@ export function renderUnitExplanation(answer: PlacementDiagnosis & Partial<UnitE
   const hidden = elsewhere.filter(({ otherFailures }) => otherFailures !== undefined).length
   const cordoned = reasons.filter(({ rule }) => rule === 'cordoned').map((reason) => reason.machineId)
   return [
-    `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
-    ...[...more, ...rebootNotes(answer.unit, style), ...problems].map((line) =>
-      wrapText(line, { width, hanging: '  ' }),
-    ),
+    `${paint.bold(wrap(head).trimEnd())}\n`,
+    ...[...more, ...rebootNotes(answer.unit, style), ...problems].map(wrap),
     ...statuses.flatMap((status) => {
       const { reason, machineId: id } = status
-      const line = wrapText(`${id === undefined ? answer.unit : cell(id)}: ${statusText(status)}`, {
-        width,
-        hanging: '  ',
-      })
+      const line = wrap(`${id === undefined ? answer.unit : cell(id)}: ${statusText(status)}`)
       const details = reason === undefined ? [] : renderFailureDetails(reason, source)
       return [
         status.kind === 'failed' ? `${paint.bad(line.trimEnd())}\n` : line,
@@ -76,7 +72,7 @@ export function renderUnitExplanation(answer: PlacementDiagnosis & Partial<UnitE
     ...(elsewhere.length > 0 ? ['\n'] : []),
     renderPlacementReasons(groupPlacementReasons(elsewhere), { cell, all, width }),
     ...(hidden === 0 ? [] : [`Other rules fail too on ${pluralize(hidden, 'machine')} (--all shows them)\n`]),
-    ...cordonNotes(cordoned, machines, full).map((line) => wrapText(line, { width, hanging: '  ' })),
+    ...cordonNotes(cordoned, machines, full).map(wrap),
     ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }

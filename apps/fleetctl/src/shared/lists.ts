@@ -6,7 +6,6 @@ import {
   type Flags,
   type Invocation,
   listFlag,
-  outputFlag,
   printUsageError,
   stringFlag,
 } from '@cluster/cli'
@@ -14,7 +13,7 @@ import { type MachinesById, resolveNames } from '@cluster/fleet-ops'
 import { compileName, findMachines, parseName, suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
+import { fullIdsFlag, tableFlags, watchFlag } from '../flags.ts'
 import { defineFleetCommand, type FleetCommandDeclaration } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
@@ -58,8 +57,7 @@ export const unitListFlags = (defaultFields: string, fieldsHelp: string, stateHe
   fields: stringFlag({ placeholder: 'LIST', default: defaultFields, help: fieldsHelp }),
   full: fullIdsFlag,
   machine: listFlag({ placeholder: 'MACHINE', help: 'Show only units on this machine' }),
-  noLegend: noLegendFlag,
-  output: outputFlag,
+  ...tableFlags,
   state: listFlag({ placeholder: 'STATE', help: stateHelp }),
   watch: watchFlag,
 })
@@ -89,8 +87,8 @@ export async function filterUnitRows<Row extends { readonly name: string; readon
   const seen = new Set([...all.flatMap(statesOf), ...knownStates])
   const unknown = flags.state.find((state) => !seen.has(state))
   if (unknown !== undefined) {
-    const [message, suggestions] = [`--state is "${unknown}": not a unit state`, nearestWords(unknown, seen)]
-    return { exitCode: printUsageError(context.io, { message, suggestions }, `fleetctl ${command} --help`) }
+    const error = { message: `--state is "${unknown}": not a unit state`, suggestions: nearestWords(unknown, seen) }
+    return { exitCode: printUsageError(context.io, error, `fleetctl ${command} --help`) }
   }
   const ids = new Set(unwrapOrThrow('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))
   const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })

@@ -18,7 +18,8 @@ import { problemText, subjectText } from './problem.ts'
 import { describeRemedy, type Remedy } from './remedy.ts'
 
 /** An RFC 3339 time in UTC, to the minute: `2030-01-01 12:00 UTC`. */
-export const formatUtcMinute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`
+export const formatUtcMinute = (time: string | number): string =>
+  `${(typeof time === 'string' ? time : new Date(time).toISOString()).slice(0, 16).replace('T', ' ')} UTC`
 
 const fleetctl = (words: string, text?: string): Remedy => ({ text, command: `fleetctl ${words}` })
 
