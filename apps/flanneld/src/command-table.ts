@@ -1,5 +1,6 @@
 /** flanneld's commands. Each one's flags and help are in its own file, which the daemon never loads. */
 import type { Command, CommandLine } from '@cluster/cli'
+import { completionCommand } from '@cluster/cli'
 import type { FlanneldCommandContext } from './command.ts'
 import type { ListedCommand } from './flags.ts'
 
@@ -48,6 +49,6 @@ export const commandTable: readonly CommandRow[] = [
     name: 'completion',
     summary: 'Print a script that completes commands in your shell',
     daemonSummary: 'print a completion script for bash, zsh or fish',
-    load: async (commandLine) => (await import('./commands/completion.ts')).completionCommand(commandLine),
+    load: async (commandLine) => completionCommand(commandLine),
   },
 ]

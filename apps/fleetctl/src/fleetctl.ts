@@ -1,5 +1,6 @@
 /** The table of fleetctl's commands. Each command's flags and help are in its own file, which is loaded on demand. */
 import type { Command, CommandEntry, CommandGroup, CommandLine, CommandSummary } from '@cluster/cli'
+import { completionCommand } from '@cluster/cli'
 import type { CommandContext } from './context.ts'
 import { globalFlags } from './global-flags.ts'
 import { version } from './version.ts'
@@ -160,7 +161,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     [
       'completion',
       'Print a script that completes commands in your shell',
-      async () => ({ command: (await import('./commands/completion.ts')).completionCommand(fleetctl) }),
+      async () => ({ command: completionCommand(fleetctl) }),
     ],
     ['version', 'Print the version', () => import('./commands/version.ts')],
   ]),

@@ -129,6 +129,12 @@ describe('store add', () => {
 })
 
 describe('store remove', () => {
+  it('prints only the remaining membership with --json', async () => {
+    const left = { mayFail: 0, members: [member(1), member(2)] }
+    looks(healthy, left)
+    expect(JSON.parse((await store('remove', '--yes', '--json', 'm3')).stdout)).toEqual(left)
+  })
+
   it.each(['3c', '10.77.0.13', 'm3', 'm3.example.org', '33', 'https://10.77.0.13:2380', '10.77.0.13:2380'])(
     'takes %s, and waits for a leader',
     async (name) => {

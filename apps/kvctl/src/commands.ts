@@ -1,5 +1,13 @@
 /** The table of commands, and the command line of `kvctl`. Each command's flags and help are in its own file. */
-import { builtInFlags, type CommandEntry, type CommandLine, choiceFlag, defineCommand, gnuSyntax } from '@cluster/cli'
+import {
+  builtInFlags,
+  type CommandEntry,
+  type CommandLine,
+  choiceFlag,
+  completionCommand,
+  defineCommand,
+  gnuSyntax,
+} from '@cluster/cli'
 import { exitCode, type KvctlContext } from './command.ts'
 import { globalFlags } from './flags.ts'
 import { version } from './version.ts'
@@ -71,7 +79,7 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   [
     'completion',
     'Print a script that completes commands in your shell',
-    async () => (await import('./commands/completion.ts')).completionCommand(kvctlCommandLine),
+    async () => completionCommand(kvctlCommandLine),
   ],
   [
     'dump',

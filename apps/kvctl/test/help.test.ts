@@ -43,6 +43,6 @@ it('names the shells when none of them is asked for', async () => {
   expect(await run(['completion', 'ksh'], { program: 'kvctl' })).toEqual({
     exit: 1,
     stdout: '',
-    stderr: 'no completion for "ksh"\nuse one of: bash, zsh, fish\n',
+    stderr: 'Error: name one shell: bash, zsh, fish\nSee "kvctl completion --help"\n',
   })
 })

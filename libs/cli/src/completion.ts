@@ -2,21 +2,42 @@
 import {
   aliasesBelow,
   builtInFlags,
+  type Command,
   type CommandLine,
   type LoadedCommand,
   loadAllCommands,
   visibleCommands,
 } from './command.ts'
+import { exitCodes } from './exit.ts'
 import { type Flags, flagSpellings, visibleFlags } from './flags.ts'
+import type { Io } from './io.ts'
+import { printUsageError } from './usage.ts'
 
 /** The shells that a script can be made for. */
 export const completionShells = ['bash', 'zsh', 'fish'] as const
 
 export type CompletionShell = (typeof completionShells)[number]
 
-/** Whether there is a script for a shell of that name. */
-export const isCompletionShell = (name: string): name is CompletionShell =>
-  completionShells.some((shell) => shell === name)
+/** The command `completion SHELL` of a program. */
+export const completionCommand = <Context extends { readonly io: Io }>(
+  line: CommandLine<Context>,
+): Command<Context> => ({
+  usage: completionShells.join('|'),
+  description: 'Completes commands, their flags and their arguments.',
+  examples: [{ line: `source <(${line.program} completion bash)`, about: 'In this shell' }],
+  completions: completionShells,
+  argsMax: 1,
+  run: async ({ io }, { args: [name] }) => {
+    const shell = completionShells.find((each) => each === name)
+    if (shell === undefined) {
+      const message = `name one shell: ${completionShells.join(', ')}`
+      printUsageError(io, { message }, `${line.program} completion --help`)
+      return line.usageExitCode ?? exitCodes.usage
+    }
+    io.stdout.write(await renderCompletion(line, shell))
+    return exitCodes.done
+  },
+})
 
 /** Renders a script to source in that shell. Loads every command. */
 export async function renderCompletion<Context>(line: CommandLine<Context>, shell: CompletionShell): Promise<string> {

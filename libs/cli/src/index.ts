@@ -14,7 +14,7 @@ export {
   type Example,
   type Invocation,
 } from './command.ts'
-export { completionShells, isCompletionShell, renderCompletion } from './completion.ts'
+export { completionCommand, completionShells, renderCompletion } from './completion.ts'
 export { type ConfirmationFlags, confirm, confirmationFlags, type Preview } from './confirm.ts'
 export { parseDuration, renderDuration } from './duration.ts'
 export { exitCodes, isInterruption } from './exit.ts'

@@ -5,7 +5,7 @@ import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import { printDone, printErrorLines, printStderr, printUsage, refusal } from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
 
 const addressHelp = 'ADDRESS is where other machines reach this one; name it if there are several.'
@@ -125,7 +125,8 @@ const rotateCa = defineFleetSubcommand('cluster', {
     if (!isDone) {
       const remedy =
         pending.length === 0 ? [] : ['Start these machines, or revoke them with "fleetctl machine revoke":']
-      throw refusal(
+      return printErrorLines(
+        context,
         'The rotation is not finished. It continues by itself; if you revoke a member meanwhile, run this command again.',
         ...remedy,
         ...pending.map(lineOf),

@@ -14,7 +14,15 @@ import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { joinLine } from '../print/join-line.ts'
-import { printDone, printList, printStderr, printUsage, refusal, unwrapOrThrow } from '../print/messages.ts'
+import {
+  printDone,
+  printErrorLines,
+  printList,
+  printStderr,
+  printUsage,
+  refusal,
+  unwrapOrThrow,
+} from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
 import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
 import { describeHomesOn } from '../shared/homes.ts'
@@ -64,7 +72,8 @@ async function revokeMachines(
   // After the wait, because a machine can get further grants until the store refuses it.
   const exposed = await describeExposedSecrets(context, { ids, names: namesOf(ids), hasMember: members.length > 0 })
   if (!isDone)
-    throw refusal(
+    return printErrorLines(
+      context,
       'The revocation is stored, but not confirmed yet. It continues by itself; see: fleetctl status',
       ...exposed,
     )

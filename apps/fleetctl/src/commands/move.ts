@@ -153,9 +153,13 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
         machine === undefined ? `Unit ${name} has no home now` : `Unit ${name} will start on ${cell(machine)}`,
       )
     case 'dropped':
-      throw refusal(`Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`)
+      return printErrorLines(
+        context,
+        `Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`,
+      )
     case 'timeout':
-      throw refusal(
+      return printErrorLines(
+        context,
         machine === undefined
           ? `Unit ${name} has not moved after ${flags.timeout} s; the request stays in effect`
           : `Unit ${name} has moved to ${cell(machine)}, but is not ready after ${flags.timeout} s`,

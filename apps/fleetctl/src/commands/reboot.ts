@@ -9,7 +9,7 @@ import {
   type Preview,
   printJson,
 } from '@cluster/cli'
-import { type FleetReboot } from '@cluster/fleet-api'
+import type { FleetReboot } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
   describeReboots,

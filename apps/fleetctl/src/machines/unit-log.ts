@@ -57,7 +57,7 @@ async function printSupervisorLog(
 }
 
 const apiLinesMax = 1000
-/** The pause between requests. fleetd holds each until there is a new line; an older one answers at once. */
+/** The pause between requests. fleetd holds each until there is a new line. */
 const pauseMs = 1000
 
 /** Prints the latest lines, and with `follow` waits for more. Returns false if fleetd has no log in this format. */
