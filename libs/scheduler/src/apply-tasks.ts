@@ -1,5 +1,7 @@
 /** Applies the engine's tasks to a cluster state, with the same preconditions as the writes to the store. */
-import type { ClusterState, EngineTask, Unit } from './model.ts'
+
+import type { ClusterState, Unit } from './model.ts'
+import type { EngineTask } from './rules/reason.ts'
 
 /**
  * Returns the state after the tasks. As with the engine's conditional writes, a unit is unscheduled only if it is still

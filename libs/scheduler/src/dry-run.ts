@@ -4,7 +4,8 @@ import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { MachineLoadChanges } from './indexes/machine-table.ts'
-import type { ClusterChange, EngineTask, Unit } from './model.ts'
+import type { ClusterChange, Unit } from './model.ts'
+import type { EngineTask } from './rules/reason.ts'
 
 /** The result of planning after a change. */
 export type ReplanResult = {

@@ -39,7 +39,6 @@ export type {
   ClusterChange,
   ClusterState,
   CurrentAgentUnit,
-  EngineTask,
   Machine,
   MachineTask,
   Placement,
@@ -77,7 +76,7 @@ export {
 export { type PlacementFacts, withConstraints } from './rules/constraints.ts'
 export type { MissingMetadata } from './rules/metadata.ts'
 export { planMachine } from './rules/plan-machine.ts'
-export { describeTaskReason, type TaskReason } from './rules/reason.ts'
+export { describeTaskReason, type EngineTask, type TaskReason } from './rules/reason.ts'
 export type { Shortage } from './rules/resources.ts'
 export type { Candidate, Filter, PlannerOptions, Score } from './rules/rule.ts'
 export { computeTargetUnits, type LocalMachine, type MachineTargetUnits } from './rules/target-units.ts'

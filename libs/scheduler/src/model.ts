@@ -1,6 +1,5 @@
 /** The input and output types of the planners. They are plain values, which the caller builds from the registry. */
 import type { FleetRequirements } from '@cluster/unit-file'
-import type { TaskReason } from './rules/reason.ts'
 
 /** All valid target states. */
 export const targetStates = ['inactive', 'loaded', 'launched'] as const
@@ -125,14 +124,6 @@ export type ClusterState<UnitData = unknown, MachineData = unknown> = {
 
 /** A unit and the machine it is on. */
 export type Placement = { readonly unit: string; readonly machine: string }
-
-/** One change of placement that the engine writes to the registry, with the reason that it logs. */
-export type EngineTask = {
-  readonly kind: 'schedule' | 'unschedule'
-  readonly unit: string
-  readonly machine: string
-  readonly reason: TaskReason
-}
 
 /** The state that the agent has brought a unit to. systemd's own state may differ. */
 export type AgentUnitState = 'inactive' | 'loaded' | 'launched'

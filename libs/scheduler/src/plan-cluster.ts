@@ -1,10 +1,11 @@
 /** The engine's decision: which units to schedule and unschedule. Rules: docs/rules/fleet.md §5.4. */
 import { createClusterModel } from './indexes/cluster-model.ts'
-import type { ClusterState, EngineTask } from './model.ts'
+import type { ClusterState } from './model.ts'
 import { checkOptions } from './options.ts'
 import type { Policy } from './policy.ts'
 import { allRules } from './rules/all-rules.ts'
 import { planTasks } from './rules/decide.ts'
+import type { EngineTask } from './rules/reason.ts'
 import type { PlannerOptions } from './rules/rule.ts'
 
 /** The engine's tasks, and the placement that results from them. */

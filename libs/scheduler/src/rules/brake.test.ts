@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import type { EngineTask } from '../model.ts'
 import { planCluster } from '../plan-cluster.ts'
 import { defaultPolicy } from '../policy.ts'
 import { unitFromText } from '../unit-from.ts'
 import { applyRescheduleBrake, defaultBrakePolicy, type RescheduleBrakeHistory, renderBrakeReason } from './brake.ts'
+import type { EngineTask } from './reason.ts'
 
 const text = '[Service]\nExecStart=/bin/true\n'
 const machines = (...ids: readonly string[]) => ids.map((id) => ({ id, metadata: {} }))

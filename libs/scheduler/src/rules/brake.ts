@@ -3,7 +3,7 @@
  * and moving all their units overloads the rest. The brake holds these moves until an operator releases it or the
  * machines return. Pure: history and time are arguments.
  */
-import type { EngineTask } from '../model.ts'
+import type { EngineTask } from './reason.ts'
 
 /** The thresholds above which the engine stops moving units off lost machines. */
 export type RescheduleBrakePolicy = {

@@ -5,7 +5,7 @@
 
 import { compareUtf8 } from '@cluster/prelude/internal'
 import { applyTasks } from '../apply-tasks.ts'
-import type { Amounts, ClusterState, EngineTask, Machine, Unit } from '../model.ts'
+import type { Amounts, ClusterState, Machine, Unit } from '../model.ts'
 import { type CheckedOptions, checkOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
@@ -13,6 +13,7 @@ import { isConflict, isReplacing } from './conflict.ts'
 import { indexCompanions, runsWithBudget } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
+import type { EngineTask } from './reason.ts'
 import {
   amountOf,
   checkAmounts,

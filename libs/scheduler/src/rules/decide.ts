@@ -3,13 +3,13 @@
 import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
-import type { EngineTask } from '../model.ts'
 import { runSync } from '../run-sync.ts'
 import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
 import { missingLabel, verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
+import type { EngineTask } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
 export const planTasks = (model: ClusterModel): readonly EngineTask[] => runSync(planTasksYielding(model))

@@ -1,7 +1,15 @@
-/** The reasons of the engine's tasks. Those that fleet has are worded exactly as it logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
+/** The engine's tasks and their reasons. Reasons that fleet has are worded exactly as it logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
 import { shortageText } from './resources.ts'
 import type { PlacementVerdict } from './verdict.ts'
+
+/** One change of placement that the engine writes to the registry, with the reason that it logs. */
+export type EngineTask = {
+  readonly kind: 'schedule' | 'unschedule'
+  readonly unit: string
+  readonly machine: string
+  readonly reason: TaskReason
+}
 
 /**
  * Why the engine schedules or unschedules a unit. `unable`: `unit` cannot stay on `machine`. `follows`: it moves with its
