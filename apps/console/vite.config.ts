@@ -36,9 +36,9 @@ export default defineConfig(({ mode }) => ({
     plugins: () => [licences.worker],
     rolldownOptions: {
       checks: { ineffectiveDynamicImport: false },
-      // The client loads these two on demand, but the first screen always needs them.
+      // The client loads the watch on demand, but the first screen always needs it.
       output: {
-        codeSplitting: { groups: [{ name: 'worker', test: /\/worker\.ts$|fleet-api\/src\/(watch|lazy-routes)\.ts$/ }] },
+        codeSplitting: { groups: [{ name: 'worker', test: /\/worker\.ts$|fleet-api\/src\/watch\.ts$/ }] },
       },
     },
   },

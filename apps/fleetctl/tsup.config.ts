@@ -33,7 +33,6 @@ export default defineConfig(
     ...commands,
     ...rarelyNeeded,
     lazyFiles.watch,
-    lazyFiles.lazyRoutes,
     lazyFiles.tls,
     lazyFiles.age,
     ...lazyFiles.pki,

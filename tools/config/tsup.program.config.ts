@@ -53,8 +53,6 @@ export const lazyFiles = {
   pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
   /** The watch of fleet's API, with the parser of server-sent events. */
   watch: '../../libs/fleet-api/src/watch.ts',
-  /** The routes of applications, events and administration. */
-  lazyRoutes: '../../libs/fleet-api/src/lazy-routes.ts',
   /** The age library, which encrypts backups and secrets. */
   age: '../../libs/trust/src/age.ts',
   /** TLS, with the code that reads certificates. */

@@ -31,18 +31,25 @@ export async function openFourClients({ machines, members, hasBrake }: Layout) {
     }))
   const cluster = await createTestCluster({
     config: { agentTtlSeconds: 10, engineIntervalMs: 4000, ...(!hasBrake && { brake: 'off' }) },
-    machines: Array.from({ length: machines }, (_, index) => ({
+    machines: Array.from({ length: machines + 1 }, (_, index) => ({
       hostName: `m${index}`,
-      metadata: { zone: `z${index % 2}`, disk: index === machines - 1 ? 'hdd' : 'ssd' },
+      metadata: { zone: index === machines ? 'z1' : `z${index % 2}`, disk: index === machines - 1 ? 'hdd' : 'ssd' },
+      capacity: { memory: 16 * 2 ** 30, cpu: 400 },
       ports: members === 0 ? {} : { remoteStore: { list } },
     })),
   })
   const { client, clock } = cluster
+  const newcomer = cluster.machine(machines)
+  await cluster.wait(newcomer.shutDown())
+  await clock.advance(2000)
+  await client.forgetMachine(newcomer.id)
   const world = worldAround(cluster)
   const crashing = new Set<string>()
 
   return {
     cluster,
+    /** A machine with `disk=ssd` and `zone=z1` that the cluster does not know until it is started. */
+    newcomer,
     files: world.files,
     /** These units crash every two seconds, wherever they run. */
     crashing,

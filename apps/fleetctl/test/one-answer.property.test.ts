@@ -67,12 +67,16 @@ async function askWhatIf({ api, sdk, fleetctl, view }: FourClients, question: Qu
   return ofApi
 }
 
-async function carryOut({ api, powerOff, powerOn, pass }: FourClients, { kind, args }: Question): Promise<void> {
+async function carryOut(
+  { api, powerOff, powerOn, newcomer, pass }: FourClients,
+  { kind, args }: Question,
+): Promise<void> {
   const [first = '', setting = ''] = args
   const [key = '', value = ''] = setting.split(/=(.*)/)
   const machineId = testMachineId(indexOf(first))
   if (kind === 'lose') await powerOff(args.map(indexOf))
   else if (kind === 'recover') await powerOn(indexOf(first))
+  else if (kind === 'add') await newcomer.start()
   else if (kind === 'drain') await api.cordon({ machineId, drain: true })
   else if (kind === 'uncordon') await api.uncordon(machineId)
   else if (kind === 'relabel') await api.changeMetadata([{ kind: 'set', machineId, key, value }])
@@ -104,7 +108,8 @@ async function checkWhatIf(clients: FourClients, kind: Question['kind'], ...args
   if (kind === 'recover') for (const unit of answer.placed) expected.set(unit, testMachineId(indexOf(args[0] ?? '')))
   for (const { unit, from, to, dependsOn } of answer.moves) {
     const place = actual.get(unit)
-    expected.set(unit, dependsOn !== undefined && place !== undefined && place !== from ? place : to)
+    const predicted = to.startsWith('new-machine') ? clients.newcomer.id : to
+    expected.set(unit, dependsOn !== undefined && place !== undefined && place !== from ? place : predicted)
   }
   // Spares come and go with the steps.
   const withoutSpares = (places: typeof actual) => Object.fromEntries([...places].filter(([unit]) => !isSpare(unit)))
@@ -160,6 +165,8 @@ const layouts = fc.record<Layout>({
   hasBrake: fc.constantFrom(true, true, false),
 })
 const rules = ['MachineMetadata=disk=ssd', 'Conflicts=web@*.service', 'Spread=zone']
+/** Each machine has 16G. */
+const needs = ['Memory=6G', 'Memory=12G', 'Memory=12G']
 const workloads = fc.record<Workload>({
   web: fc
     .tuple(
@@ -168,13 +175,21 @@ const workloads = fc.record<Workload>({
         ['MaxUnavailable=0', 'MaxSurge=1'],
         ['MaxUnavailable=1', 'MaxSurge=1'],
       ),
-      fc.subarray(rules),
+      fc.subarray([...rules, 'Memory=6G']),
     )
     .map((lines) => lines.flat()),
   hasSidecar: fc.boolean(),
   hasCrashLoop: fc.boolean(),
   plain: fc.array(
-    fc.constantFrom('', 'Sticky=yes', 'AtMostOne=true', 'MaxUnavailable=1', 'MachineMetadata=disk=hdd', ...rules),
+    fc.constantFrom(
+      '',
+      'Sticky=yes',
+      'AtMostOne=true',
+      'MaxUnavailable=1',
+      'MachineMetadata=disk=hdd',
+      ...rules,
+      ...needs,
+    ),
     { minLength: 2, maxLength: 5 },
   ),
 })
@@ -190,6 +205,7 @@ const changes = fc
       'edit',
       fc.tuple(fc.constant('u0'), fc.constantFrom('MachineMetadata=zone=z1', 'Conflicts=web@*.service')),
     ),
+    questionOf('add', fc.constant(['disk=ssd', 'zone=z1'])),
     questionOf('remove', fc.constant(['u1'])),
     questionOf('lose', fc.uniqueArray(machine, { minLength: 1, maxLength: 3 })),
   )
@@ -226,6 +242,21 @@ it.each([
   const { moves, held } = await checkWhatIf(clients, 'lose', 'm0', 'm2')
   expect(moves).toEqual([])
   expect(held[0]?.by).toEqual({ kind })
+})
+
+it('all clients know what a new machine or the removal of a group makes room for', async () => {
+  await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
+  const { api } = clients
+  await deploy(clients, { ...plainWorkload, web: ['Memory=6G'], plain: ['Memory=12G', 'Memory=12G'] })
+  for (const name of ['web@', 'w*', 'shop/', 'shop']) {
+    const answer = await askWhatIf(clients, { kind: 'remove', args: [name] })
+    expect(answer.placed, name).toHaveLength(2)
+    expect(await api.whatIf({ remove: [name] }), name).toEqual(answer)
+  }
+  for (const all of ['move web@', 'stop none/', 'stop web@;'.repeat(33)])
+    await expect(api.whatIf({ all }), all).rejects.toMatchObject({ answer: { status: 409 } })
+  expect((await api.whatIf({ add: [{ id: 'new' }] })).placed).toHaveLength(1)
+  expect((await checkWhatIf(clients, 'add', 'disk=ssd', 'zone=z1')).placed).toHaveLength(1)
 })
 
 it('a drain that another client calls off ends the wait of the SDK', async () => {

@@ -137,6 +137,14 @@ it('restart waits while another instance uses up the budget; a single restart an
   expect([(await run(world, `restart ${instances}`)).exit, seen.starts[0]?.id]).toEqual([0, second])
 })
 
+it('restart of two instances leaves the running one alone while the machine of the other is lost', async () => {
+  const { world, seen } = await threeCopies('web@.service', 'MaxUnavailable=1', 'Conflicts=web@*.service')
+  await world.cluster.powerOff(second)
+  await advance(world, 40_000)
+  expect(await run(world, 'restart --block-attempts 3 web@[12]')).toMatchObject({ exit: 1 })
+  expect(seen.starts).toEqual([])
+})
+
 it('start --replace waits while another instance uses up the budget, also with --no-block, but not with --force', async () => {
   const { world, versions } = await threeInstances('web@.service', 'MaxUnavailable=1')
   const { systemd } = world.cluster.machine(second)
@@ -148,6 +156,7 @@ it('start --replace waits while another instance uses up the budget, also with -
   const waited = await run(world, 'start --replace --block-attempts 1 web@1 web@3')
   expect(waited).toMatchObject({ exit: 1, stderr: expect.stringMatching(/waits: .*web@2.*\n.*--force/) })
   expect(versions()).toEqual(['v1', '', 'v1'])
+  expect((await run(world, 'why web@1')).stdout).toMatch(/requested replacement is not done yet.*web@2/s)
   expect(await run(world, 'start --replace --force web@1 web@3')).toMatchObject({ exit: 0 })
   expect(versions()).toEqual(['v2', '', 'v2'])
 })

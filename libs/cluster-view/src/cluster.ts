@@ -84,10 +84,10 @@ function deriveCluster(
   const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
   const unsortedUnitsOn = (machineId: string): readonly FleetUnit[] => placed().get(machineId) ?? []
   const mirror = once(() => {
-    const { homes, steps = { groups: [], requests: [] }, unanswered } = details
+    const { homes, steps, unanswered } = details
     const snapshot = toFleetSnapshot(facts().units, facts().knownMachines, facts().states, homes, steps)
     const store = details.store ?? (unanswered.length > 0 ? 'unknown' : undefined)
-    return toClusterMirror({ ...snapshot, knownMachines: machines }, { ...details, steps, store, nowMs: 0 }, plannerFor)
+    return toClusterMirror({ ...snapshot, knownMachines: machines }, { ...details, store, nowMs: 0 }, plannerFor)
   })
   const memoized = new Map<unknown, unknown>()
   const at = (nowMs: number): Cluster => ({

@@ -4,12 +4,7 @@
  */
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
-
-export type { EventFact, MoveCause } from './event-fact.ts'
-export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
-export type { ClusterName } from './name-routes.ts'
-
-import { decodeWarningHeader } from './warning.ts'
+import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 
 export type { TargetState } from '@cluster/scheduler'
 export type { UnitOption } from '@cluster/unit-file'
@@ -27,8 +22,12 @@ export {
   isFleetApiError,
   isTransientError,
 } from './errors.ts'
+export type { EventFact, MoveCause } from './event-fact.ts'
+export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
+export type { ClusterName } from './name-routes.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
+export type { FleetRebalancePlan } from './rebalance-routes.ts'
 export type { FleetReboot } from './reboot-routes.ts'
 export type {
   AgentUnitReport,
@@ -60,9 +59,6 @@ export type {
   UnitFailureReason,
   UnitStartResult,
 } from './schema.ts'
-
-import { errorCodeHeader } from './warning.ts'
-
 export type { FleetSecrets } from './secret-routes.ts'
 export {
   describeUnitStatus,
@@ -77,6 +73,7 @@ export {
   unitStatusOf,
 } from './unit-status.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
+export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'
 
 /** The options of `createFetchFleetClient`. `fetch` replaces the global one, for example to add headers. */
 export type FetchFleetClientOptions = FleetClientOptions & {
@@ -131,5 +128,3 @@ export function createFetchFleetClient({
     options,
   )
 }
-export type { FleetRebalancePlan } from './rebalance-routes.ts'
-export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'

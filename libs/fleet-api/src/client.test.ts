@@ -1,9 +1,9 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import { type RouteName, routes } from './all-routes.ts'
 import { createFleetClient } from './client.ts'
 import { catchUnsupportedRoute } from './errors.ts'
 import type { Route } from './route.ts'
+import { type RouteName, routes } from './routes.ts'
 import type { FleetRequest, FleetResponse } from './transport.ts'
 
 type Script = Readonly<Record<string, string | readonly [number, string]>>

@@ -5,13 +5,11 @@
 
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
-import type { Routes } from './all-routes.ts'
 import { FleetApiError, wrongServerHint } from './errors.ts'
-import type { lazyRoutes } from './lazy-routes.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
 import type { Route, RouteInput, RouteResponseBody } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
-import { eagerRoutes } from './routes.ts'
+import { type Routes, routes } from './routes.ts'
 import type { FleetCordon, FleetUnit, FleetUnitState, PutUnitResult } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
 import type { FleetEvent, WatchOptions } from './watch.ts'
@@ -111,7 +109,7 @@ export function createFleetClient(
     },
     putUnit: (name, change, signal) => putUnit(caller, name, change, signal),
     async setTargetState(name, targetState, signal) {
-      await caller.send(eagerRoutes.putUnit, { name, input: { name, targetState }, signal })
+      await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
     },
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
     // Avoids `GET state/NAME`: the original fleetd drops the connection if there is none (docs/rules/fleet.md trap 14).
@@ -134,65 +132,10 @@ export function createFleetClient(
     async *watch(options = {}) {
       const details = options.withDetails === true ? 'true' : undefined
       const open = (after: string, signal: AbortSignal) =>
-        caller.send(eagerRoutes.watch, { input: { after, details }, signal })
+        caller.send(routes.watch, { input: { after, details }, signal })
       yield* (await import('./watch.ts')).watchEvents({ ...options, endpoint, clock, open })
     },
   }
-}
-
-/** The compiler checks that these are the keys of `lazyRoutes`. */
-const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
-  listApplications: true,
-  getApplication: true,
-  commitApplication: true,
-  destroyApplication: true,
-  planApplication: true,
-  applicationHistory: true,
-  rollBackApplication: true,
-  promoteApplication: true,
-  scaleApplication: true,
-  whatIf: true,
-  scheduling: true,
-  planRebalance: true,
-  startRebalance: true,
-  cancelRebalance: true,
-  findMissingBlobs: true,
-  getBlob: true,
-  putBlob: true,
-  listSecrets: true,
-  grantHistory: true,
-  setSecret: true,
-  removeSecret: true,
-  createSecretKey: true,
-  recoverSecretKey: true,
-  rotateSecretKey: true,
-  listNames: true,
-  listReboots: true,
-  requestReboots: true,
-  requestReboot: true,
-  cancelReboot: true,
-  listEvents: true,
-  revokeMachine: true,
-  authority: true,
-  renewCertificates: true,
-  rotateAuthority: true,
-  listJoinTokens: true,
-  createJoinToken: true,
-  cancelJoinToken: true,
-  backup: true,
-  saveBackup: true,
-  backupKey: true,
-  replaceBackupKey: true,
-  addStoreMember: true,
-  removeStoreMember: true,
-  whoami: true,
-  accessRules: true,
-  switchAccess: true,
-  putUser: true,
-  deleteUser: true,
-  createLoginCode: true,
-  listCredentials: true,
-  revokeCredential: true,
 }
 
 function routeMethods({ call }: RouteCaller): RouteMethods {
@@ -203,12 +146,7 @@ function routeMethods({ call }: RouteCaller): RouteMethods {
       const input = (route.body ?? route.query) === undefined ? undefined : args.shift()
       return call(route, { name, input, signal: args[0] as AbortSignal | undefined })
     }
-  const methods = Object.entries<Route>(eagerRoutes).map(([name, route]) => [name, methodOf(route)])
-  const lazyMethods = Object.keys(lazyRouteNames).map((name) => [
-    name,
-    async (...args: unknown[]) =>
-      methodOf((await import('./lazy-routes.ts')).lazyRoutes[name as keyof typeof lazyRoutes])(...args),
-  ])
+  const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
   // The cast is safe: `methodOf` builds for each route the method that the type `RouteMethods` describes.
-  return Object.fromEntries([...methods, ...lazyMethods]) as RouteMethods
+  return Object.fromEntries(methods) as RouteMethods
 }

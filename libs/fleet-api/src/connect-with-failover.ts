@@ -6,7 +6,7 @@ import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectFleetOptions, createHttpTransport } from './connect.ts'
 import { parseEndpoint } from './endpoint.ts'
 import { createFailoverTransport, noEndpointError } from './failover.ts'
-import { eagerRoutes } from './routes.ts'
+import { routes } from './routes.ts'
 
 /** The options of `connectWithFailover`: those of `connectFleet`, with several endpoints. */
 export type ConnectWithFailoverOptions = Omit<ConnectFleetOptions, 'endpoint' | 'shownAs'> & {
@@ -26,7 +26,7 @@ export function connectWithFailover(options: ConnectWithFailoverOptions): FleetC
   const transport = createFailoverTransport({
     endpoints: () => endpoints,
     send: (endpoint, request) => createHttpTransport(http, parseEndpoint(endpoint), options)(request),
-    probePath: eagerRoutes.health.path,
+    probePath: routes.health.path,
     explain: (failures) => noEndpointError(failures, failures[0]?.hint ?? 'check the addresses'),
     clock: systemClock,
     closed: closing.signal,

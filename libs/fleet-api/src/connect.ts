@@ -57,46 +57,25 @@ export function connectFleet(options: ConnectFleetOptions): FleetClient & AsyncD
 /** fleetd sends a keep-alive comment every 15 s; a stream that misses three of them is dead. */
 const streamIdleTimeoutMs = 45_000
 
-type Limits = {
-  readonly timeoutMs: number
-  readonly answerBytesMax: number
-  readonly authorization: string | undefined
-  readonly acceptsGzip: boolean
-}
-
 /** The transport to one daemon. */
 export function createHttpTransport(
   http: HttpClient,
   endpoint: FleetEndpoint,
   options: ConnectionOptions & Pick<ConnectFleetOptions, 'token' | 'login' | 'shownAs'>,
 ): FleetTransport {
-  const { timeoutMs = 10_000, answerBytesMax = 256 * 1024 * 1024, token, login, onRequestLog } = options
+  const { answerBytesMax = 256 * 1024 * 1024, token, login, onRequestLog } = options
   const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
   const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
   // Compression only costs time on a unix socket, unless that is the end of a tunnel.
   const acceptsGzip = endpoint.kind !== 'unix' || options.shownAs !== undefined
-  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization, acceptsGzip })
-  return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
-}
-
-const httpTransport =
-  (http: HttpClient, endpoint: FleetEndpoint, { answerBytesMax, authorization, ...limits }: Limits): FleetTransport =>
-  async ({
-    method,
-    path,
-    headers: given = {},
-    body,
-    isStream = false,
-    isRaw = false,
-    timeoutMs: longerMs = 0,
-    signal,
-  }) => {
-    const timeoutMs = Math.max(limits.timeoutMs, longerMs)
+  const transport: FleetTransport = async (request) => {
+    const { method, path, body, isStream, isRaw, signal } = request
+    const timeoutMs = Math.max(options.timeoutMs ?? 10_000, request.timeoutMs ?? 0)
     // HTTP needs a host name even on a unix socket; this is the one that the original fleetctl sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
-    const headers = Object.entries(given)
+    const headers = Object.entries(request.headers ?? {})
     if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])
-    if (limits.acceptsGzip && !isRaw && method === 'GET') headers.push(['Accept-Encoding', 'gzip'])
+    if (acceptsGzip && !isRaw && method === 'GET') headers.push(['Accept-Encoding', 'gzip'])
     try {
       const answer = await http.fetch({
         url: `${base}${path}`,
@@ -131,6 +110,8 @@ const httpTransport =
       throw asApiError(error, endpoint, timeoutMs)
     }
   }
+  return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
+}
 
 function asApiError(error: unknown, endpoint: FleetEndpoint, timeoutMs: number): unknown {
   if (!(error instanceof HttpError)) return error

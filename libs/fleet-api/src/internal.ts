@@ -4,7 +4,6 @@
  * @packageDocumentation
  */
 
-export { type RouteName, type Routes, routes } from './all-routes.ts'
 export {
   fileEntries as fileEntriesSchema,
   revision as revisionSchema,
@@ -38,9 +37,11 @@ export {
   type RoutePermission,
   type RouteResponseBody,
 } from './route.ts'
+export { type RouteName, type Routes, routes } from './routes.ts'
 export { agentUnitReportSchema, toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
+export { isOneshot, isPlainOneshot } from './unit-status.ts'
 export { encodeWarningHeader, errorCodeHeader } from './warning.ts'
 export type { ServerEvent } from './watch-schema.ts'
 export { decode as decodeWire, encode as encodeWire } from './wire.ts'

@@ -1,8 +1,8 @@
 /** The OpenAPI 3.1 document, generated from the table of routes. */
 import type { JsonValue } from '@cluster/prelude'
 import type { ConversionConfig, JsonSchema } from '@valibot/to-json-schema'
-import { routes } from './all-routes.ts'
 import type { Route } from './route.ts'
+import { routes } from './routes.ts'
 import { agentUnitReportSchema, errorBody, machine, unit, unitOption, unitState } from './schema.ts'
 import type { Schema } from './wire.ts'
 

@@ -4,7 +4,7 @@ import type { TargetState } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import { FleetApiError, isFleetApiError } from './errors.ts'
 import type { RouteCaller } from './route-caller.ts'
-import { eagerRoutes } from './routes.ts'
+import { routes } from './routes.ts'
 import type { PutUnitResult } from './schema.ts'
 
 /** The whole content is given as `text` or as `options`. With neither, the content stays as it is. */
@@ -36,13 +36,13 @@ export async function putUnit(
   if (text !== undefined && options !== undefined) throw invalidChange(name, 'both "text" and "options"')
   if (text !== undefined) {
     const headers = conditionHeaders(onlyIf)
-    const reply = await caller.send(eagerRoutes.putUnitText, {
+    const reply = await caller.send(routes.putUnitText, {
       name,
       input: { text, targetState, isRolling, isForced },
       headers,
       signal,
     })
-    return reply.decode(eagerRoutes.putUnitText.reply, reply.body)
+    return reply.decode(routes.putUnitText.reply, reply.body)
   }
   try {
     return await putOptions(caller, name, { options, targetState, onlyIf, isRolling, isForced }, signal)
@@ -68,8 +68,8 @@ async function putOptions(
   // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
   const headers = { Prefer: 'return=representation', ...conditionHeaders(onlyIf) }
   const input = { ...change, name }
-  const { status, body, warnings, decode } = await send(eagerRoutes.putUnit, { name, input, headers, signal })
-  const outcome = status === 200 ? decode(eagerRoutes.putUnit.reply, body) : undefined
+  const { status, body, warnings, decode } = await send(routes.putUnit, { name, input, headers, signal })
+  const outcome = status === 200 ? decode(routes.putUnit.reply, body) : undefined
   return outcome ?? { kind: status === 201 ? 'created' : 'updated', warnings }
 }
 
@@ -84,8 +84,8 @@ async function templateOptions(
 ): Promise<readonly UnitOption[] | undefined> {
   const name = instance.replace(/@.+(\.[^.]+)$/, '@$1')
   if (name === instance) return undefined
-  const { status, body, decode } = await send(eagerRoutes.getUnit, { name, signal })
-  return status === 200 ? decode(eagerRoutes.getUnit.reply, body).options : undefined
+  const { status, body, decode } = await send(routes.getUnit, { name, signal })
+  return status === 200 ? decode(routes.getUnit.reply, body).options : undefined
 }
 
 const invalidChange = (name: string, problem: string): FleetApiError =>

@@ -1,12 +1,11 @@
 /** The routes of `fleetctl rebalance`. `GET steps` shows its progress: its requests and steps have the cause `rebalance`. */
 import * as v from 'valibot'
-import { limitedString } from './request-limits.ts'
+import { limitedString, wholeNumber } from './request-limits.ts'
 import { route } from './route.ts'
 import { amounts, machineIdSchema } from './schema.ts'
 import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
 
 const movesMax = 1000
-const invalidMaxMoves = `"maxMoves" is a whole number from 1 to ${movesMax}`
 
 const move = wireObject({
   unit: limitedString(),
@@ -37,14 +36,7 @@ export const rebalanceRoutes = {
     summary: 'The moves that would even out the load; changes nothing',
     isIdempotent: true,
     timeoutMs: 120_000,
-    body: wireObject({
-      maxMoves: v.pipe(
-        v.number(invalidMaxMoves),
-        v.integer(invalidMaxMoves),
-        v.minValue(1, invalidMaxMoves),
-        v.maxValue(movesMax, invalidMaxMoves),
-      ),
-    }),
+    body: wireObject({ maxMoves: wholeNumber('maxMoves', movesMax) }),
     reply: plan,
   }),
   /** Status 409 if a rebalance is under way, or if a unit may no longer move. */

@@ -1,10 +1,10 @@
-/** The routes of coordinated reboots, an extension of fleet's API; see `lazy-routes.ts`. */
+/** The routes of coordinated reboots, an extension of fleet's API. */
 import * as v from 'valibot'
 import { limitedArray } from './request-limits.ts'
 import { route } from './route.ts'
-import { queryFlag } from './routes.ts'
-import { machineIdSchema, optionalString, rebootFields, stringArray } from './schema.ts'
+import { isForced, machineIdSchema, optionalString, rebootFields, stringArray } from './schema.ts'
 import {
+  booleanParameter,
   type DecodedValue,
   isDryRun,
   singleFieldObject,
@@ -22,10 +22,7 @@ const reboot = wireObject({
 /** Extension: a machine that wants a reboot, or holds a reboot slot. */
 export type FleetReboot = DecodedValue<typeof reboot>
 
-const options = {
-  isForced: withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count'),
-  isDryRun,
-}
+const options = { isForced, isDryRun }
 
 const accepted = wireObject({
   warnings: withOpenApiDescription('What is unavailable during these reboots, a sentence each', stringArray),
@@ -53,6 +50,6 @@ export const rebootRoutes = {
     summary: 'Take a machine out of the queue, and free its reboot slot; refused while the machine is going down',
     isIdempotent: true,
     name: machineIdSchema(),
-    query: wireObject({ isForced: withWireName('force', queryFlag, 'true: also while the machine is going down') }),
+    query: wireObject({ isForced: booleanParameter('force', 'true: also while the machine is going down') }),
   }),
 }

@@ -1,7 +1,7 @@
 import * as v from 'valibot'
 import { expect, it } from 'vitest'
-import { routes } from './all-routes.ts'
 import type { Route } from './route.ts'
+import { routes } from './routes.ts'
 import { decode } from './wire.ts'
 
 type Shape = {

@@ -21,3 +21,9 @@ export const unitOptionsMax = 512 * 1024
 
 /** The most operations in one `PATCH machines`. */
 export const metadataChangesMax = 10_000
+
+/** A count from 1 to `max`. `name` is that of its field, for the error. */
+export function wholeNumber(name: string, max: number) {
+  const invalid = `"${name}" is a whole number from 1 to ${max}`
+  return v.pipe(v.number(invalid), v.integer(invalid), v.minValue(1, invalid), v.maxValue(max, invalid))
+}

@@ -4,10 +4,19 @@
  * `@cluster/fleet`. A 405 reply lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
 import * as v from 'valibot'
+import { adminRoutes } from './admin-routes.ts'
+import { applicationRoutes } from './application-routes.ts'
+import { eventList, eventQuery } from './event-log-schema.ts'
+import { nameRoutes } from './name-routes.ts'
+import { rebalanceRoutes } from './rebalance-routes.ts'
+import { rebootRoutes } from './reboot-routes.ts'
 import { limitedArray, limitedString, metadataChangesMax, unitOptionsMax, unitText } from './request-limits.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
+import { secretRoutes } from './secret-routes.ts'
+import { whatIfRoutes } from './what-if-routes.ts'
 import {
+  booleanParameter,
   dryRunParameter,
   singleFieldObject,
   wireObject,
@@ -107,19 +116,10 @@ const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds
 const logNumber = (pattern: RegExp) =>
   withWireConversion(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
 
-/** `true` or `false` in a query. */
-export const queryFlag = v.optional(
-  withWireConversion(
-    v.picklist(['true', 'false'], 'expect true or false as the value of a flag'),
-    (text) => text === 'true',
-    (isSet) => (isSet ? 'true' : 'false'),
-  ),
-)
-
 const invalidDrain = 'expect an object with true or false under "drain"'
 
-/** The routes that a client has from its start. `lazy-routes.ts` has the others. */
-export const eagerRoutes = {
+/** All routes, by the name of their client method. */
+export const routes = {
   ...originalRoutes,
   /** The health check. The client throws `fleet-api/unavailable` while the daemon is not ready to serve requests. */
   health: route('ANY', '/health', 'none', {
@@ -149,7 +149,9 @@ export const eagerRoutes = {
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',
-    query: wireObject({ allRules: withWireName('all', queryFlag, 'true: all rules that fail, not only the first') }),
+    query: wireObject({
+      allRules: booleanParameter('all', 'true: all rules that fail, not only the first'),
+    }),
     reply: schema.placementExplanationSchema,
     outcomes: { 404: 'no-such-unit' },
   }),
@@ -196,7 +198,7 @@ export const eagerRoutes = {
         v.optional(schema.machineIdSchema()),
         'From this machine, also when the unit has left it',
       ),
-      follow: withOpenApiDescription('true: if there is no line after "after", wait up to 20 s for one', queryFlag),
+      follow: booleanParameter('follow', 'true: if there is no line after "after", wait up to 20 s for one'),
     }),
     timeoutMs: 30_000,
     reply: schema.unitLog,
@@ -233,13 +235,7 @@ export const eagerRoutes = {
     summary: 'Place no new units on a machine; with drain, move its units away',
     isIdempotent: true,
     name: schema.machineIdSchema(),
-    body: wireObject(
-      {
-        drain: v.optional(v.boolean(invalidDrain)),
-        isForced: withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count'),
-      },
-      invalidDrain,
-    ),
+    body: wireObject({ drain: v.optional(v.boolean(invalidDrain)), isForced: schema.isForced }, invalidDrain),
   }),
   /** Removes a cordon and ends a drain. Succeeds if there was none. */
   uncordon: route('DELETE', '/fleet/v1/cordons/{name}', 'manage-machine', {
@@ -301,4 +297,21 @@ export const eagerRoutes = {
     isIdempotent: true,
     name: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'the hash of a token has 64 hex digits')),
   }),
+  ...applicationRoutes,
+  ...rebalanceRoutes,
+  ...nameRoutes,
+  ...secretRoutes,
+  ...rebootRoutes,
+  ...whatIfRoutes,
+  /** The event log. With `after`, the reply may take five seconds. */
+  listEvents: route('GET', '/fleet/v1/events', 'read', {
+    summary: 'What happened to units, applications and machines, and why',
+    query: eventQuery,
+    timeoutMs: 20_000,
+    reply: eventList,
+  }),
+  ...adminRoutes,
 }
+
+export type Routes = typeof routes
+export type RouteName = keyof Routes

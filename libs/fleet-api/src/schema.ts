@@ -25,6 +25,11 @@ import {
 /** A string field that decodes to `''` when it is absent from the JSON. */
 const stringOrEmpty = v.optional(v.string(), '')
 
+const optionalBoolean = v.optional(v.boolean())
+
+const optionalTime = (description: string) =>
+  withOpenApiDescription(`${description}, in milliseconds since the Unix epoch`, v.optional(v.number()))
+
 const identity = <Value>(value: Value): Value => value
 const unlessEmpty = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
 
@@ -71,20 +76,17 @@ export const unit = wireObject({
   machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
-  waitingSinceMs: withOpenApiDescription(
-    'Extension, only in a watch with details: since when it has had no machine that is up, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
+  waitingSinceMs: optionalTime('Extension, only in a watch with details: since when it has had no machine that is up'),
 })
 
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
 export type FleetUnit = DecodedValue<typeof unit>
 
-const isForced = withWireName('force', v.optional(v.boolean()), 'Instances that are unavailable already do not count')
+export const isForced = withWireName('force', optionalBoolean, 'Instances that are unavailable already do not count')
 
 /** Extension: how a running unit gets a new text. */
 export const replacementFields = {
-  isRolling: withWireName('rolling', v.optional(v.boolean()), 'Replace it in steps even without MaxUnavailable='),
+  isRolling: withWireName('rolling', optionalBoolean, 'Replace it in steps even without MaxUnavailable='),
   isForced,
 }
 
@@ -154,7 +156,7 @@ export const agentUnitReportSchema = wireObject({
   ),
   hasEnded: withOpenApiDescription(
     'The unit exited by itself. It does not run again when it moves, only when it is started',
-    withWireConversion(v.optional(v.boolean()), (hasEnded) => hasEnded || undefined, identity),
+    withWireConversion(optionalBoolean, (hasEnded) => hasEnded || undefined, identity),
   ),
   health: withOpenApiDescription(
     'Present in every state of a unit that has a health check. text: why the last check failed',
@@ -199,10 +201,7 @@ export const agentUnitReportSchema = wireObject({
     'The result of the latest start; absent if none has begun, or after a stop',
     v.optional(unitStart),
   ),
-  startedAtMs: withOpenApiDescription(
-    'When this run became active, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
+  startedAtMs: optionalTime('When this run became active'),
   timer: withOpenApiDescription(
     'Of a timer: when it last elapsed and when it will next, in milliseconds since the Unix epoch',
     v.optional(wireObject({ lastTriggerMs: v.optional(v.number()), nextElapseMs: v.optional(v.number()) })),
@@ -238,10 +237,7 @@ export const unitState = wireObject({
   name: v.string(),
   // A report in a newer daemon's format must not make the whole list unreadable.
   report: v.fallback(v.optional(agentUnitReportSchema), undefined),
-  sinceMs: withOpenApiDescription(
-    'Extension, only in a watch with details: since when it has been running, or not, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
+  sinceMs: optionalTime('Extension, only in a watch with details: since when it has been running, or not'),
   activeState: withWireName('systemdActiveState', stringOrEmpty),
   loadState: withWireName('systemdLoadState', stringOrEmpty),
   subState: withWireName('systemdSubState', stringOrEmpty),
@@ -287,13 +283,10 @@ export const rebootFields = {
   ),
   source: withOpenApiDescription('operator, reboot-required or fleetlock', optionalString),
   user: optionalString,
-  isForced: withWireName('force', v.optional(v.boolean())),
+  isForced: withWireName('force', optionalBoolean),
   requestedAtMs: v.number(),
-  slotSinceMs: withOpenApiDescription(
-    'When it got its slot, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
-  isOverdue: withWireName('overdue', v.optional(v.boolean()), 'It has held its slot for 30 minutes'),
+  slotSinceMs: optionalTime('When it got its slot'),
+  isOverdue: withWireName('overdue', optionalBoolean, 'It has held its slot for 30 minutes'),
   windowOpensAtMs: withOpenApiDescription('Present while its reboot_window is closed', v.optional(v.number())),
   waitsFor: withOpenApiDescription('Why the next state has not begun', v.optional(withMessage(waitSchema))),
   problem: withOpenApiDescription('Why its fleetd could not reboot it', optionalString),
@@ -311,17 +304,11 @@ export const knownMachine = wireObject({
     'Of a machine that is up: memory in bytes, cpu in hundredths of a core, and other amounts',
     v.optional(amounts),
   ),
-  cordonedAtMs: withOpenApiDescription(
-    'When it was cordoned, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
+  cordonedAtMs: optionalTime('When it was cordoned'),
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
-  downSinceMs: withOpenApiDescription(
-    'When it was found missing, in milliseconds since the Unix epoch',
-    v.optional(v.number()),
-  ),
+  downSinceMs: optionalTime('When it was found missing'),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
-  isEngineDisabled: withWireName('engineDisabled', v.optional(v.boolean()), 'A member with disable_engine'),
+  isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   reportedIp: withWireName(
     'reportedIP',
@@ -386,11 +373,7 @@ export const stepRequest = wireObject(
     to: withOpenApiDescription('move: the ID of the new machine; absent: any that fits', v.optional(machineIdSchema())),
     isDryRun,
     isForced,
-    leavesData: withWireName(
-      'leaveData',
-      v.optional(v.boolean()),
-      "move: go ahead although the unit's data stays behind",
-    ),
+    leavesData: withWireName('leaveData', optionalBoolean, "move: go ahead although the unit's data stays behind"),
   },
   invalidStepRequest,
 )
@@ -504,7 +487,6 @@ export const engineLeader = wireObject({
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
 export type FleetEngineLeader = DecodedValue<typeof engineLeader>
 
-const optionalBoolean = v.optional(v.boolean())
 export const machineRole = v.picklist(['member', 'agent'], 'a role is member or agent')
 
 export const machineCertificate = wireObject({
@@ -608,11 +590,7 @@ const storeMember = wireObject({
 export type FleetStoreMember = DecodedValue<typeof storeMember>
 
 export const storeMembership = wireObject({
-  isExternal: withWireName(
-    'external',
-    v.optional(v.boolean()),
-    'The store is an etcd or kvd that fleetd cannot change',
-  ),
+  isExternal: withWireName('external', optionalBoolean, 'The store is an etcd or kvd that fleetd cannot change'),
   mayFail: withOpenApiDescription(
     'How many more members may fail before quorum is lost; negative without quorum',
     v.number(),

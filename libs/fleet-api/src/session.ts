@@ -11,7 +11,7 @@ import { parseEndpoint } from './endpoint.ts'
 import { FleetApiError } from './errors.ts'
 import { createFailoverTransport, describeFailures, type FailoverOptions, noEndpointError } from './failover.ts'
 import { createRouteCaller } from './route-caller.ts'
-import { eagerRoutes } from './routes.ts'
+import { routes } from './routes.ts'
 import type { FleetClusterInfo } from './schema.ts'
 
 /** All that a client keeps of a login. `token` is a secret. The member that answered last is the first of `members`. */
@@ -51,15 +51,14 @@ export function connectSession(options: ConnectSessionOptions): FleetClient & As
     const { token } = session
     const response = await createHttpTransport(http, parseEndpoint(endpoint), { ...options, token })(request)
     // The rate limit of failed logins never applies to a valid token.
-    if (response.status === 401 || (response.status === 429 && request.path === eagerRoutes.clusterInfo.path))
-      throw ended()
+    if (response.status === 401 || (response.status === 429 && request.path === routes.clusterInfo.path)) throw ended()
     return response
   }
 
   const onHealthy: FailoverOptions['onHealthy'] = async (endpoint, reply) => {
     if (reply.status !== 200) return
     const caller = createRouteCaller(endpoint, async () => reply, undefined)
-    const info = (await caller.send(eagerRoutes.clusterInfo, {})).decode(eagerRoutes.clusterInfo.reply, reply.body)
+    const info = (await caller.send(routes.clusterInfo, {})).decode(routes.clusterInfo.reply, reply.body)
     const update = (held: FleetSession): FleetSession => applyClusterInfo(held, info, endpoint)
     const before = session
     session = update(before)
@@ -84,7 +83,7 @@ export function connectSession(options: ConnectSessionOptions): FleetClient & As
   }
 
   const closing = new AbortController()
-  const failover = { endpoints, send, onHealthy, explain, probePath: eagerRoutes.clusterInfo.path }
+  const failover = { endpoints, send, onHealthy, explain, probePath: routes.clusterInfo.path }
   const transport = createFailoverTransport({ ...failover, clock: systemClock, closed: closing.signal })
   return {
     ...createFleetClient(endpoints().join(), transport, { onWarning, clock }),

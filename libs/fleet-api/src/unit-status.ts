@@ -180,9 +180,10 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
 const serviceSetting = ({ options }: NonNullable<Unit>, key: string): string =>
   options.findLast(({ section, name }) => section === 'Service' && name === key)?.value ?? ''
 
-const isOneshot = (unit: NonNullable<Unit>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
+export const isOneshot = (unit: NonNullable<Unit>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
 
-const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>
+/** Whether a unit is a job: a oneshot that is inactive after its run. */
+export const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>
   isOneshot(unit) && parseBoolean(serviceSetting(unit, 'RemainAfterExit')) !== true
 
 function endOf({ activeState, loadState, report = {} }: State): UnitStatus['endedBy'] {

@@ -31,7 +31,7 @@ const whatIfQuestion = v.union(
   [
     v.strictObject({ drain: withOpenApiDescription('IDs of machines', whatIfNames) }),
     v.strictObject({ lose: withOpenApiDescription('IDs of machines', whatIfNames) }),
-    v.strictObject({ remove: withOpenApiDescription('Names of units', whatIfNames) }),
+    v.strictObject({ remove: withOpenApiDescription('Units, templates, patterns or applications', whatIfNames) }),
     v.strictObject({ all: withOpenApiDescription('As for "fleetctl what-if all"', limitedString()) }),
     v.strictObject({
       add: withOpenApiDescription(

@@ -3,8 +3,7 @@
  * value: it renames fields to their wire names, keeps the declared order, and omits an empty field that has a default
  * (Go's `omitempty`). Source: docs/rules/fleet.md §8 "Entities".
  */
-import type { JsonValue } from '@cluster/prelude'
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, type JsonValue, ok, type Result } from '@cluster/prelude'
 import * as v from 'valibot'
 
 /** A schema that decodes JSON to `Value`. */

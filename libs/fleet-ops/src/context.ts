@@ -1,5 +1,5 @@
 /** The first argument of every operation that talks to a cluster. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type FleetClient } from '@cluster/fleet-api/browser'
 import { type Clock, isClusterError } from '@cluster/prelude'
 
 /** The first argument of every operation: the client to use, and the signal that cancels it. */
@@ -15,9 +15,13 @@ export type OpsContext = {
 export const isAborted = (error: unknown): boolean =>
   isClusterError(error, 'fleet-api/aborted') || (error instanceof Error && error.name === 'AbortError')
 
-/** Awaits a list, or returns `[]` if the request fails. Use it only to enrich messages, never to make a decision. */
-export const emptyOnError = <Item>(request: Promise<readonly Item[]>): Promise<readonly Item[]> =>
-  request.catch((error: unknown) => {
-    if (isAborted(error)) throw error
-    return []
-  })
+/** Awaits a request, or returns `undefined` if it fails. Use it only to enrich messages, never to make a decision. */
+export const unlessFailed = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
+  request.catch((error: unknown) => (isAborted(error) ? Promise.reject(error) : undefined))
+
+/** As `unlessFailed`, for a list. */
+export const emptyOnError = async <Item>(request: Promise<readonly Item[]>) => (await unlessFailed(request)) ?? []
+
+/** Awaits a request, or returns `undefined` if the daemon lacks its route. */
+export const ifSupported = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
+  catchUnsupportedRoute(request).then((answer) => (answer === 'unsupported' ? undefined : answer))

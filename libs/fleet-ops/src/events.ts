@@ -1,7 +1,7 @@
 /** The events that operations on units yield. `unit` is always the unit's name. */
 import type { FleetSteps, FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
-import type { FleetSnapshot } from './cluster/read-snapshot.ts'
+import type { FleetSnapshot } from './cluster/cluster-snapshot.ts'
 import type { PlacementDiagnosis } from './explain/why.ts'
 import type { UnitSource } from './files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './units/submission.ts'

@@ -2,7 +2,7 @@
 import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { describe, expect, it } from 'vitest'
 import { mirrorOf } from '../test/mirror-of.ts'
-import { toClusterSnapshot } from './cluster/cluster-snapshot.ts'
+import { toFleetSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './effects/drain.ts'
 import { explainStoredUnit, predictUnitPlacement } from './explain/why.ts'
 import type { FileReadResult } from './files/unit-argument.ts'
@@ -44,7 +44,7 @@ describe('results do not depend on the wording of messages', () => {
 
   it('the deciding line is found however fleetd words its reason', () => {
     const source = { file: 'units/db.service', text: '# ours\n[X-Fleet]\nMachineMetadata=disk=ssd\n' }
-    const { reasons, remedies } = explainStoredUnit(told, db, toClusterSnapshot([db], machines), source)
+    const { reasons, remedies } = explainStoredUnit(told, db, mirrorOf([db], machines), source)
     expect(reasons.map(({ machineId, line }) => [machineId, line])).toEqual([
       ['m2', { file: 'units/db.service', line: 3, text: 'MachineMetadata=disk=ssd' }],
       ['m3', undefined],
@@ -97,7 +97,7 @@ describe('drain and what-if', () => {
         subState: 'running',
       },
     ]
-    const progress = (units: Parameters<typeof toClusterSnapshot>[0]) =>
+    const progress = (units: Parameters<typeof toFleetSnapshot>[0]) =>
       drainProgress(mirrorOf(units, machines, {}, states), new Set(['m1']), ['web.service', 'db.service'])
     expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], sticky: [], stopping: [] })
     expect(progress([db, { ...web, machineId: undefined }])).toMatchObject({ leaving: ['web.service'] })
@@ -140,12 +140,12 @@ describe('drain and what-if', () => {
     const socket = { name: 'db.socket', options: [], targetState: 'launched', machineId: 'm1' }
     const file = { ...socket, machineId: undefined }
     const source = { file: 'db.socket', text: '[Socket]\nListenStream=1\n' }
-    const why = predictUnitPlacement('db.socket', [], toClusterSnapshot([db], machines), source)
+    const why = predictUnitPlacement('db.socket', [], mirrorOf([db], machines), source)
     expect(why.reasons.map(({ machineId, fits, rule }) => [machineId, fits, rule])).toEqual([
       ['m1', true, 'fits'],
       ['m2', false, 'peer-missing'],
     ])
-    const movesFor = (units: Parameters<typeof toClusterSnapshot>[0], kind: 'add' | 'remove') => {
+    const movesFor = (units: Parameters<typeof toFleetSnapshot>[0], kind: 'add' | 'remove') => {
       const snapshot = mirrorOf(units, machines)
       const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=disk=hdd\n'
       const files = { files: new Map([['db.service', { kind: 'text', text } as const]]), dropIns: new Map() }

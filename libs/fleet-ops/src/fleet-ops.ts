@@ -4,7 +4,6 @@ import {
   type ApplicationStatus,
   catchUnsupportedRoute,
   type FleetClient,
-  type FleetUnit,
   type FleetUnitState,
 } from '@cluster/fleet-api/browser'
 import type { Clock } from '@cluster/prelude'
@@ -13,11 +12,11 @@ import { hashOptions } from '@cluster/unit-file'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ApplicationFiles } from './applications/apply.ts'
 import type { CommitOptions } from './applications/commit-revision.ts'
-import type { ApplicationEvent } from './applications/watch-application.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, drain } from './cluster/drain.ts'
 import type { OpsContext } from './context.ts'
 import type { DrainResult } from './effects/drain.ts'
+import type { ApplicationEvent } from './effects/rollout.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import { explainUnit, type UnitExplanation } from './explain/explain-unit.ts'
@@ -41,7 +40,7 @@ import { stopUnits } from './units/stop.ts'
 import { submitUnits } from './units/submit.ts'
 import { runOperation } from './wait/poll.ts'
 import { pollUnits } from './wait/poll-units.ts'
-import { isActiveOrChanging, type UnitWithStates } from './wait/unit-status.ts'
+import { isStopped, type UnitWithStates } from './wait/unit-status.ts'
 import { waitForStart } from './wait/wait-for-start.ts'
 
 /** Any event of an operation on units or machines. */
@@ -152,8 +151,8 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
       if (result.isCalledOff) throw new FleetOpsError('fleet-ops/refused', 'another client has called the drain off')
       if (result.isOver || result.isBlocked) return result
-      const units = [...result.leaving, ...result.stopping].join(', ')
-      throw new FleetOpsError('fleet-ops/timeout', `${units} did not leave in time`, { hint: 'the drain continues' })
+      const units = [...result.leaving, ...result.stopping, ...result.starting].join(', ')
+      throw new FleetOpsError('fleet-ops/timeout', `${units} did not move in time`, { hint: 'the drain continues' })
     },
     status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
     async why(typed, options) {
@@ -208,12 +207,6 @@ async function findAwaitedUnits({ context, name }: Call, condition: WaitConditio
   return (condition === 'running' ? toRun : resolved.units).map((unit) => unit.name)
 }
 
-async function getUnit({ context: { fleet, signal }, name }: Call): Promise<FleetUnit> {
-  const unit = await fleet.getUnit(name, signal)
-  if (unit === undefined) throw notFoundError(name)
-  return unit
-}
-
 function submitText({ context, name }: Call, verb: 'submit' | 'start', text: string | undefined) {
   if (text !== undefined && (isGlobPattern(name) || name.includes('/')))
     throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
@@ -248,7 +241,8 @@ async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<F
   const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })
   if (late !== undefined) throw timeoutError(late, 'meet the condition')
   if (condition !== 'running') return true
-  const unit = await getUnit(call)
+  const unit = await context.fleet.getUnit(name, context.signal)
+  if (unit === undefined) throw notFoundError(name)
   const { options } = unit
   const source = storedUnitSource(unit)
   const starting = { name, options, isGlobal: isGlobalUnit(name, options), source, statesBefore: [] }
@@ -258,5 +252,5 @@ async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<F
 
 const preconditions = {
   running: ({ unit }: UnitWithStates) => unit?.targetState === 'launched',
-  stopped: ({ unit, states }: UnitWithStates) => unit?.currentState !== 'launched' && !states.some(isActiveOrChanging),
+  stopped: isStopped,
 }

@@ -7,26 +7,17 @@
 
 export type { ApplicationFiles } from './applications/apply.ts'
 export { type CommitOptions, commitRevision, type RevisionContent } from './applications/commit-revision.ts'
-export {
-  type ApplicationEvent,
-  type ApplicationGoal,
-  type ApplicationOutcome,
-  watchApplication,
-} from './applications/watch-application.ts'
+export { watchApplication } from './applications/watch-application.ts'
 export { watchClusterChanges } from './cluster/changes.ts'
-export {
-  type ClusterSnapshot,
-  type ListedMachine,
-  type ListedUnitState,
-  toClusterSnapshot,
-} from './cluster/cluster-snapshot.ts'
+export { type FleetSnapshot, toFleetSnapshot } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
 export { followEvents } from './cluster/follow-events.ts'
 export type { MachineDetails, MachinesById } from './cluster/machine-label.ts'
-export { type FleetSnapshot, readSnapshot, toFleetSnapshot } from './cluster/read-snapshot.ts'
+export { readSnapshot } from './cluster/read-snapshot.ts'
 export type { OpsContext } from './context.ts'
 export type { DrainProgress, DrainResult } from './effects/drain.ts'
 export type { MoveResult } from './effects/move.ts'
+export type { ApplicationEvent, ApplicationGoal, ApplicationOutcome } from './effects/rollout.ts'
 export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
 export type {
   MachineStartResult,
@@ -64,9 +55,8 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 export { assessCluster, type ClusterStatus } from './health/assess.ts'
 export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export type { ClusterProblem, ProblemKind } from './health/problem.ts'
-export { readUnitStatuses } from './health/read-unit-statuses.ts'
 export type { Remedy } from './health/remedy.ts'
-export { readClusterStatus } from './health/status.ts'
+export { readClusterStatus, readUnitStatuses } from './health/status.ts'
 export type { UnitHealth } from './health/unit-health.ts'
 export { type ClusterMirror, readMirror, type SchedulingFacts, toClusterMirror } from './mirror/cluster-mirror.ts'
 export { predict } from './predict/predict.ts'

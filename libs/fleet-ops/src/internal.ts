@@ -5,10 +5,9 @@
 
 export { countReady, haltedRemedy, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
-export { readSourceChange, type SourceChangeContent } from './applications/source-change.ts'
-export { createRolloutCheck, instancesOf, waitsForItself } from './applications/watch-application.ts'
+export { readSourceChange } from './applications/source-change.ts'
+export { waitsForItself } from './applications/watch-application.ts'
 export {
-  type AuthorityOutcome,
   type CertifiedMachines,
   findCertifiedMachines,
   readCertifiedMachines,
@@ -16,16 +15,10 @@ export {
   rotateAuthority,
   waitForRevocations,
 } from './cluster/certificates.ts'
-export {
-  type AccessCheckRequest,
-  accessVerbs,
-  areRolesEnforced,
-  checkAccess,
-  rolesOffText,
-} from './cluster/check-access.ts'
+export { accessVerbs, areRolesEnforced, checkAccess, rolesOffText } from './cluster/check-access.ts'
 export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
-export { findUnitOrMachine, type UnitOrMachine } from './cluster/find-unit-or-machine.ts'
+export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
 export { labelScenario, parseLabelChanges } from './cluster/label-changes.ts'
 export {
@@ -37,19 +30,14 @@ export {
   shortMachineId,
   withMachineLabels,
 } from './cluster/machine-label.ts'
-export { resolveSshTarget, type SshTarget, type SshTargetError } from './cluster/machine-target.ts'
+export { resolveSshTarget } from './cluster/machine-target.ts'
 export { readKnownMachines, readKnownMachinesOrNone, readMachines } from './cluster/read-snapshot.ts'
 export { defaultRebalanceMoves, followRebalance } from './cluster/rebalance.ts'
 export { stepWaitsOf } from './cluster/step-progress.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
-export {
-  type RebootEvent,
-  type RebootOutcome,
-  type RebootWaitOptions,
-  waitForReboots,
-} from './cluster/wait-for-reboots.ts'
+export { type RebootEvent, waitForReboots } from './cluster/wait-for-reboots.ts'
 export { checkHost } from './doctor/check-host.ts'
 export {
   checkNameServerStatus,
@@ -63,9 +51,15 @@ export { createDrainCheck, drainProgress } from './effects/drain.ts'
 export { createMoveCheck, isMoveUnderWay } from './effects/move.ts'
 export { judgeRebalanceMove, openRebalanceMoves, type RebalanceMoveOutcome } from './effects/rebalance.ts'
 export { judgeReboot } from './effects/reboot.ts'
+export { createRolloutCheck, instancesOf } from './effects/rollout.ts'
 export { failureEventToError } from './errors.ts'
 export { explainUnit } from './explain/explain-unit.ts'
-export { expandPlacementReasons, groupBy, groupPlacementReasons } from './explain/machine-reasons.ts'
+export {
+  describeReasonGroup,
+  expandPlacementReasons,
+  groupBy,
+  groupPlacementReasons,
+} from './explain/machine-reasons.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { isRebooting, rebootingMachineIds, waitForRebootText } from './explain/rebooting.ts'
 export {
@@ -87,7 +81,7 @@ export { describeRemedy, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
-export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
+export { type LogLocation, locateLogs } from './logs/locate-logs.ts'
 export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
 export { createSharedPlanner } from './mirror/shared-planner.ts'
 export { compareLosses, type LossSearch, type PredictedLoss, searchLosses } from './predict/loss-sets.ts'
@@ -100,17 +94,13 @@ export { resolveQuestionNames } from './predict/question-names.ts'
 export { parseQuestions, renderQuestions } from './predict/questions.ts'
 export { predictReboots } from './predict/reboots.ts'
 export { runCooperatively } from './predict/run-cooperatively.ts'
+export { newMachineChange } from './predict/scenario-changes.ts'
 export { renderWhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 export { compareNames, joinTruncated, pluralize, shellQuoted } from './text.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export { createLoadOnlyCheck } from './units/load-only.ts'
-export {
-  findSimilarUnitNames,
-  findUnitStates,
-  findUnits,
-  machinesWithUnit,
-} from './units/lookup.ts'
-export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
+export { findSimilarUnitNames, findUnitStates, findUnits, machinesWithUnit } from './units/lookup.ts'
+export { reloadUnits } from './units/reload.ts'
 export {
   requireApplicationName,
   requireNames,
@@ -122,11 +112,7 @@ export {
 export { compileName, parseName, resolveName, toUnitSelection, unknownNameText } from './units/resolve-names.ts'
 export { findTriggeringUnits } from './units/stop.ts'
 export { localFileDiffers } from './units/submission.ts'
-export {
-  submissionErrorLines,
-  submissionErrorText,
-  submissionNoticeText,
-} from './units/submission-text.ts'
+export { submissionErrorLines, submissionErrorText, submissionNoticeText } from './units/submission-text.ts'
 export { targetStateByVerb } from './units/submit.ts'
 export { suggestArgumentFix } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'

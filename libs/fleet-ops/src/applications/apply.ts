@@ -3,11 +3,12 @@ import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/brow
 import { assert } from '@cluster/prelude/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
+import type { ApplicationEvent } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
 import { runOperation } from '../wait/poll.ts'
 import { type CommitOptions, commitRevision } from './commit-revision.ts'
 import { readRevisionFacts } from './revision-facts.ts'
-import { type ApplicationEvent, watchApplication } from './watch-application.ts'
+import { watchApplication } from './watch-application.ts'
 
 /** The contents of an application's directory by relative path: unit files, Quadlet files and plain files. */
 export type ApplicationFiles = Readonly<Record<string, string | Uint8Array>>

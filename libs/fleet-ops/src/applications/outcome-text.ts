@@ -1,8 +1,8 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
+import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
-import { type ApplicationOutcome, instancesOf, isAbsent } from './watch-application.ts'
 
 /** Why an update or a rollback has failed: the instance, the reason, and its last log lines. */
 export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure']): readonly string[] {

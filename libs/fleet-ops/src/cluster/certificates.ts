@@ -1,10 +1,9 @@
 /** Operations on the cluster's CA: finding machines by their certificates, revoking, renewing and rotating. */
 import type { FleetAuthority, FleetCertificate } from '@cluster/fleet-api/browser'
-import { isTransientError } from '@cluster/fleet-api/browser'
-import { err, ok, type Result } from '@cluster/prelude'
+import { ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll, runOperation } from '../wait/poll.ts'
-import { findMachine } from './find-machine.ts'
+import { findMachine, findMachines } from './find-machine.ts'
 import { isMachineUp, type MachinesById, machinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
@@ -31,44 +30,39 @@ export function findCertifiedMachines(
   texts: readonly string[],
   machines: MachinesById,
 ): Result<readonly string[], string> {
-  const ids = new Set<string>()
-  for (const text of texts) {
-    const found = /^[\da-f]{32}$/.test(text) ? ok({ id: text }) : findMachine(text, machines)
-    if (!found.ok) return err(found.error)
-    ids.add(found.value.id)
-  }
-  return ok([...ids])
+  const found = findMachines(texts, machines, (text) =>
+    /^[\da-f]{32}$/.test(text) ? ok({ id: text, primaryIp: '', metadata: {} }) : findMachine(text, machines),
+  )
+  return found.ok ? ok(found.value.map(({ id }) => id)) : found
 }
 
-/** Polls the CA until `isDone`, or for `timeoutMs`. Returns its last state either way. */
+/** Polls the CA until `isDone`, or for `timeoutMs`. `isPending` selects the machines that have not done their part. */
 async function waitForAuthority(
   context: OpsContext,
   timeoutMs: number | undefined,
-  isDone: (authority: FleetAuthority, elapsedMs: number) => boolean,
-): Promise<{ readonly isDone: boolean; readonly authority: FleetAuthority }> {
+  isPending: (certificate: FleetCertificate) => boolean | undefined,
+  isDone: (pending: readonly string[], authority: FleetAuthority, elapsedMs: number) => boolean,
+): Promise<AuthorityOutcome> {
+  const pendingIn = ({ certificates }: FleetAuthority) =>
+    certificates.filter(isPending).map(({ machineId }) => machineId)
   let last: FleetAuthority | undefined
   const polling = poll<FleetAuthority>(context, {
     async *attempt(elapsedMs) {
       const authority = await context.fleet.authority(context.signal)
       yield authority
-      return isDone(authority, elapsedMs())
+      return isDone(pendingIn(authority), authority, elapsedMs())
     },
-    isRetryable: isTransientError,
     firstPauseMs: 250,
-    pauseMsMax: 1000,
     timeoutMs,
   })
   const hasEnded = await runOperation(polling, (authority) => {
     last = authority
   })
-  return { isDone: hasEnded, authority: last ?? (await context.fleet.authority(context.signal)) }
+  return { isDone: hasEnded, pending: pendingIn(last ?? (await context.fleet.authority(context.signal))) }
 }
 
 /** The outcome of a wait for the CA. `pending` are the machines that have not done their part. */
 export type AuthorityOutcome = { readonly isDone: boolean; readonly pending: readonly string[] }
-
-const idsOf = (certificates: readonly FleetCertificate[]): readonly string[] =>
-  certificates.map(({ machineId }) => machineId)
 
 /** How long machines that are up get to confirm a revocation. */
 const confirmationMs = 10_000
@@ -83,16 +77,11 @@ export async function waitForRevocations(
   machines: MachinesById,
   timeoutMs: number | undefined,
 ): Promise<AuthorityOutcome> {
-  const unconfirmed = ({ certificates }: FleetAuthority) =>
-    idsOf(certificates.filter((one) => one.hasCurrentCrl !== true))
-  const { isDone, authority } = await waitForAuthority(
-    context,
-    timeoutMs,
-    (state, elapsedMs) =>
-      !state.revoking.some((id) => revoked.includes(id)) &&
-      (elapsedMs > confirmationMs || !unconfirmed(state).some((id) => isUp(id, machines))),
-  )
-  return { isDone, pending: unconfirmed(authority) }
+  const lacksCrl = ({ hasCurrentCrl }: FleetCertificate) => !hasCurrentCrl
+  return await waitForAuthority(context, timeoutMs, lacksCrl, (pending, { revoking }, elapsedMs) => {
+    if (revoking.some((id) => revoked.includes(id))) return false
+    return elapsedMs > confirmationMs || !pending.some((id) => isUp(id, machines))
+  })
 }
 
 function isUp(id: string, machines: MachinesById): boolean {
@@ -107,13 +96,8 @@ export async function renewCertificates(
   timeoutMs: number | undefined,
 ): Promise<AuthorityOutcome> {
   await context.fleet.renewCertificates(context.signal)
-  const renewing = ({ certificates }: FleetAuthority) => idsOf(certificates.filter((one) => one.isRenewing === true))
-  const { isDone, authority } = await waitForAuthority(
-    context,
-    timeoutMs,
-    (state) => !renewing(state).some((id) => isUp(id, machines)),
-  )
-  return { isDone, pending: renewing(authority) }
+  const isPending = ({ isRenewing }: FleetCertificate) => isRenewing
+  return await waitForAuthority(context, timeoutMs, isPending, (pending) => !pending.some((id) => isUp(id, machines)))
 }
 
 /**
@@ -124,12 +108,8 @@ export async function rotateAuthority(context: OpsContext, timeoutMs: number | u
   const { fleet, signal } = context
   const rotate = async (): Promise<AuthorityOutcome> => {
     const next = await fleet.rotateAuthority(signal)
-    const { isDone, authority } = await waitForAuthority(
-      context,
-      timeoutMs,
-      (state) => state.fingerprint === next && !state.isRotating,
-    )
-    return { isDone, pending: idsOf(authority.certificates.filter((one) => one.holdsUpRotation === true)) }
+    const isDone = (_: unknown, { fingerprint, isRotating }: FleetAuthority) => fingerprint === next && !isRotating
+    return await waitForAuthority(context, timeoutMs, ({ holdsUpRotation }) => holdsUpRotation, isDone)
   }
   const earlier = (await fleet.authority(signal)).isRotating ? await rotate() : undefined
   return earlier?.isDone === false ? earlier : await rotate()

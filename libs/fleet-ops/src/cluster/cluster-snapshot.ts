@@ -1,80 +1,68 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
 
-import type { FleetHomes, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetHomes, FleetSteps, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude/internal'
-import type { ClusterState, Machine, Unit } from '@cluster/scheduler'
-import { type PlacementFacts, withConstraints } from '@cluster/scheduler'
+import { type ClusterState, type Machine, type PlacementFacts, type Unit, withConstraints } from '@cluster/scheduler'
 import { isTargetState, readPlacementSettings, withTriggerAffinity } from '@cluster/scheduler/internal'
 import { hashOptions, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
-import type { MachineDetails } from './machine-label.ts'
-
-/** The fields of a machine that are needed to explain the placement of units. */
-export type ListedMachine = Pick<
-  MachineDetails,
-  'id' | 'metadata' | 'apiMetadata' | 'cordon' | 'state' | 'capacity' | 'unsupportedKeys'
->
-
-/** The fields of a published unit state that are needed to explain the placement of units. */
-export type ListedUnitState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
+import { isMachineUp, type MachineDetails, type MachinesById, machinesById } from './machine-label.ts'
 
 /** The units and machines of a cluster at one moment: the input of explanations and predictions. */
-export type ClusterSnapshot = {
+export type FleetSnapshot = {
   /** Units by name. */
   readonly units: ReadonlyMap<string, FleetUnit>
-  readonly states: readonly ListedUnitState[]
+  readonly states: readonly FleetUnitState[]
+  /** The machines that are up. */
+  readonly machines: MachinesById
+  /** All machines, also those that are down. Use these to find and to label machines. */
+  readonly knownMachines: MachinesById
   readonly homes: FleetHomes
+  readonly steps: FleetSteps
   /** The units and machines as input for the scheduler. */
   readonly state: ClusterState
 }
 
 const noHomes: FleetHomes = { homes: [], dataLocations: [] }
 
-/** Builds a snapshot from the lists that the API returns. `spares` names the instances that `Spread=` does not count. */
-export const toClusterSnapshot = (
+/** Builds a snapshot from the API's lists. @param known all machines, also those that are down */
+export function toFleetSnapshot(
   units: readonly FleetUnit[],
-  machines: readonly ListedMachine[],
-  states: readonly ListedUnitState[] = [],
+  known: readonly MachineDetails[],
+  states: readonly FleetUnitState[] = [],
   homes: FleetHomes = noHomes,
-  spares: readonly string[] = [],
-): ClusterSnapshot => ({
-  units: new Map(units.map((unit) => [unit.name, unit])),
-  states,
-  homes,
-  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes, spares) },
-})
+  steps: FleetSteps = { groups: [], requests: [] },
+): FleetSnapshot {
+  const up = known.filter(isMachineUp)
+  return {
+    units: new Map(units.map((unit) => [unit.name, unit])),
+    states,
+    machines: machinesById(up),
+    knownMachines: machinesById(known),
+    homes,
+    steps,
+    state: { machines: up.map(plannedMachine), units: toSchedulerUnits(units, homes, steps) },
+  }
+}
 
-const plannedMachine = ({
-  id,
-  metadata,
-  apiMetadata,
-  cordon,
-  state,
-  capacity,
-  unsupportedKeys,
-}: ListedMachine): Machine => ({
-  unsupportedKeys,
-  id,
-  metadata,
-  apiMetadata,
-  capacity,
-  isCordoned: cordon !== undefined || state === 'draining' || state === 'shutting-down',
-  isDrained: cordon === 'draining' || state === 'draining' || state === 'shutting-down',
-})
+function plannedMachine(machine: MachineDetails): Machine {
+  const { id, metadata, apiMetadata, cordon, state, capacity, unsupportedKeys } = machine
+  const isDrained = cordon === 'draining' || state === 'draining' || state === 'shutting-down'
+  const isCordoned = isDrained || cordon !== undefined
+  return { id, metadata, apiMetadata, capacity, unsupportedKeys, isCordoned, isDrained }
+}
 
 /** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */
-export const toFleet1SchedulerState = ({ state, units }: ClusterSnapshot): ClusterState => ({
+export const toFleet1SchedulerState = ({ state, units }: FleetSnapshot): ClusterState => ({
   ...state,
   units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
 })
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export const toSchedulerUnits = (
-  units: readonly FleetUnit[],
-  homes: FleetHomes = noHomes,
-  spares: readonly string[] = [],
-): readonly Unit[] =>
-  withConstraints(withTriggerAffinity(units.map(convertOnce)), { ...toPlacementFacts(homes), spares })
+export function toSchedulerUnits(units: readonly FleetUnit[], homes = noHomes, steps?: FleetSteps): readonly Unit[] {
+  const spares = steps?.groups.flatMap((group) => group.spares ?? []) ?? []
+  return withConstraints(withTriggerAffinity(units.map(convertOnce)), { ...toPlacementFacts(homes), spares })
+}
 
 /** A follower of the event stream asks again after each change, and only the changed units are new objects. */
 const converted = new WeakMap<FleetUnit, Unit & Pick<FleetUnit, 'options'>>()
@@ -83,10 +71,6 @@ const hashes = new WeakMap<readonly UnitOption[], string>()
 
 const convertOnce = (unit: FleetUnit) =>
   getOrCreate(converted, unit, () => ({ ...plannedUnit(unit), options: unit.options }))
-
-/** The hash of a unit's text, as its states have it. */
-const unitHash = ({ options }: Pick<FleetUnit, 'options'>): string =>
-  getOrCreate(hashes, options, () => hashOptions(options))
 
 /** What the scheduler must know of homes. Steps are left out, so a prediction shows the cluster after all of them. */
 export function toPlacementFacts({ homes, dataLocations }: FleetHomes): PlacementFacts {
@@ -102,7 +86,7 @@ const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules
   const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, options)
   return {
     name,
-    hash: unitHash({ options }),
+    hash: getOrCreate(hashes, options, () => hashOptions(options)),
     requirements: readRequirements(name, options, rules),
     settings,
     needs: settings?.needs,

@@ -1,6 +1,5 @@
 /** Drains machines: sets the cordons, and waits until every unit that fits elsewhere is ready there. */
 
-import { isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { createDrainCheck, type DrainResult, type DrainState } from '../effects/drain.ts'
 import { type ClusterMirror, refreshMirror } from '../mirror/cluster-mirror.ts'
@@ -42,9 +41,6 @@ export async function* drain(
       if (!isOver) yield { kind: 'draining', ...progress }
       return isOver || isBlocked || isCalledOff
     },
-    isRetryable: (error) => isClusterError(error),
-    firstPauseMs: 100,
-    pauseMsMax: 1000,
     timeoutMs,
   })
   return latest ?? (await read(0))

@@ -2,9 +2,9 @@
  * All machines of a cluster, with the role and address that their certificates prove. A machine reports its own name,
  * address and role, so an agent can report those of another machine.
  */
-import { catchUnsupportedRoute, type FleetCertificate } from '@cluster/fleet-api/browser'
+import type { FleetCertificate } from '@cluster/fleet-api/browser'
 import { addressLabel } from '@cluster/fleet-api/internal'
-import type { OpsContext } from '../context.ts'
+import { ifSupported, type OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
@@ -17,27 +17,10 @@ export type InventoryMachine = MachineDetails & {
 
 /** Lists all machines by ID, also those that are down, or have a certificate but never registered. @throws FleetApiError */
 export async function readInventory(context: OpsContext): Promise<readonly InventoryMachine[]> {
-  const [known, certificates] = await Promise.all([
+  const [known, certificates = []] = await Promise.all([
     readKnownMachines(context),
-    catchUnsupportedRoute(context.fleet.certificates(context.signal)),
+    ifSupported(context.fleet.certificates(context.signal)),
   ])
-  return mergeCertificates(known, certificates === 'unsupported' ? [] : certificates)
-}
-
-/** Returns a function that finds the certificates of the members which have a machine's host name. */
-export function indexMembersByName(known: MachinesById, certificates: readonly FleetCertificate[]) {
-  const members = certificates
-    .filter(({ role }) => role === 'member')
-    .map((member) => ({ member, names: [...hostNames(member), ...hostNames(known.get(member.machineId) ?? {})] }))
-  return (machine: MachineDetails): readonly FleetCertificate[] =>
-    members.flatMap(({ member, names }) => (hostNames(machine).some((name) => names.includes(name)) ? member : []))
-}
-
-/** Corrects the machines by their certificates, and notes the differences. */
-function mergeCertificates(
-  known: MachinesById,
-  certificates: readonly FleetCertificate[],
-): readonly InventoryMachine[] {
   const certified = new Map(certificates.map((certificate) => [certificate.machineId, certificate]))
   const namesakesOf = indexMembersByName(known, certificates)
   return [...new Set([...known.keys(), ...certified.keys()])].sort().map((id) => {
@@ -57,4 +40,13 @@ function mergeCertificates(
     ]
     return { ...machine, hostName: machine.hostName ?? hostName, role, address, mismatches }
   })
+}
+
+/** Returns a function that finds the certificates of the members which have a machine's host name. */
+export function indexMembersByName(known: MachinesById, certificates: readonly FleetCertificate[]) {
+  const members = certificates
+    .filter(({ role }) => role === 'member')
+    .map((member) => ({ member, names: [...hostNames(member), ...hostNames(known.get(member.machineId) ?? {})] }))
+  return (machine: MachineDetails): readonly FleetCertificate[] =>
+    members.flatMap(({ member, names }) => (hostNames(machine).some((name) => names.includes(name)) ? member : []))
 }

@@ -3,7 +3,7 @@ import type { MetadataChange } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { Machine } from '@cluster/scheduler'
 import type { WhatIfScenario } from '../predict/prediction.ts'
-import type { ClusterSnapshot } from './cluster-snapshot.ts'
+import type { FleetSnapshot } from './cluster-snapshot.ts'
 
 /** Parses arguments as kubectl does: `KEY=VALUE` sets a label, and `KEY-` removes it. The error is a one-line message. */
 export function parseLabelChanges(
@@ -40,7 +40,7 @@ export function withLabelChanges(machine: Machine, changes: readonly MetadataCha
 
 /** The scenario of these changes, for `predict`. Nothing happens on a machine that is down. */
 export const labelScenario = (
-  { state }: ClusterSnapshot,
+  { state }: FleetSnapshot,
   machineId: string,
   labels: readonly MetadataChange[],
 ): WhatIfScenario => ({

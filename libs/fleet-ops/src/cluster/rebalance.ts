@@ -1,10 +1,9 @@
 /** Follows a rebalance, which the leader carries out by itself. */
 
-import { isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { judgeRebalanceMove, type Move, openRebalanceMoves, type RebalanceMoveOutcome } from '../effects/rebalance.ts'
 import { poll } from '../wait/poll.ts'
-import { readSteps, stepWaitsOf } from './step-progress.ts'
+import { stepWaitsOf } from './step-progress.ts'
 
 /** How many units a rebalance moves at most, unless it is told otherwise. */
 export const defaultRebalanceMoves = 5
@@ -28,7 +27,7 @@ export function followRebalance(
   const left = new Set(moves)
   return poll<RebalanceEvent>(context, {
     async *attempt() {
-      const steps = await readSteps(context)
+      const steps = await fleet.listSteps(signal)
       const open = new Set(openRebalanceMoves(steps).map(({ unit }) => unit))
       for (const move of left) {
         if (open.has(move.movesWith ?? move.unit)) continue
@@ -42,9 +41,6 @@ export function followRebalance(
       if (left.size > 0) yield { kind: 'moving', left: left.size, waitsFor: stepWaitsOf(steps, [...open]) }
       return left.size === 0
     },
-    isRetryable: (error) => isClusterError(error),
-    firstPauseMs: 100,
-    pauseMsMax: 1000,
     timeoutMs,
   })
 }

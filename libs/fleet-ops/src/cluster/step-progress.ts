@@ -1,13 +1,6 @@
-/** Reads which steps the leader has under way, and what the next ones wait for. */
-import { catchUnsupportedRoute, type FleetSteps } from '@cluster/fleet-api/browser'
+/** Tells which steps the leader has under way, and what the next ones wait for. */
+import type { FleetSteps } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
-import type { OpsContext } from '../context.ts'
-
-/** The steps and requests of a cluster; none if its fleetd is too old for them. */
-export async function readSteps({ fleet, signal }: OpsContext): Promise<FleetSteps> {
-  const steps = await catchUnsupportedRoute(fleet.listSteps(signal))
-  return steps === 'unsupported' ? { groups: [], requests: [] } : steps
-}
 
 /** Why the next steps of these units' groups wait, one line for each group. */
 export function stepWaitsOf({ groups }: FleetSteps, units: readonly string[]): readonly string[] {

@@ -89,8 +89,6 @@ export async function* waitForReboots(
         throw error
       }
     },
-    isRetryable: isTransientError,
-    firstPauseMs: 100,
     pauseMsMax: 500,
     outageMsMax,
     timeoutMs,

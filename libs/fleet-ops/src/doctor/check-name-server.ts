@@ -2,22 +2,11 @@
 import { nameServerName, parseNameServers, resolvConfPath, upstreamConfPath } from '@cluster/dns/internal/host'
 import { clusterDomain, nameServerAddress, zoneFilePath } from '@cluster/dns/internal/zone'
 import { pluralize } from '../text.ts'
-import type { HostCheckResult, HostProbe, HostProblemKind } from './host-probe.ts'
+import { type HostCheckResult, type HostProbe, resultsAbout } from './host-probe.ts'
 
 const setUp = 'fleetctl names setup'
 
-const good = (message: string): HostCheckResult => ({ about: 'names', state: 'good', message })
-const problem =
-  (state: 'warning' | 'error') =>
-  (kind: HostProblemKind, message: string, hint: string): HostCheckResult => ({
-    about: 'names',
-    state,
-    kind,
-    message,
-    hint,
-  })
-const warning = problem('warning')
-const error = problem('error')
+const { good, warning, error } = resultsAbout('names')
 
 /** Whether `fleetctl names setup` has been run on this machine. */
 export const isNameServerEnabled = async ({ run }: HostProbe): Promise<boolean> =>

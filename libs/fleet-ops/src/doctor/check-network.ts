@@ -1,15 +1,18 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
 import { isClusterError } from '@cluster/prelude'
-import type { HostCheckResult, HostProbe, HostProblemKind, ProbeTlsOptions } from './host-probe.ts'
+import { type HostCheckResult, type HostProbe, type ProbeTlsOptions, resultsAbout } from './host-probe.ts'
 
 type Setting = (key: string) => string
+
+const store = resultsAbout('store')
+const ports = resultsAbout('ports')
 
 export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheckResult[]> {
   const text = await probe.read(defaultConfigFile)
   if (text === undefined && !probe.isRoot) {
     const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
-    return [{ about: 'store', state: 'warning', kind: 'not-root', message, hint: 'run this command as root' }]
+    return [store.warning('not-root', message, 'run this command as root')]
   }
   const get = probe.parseConfig(text ?? '')
   const setting: Setting = (key) => get(key) ?? ''
@@ -31,13 +34,7 @@ async function checkOwnAddress({ run }: HostProbe, setting: Setting): Promise<Ho
   if (addresses === undefined || addresses.includes(` ${host}/`) || addresses.includes(` ${host} peer `))
     return undefined
   const message = `this machine is a member at ${host}, and does not have that address`
-  return {
-    about: 'ports',
-    state: 'error',
-    kind: 'address-changed',
-    message,
-    hint: 'if its address has changed permanently: fleetctl machine readdress',
-  }
+  return ports.error('address-changed', message, 'if its address has changed permanently: fleetctl machine readdress')
 }
 
 /** Checks that no other program listens on a port that fleetd needs. */
@@ -59,18 +56,10 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
       others.find(([, at, its]) => its === port && (at === host || isEverywhere(at) || isEverywhere(host))) ?? []
     if (pid === undefined) return []
     const message = `fleetd needs port ${port} for ${key}, but ${name} (PID ${pid}) has it`
-    return [
-      {
-        about: 'ports',
-        state: 'error',
-        kind: 'port-taken',
-        message,
-        hint: `find its unit, and stop it: systemctl status ${pid}`,
-      },
-    ]
+    return [ports.error('port-taken', message, `find its unit, and stop it: systemctl status ${pid}`)]
   })
   const message = `no other program has port ${wanted.map(({ port }) => port).join(', ')}`
-  return taken.length > 0 ? taken : [{ about: 'ports', state: 'good', message }]
+  return taken.length > 0 ? taken : [ports.good(message)]
 }
 
 async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
@@ -89,26 +78,16 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
   }
   // Prefer fleetd's member list: `peers` in fleet.conf was written when this machine joined, and may be outdated.
   const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
-  if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
+  if (urls.length === 0) return [store.good('the store runs inside fleetd')]
   const tls = await readTls(probe, setting, 'api')
   return (await Promise.all(urls.map((url) => dial(probe, url, '/members', tls)))).flat()
 }
 
 function checkLocalStore(endpoint: string, answer: Awaited<ReturnType<HostProbe['ask']>>): HostCheckResult {
-  const fault =
-    answer instanceof Error
-      ? answer.message
-      : answer.status === 200
-        ? undefined
-        : `${endpoint} is not healthy (HTTP ${answer.status})`
-  if (fault === undefined) return { about: 'store', state: 'good', message: `${endpoint} answers` }
-  return {
-    about: 'store',
-    state: 'error',
-    kind: 'local-store',
-    message: fault,
-    hint: 'look into its log: journalctl -u kvd',
-  }
+  const hint = 'look into its log: journalctl -u kvd'
+  if (answer instanceof Error) return store.error('local-store', answer.message, hint)
+  if (answer.status === 200) return store.good(`${endpoint} answers`)
+  return store.error('local-store', `${endpoint} is not healthy (HTTP ${answer.status})`, hint)
 }
 
 /** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */
@@ -144,56 +123,36 @@ async function dial(
   const hint = 'look into the log of that machine: journalctl -u fleetd -u kvd -u etcd'
   const health: HostCheckResult =
     status === 200
-      ? { about: 'store', state: 'good', message: `${url} answers` }
-      : {
-          about: 'store',
-          state: 'error',
-          kind: 'store-unhealthy',
-          message: `${url} is not healthy (HTTP ${status})`,
-          hint,
-        }
+      ? store.good(`${url} answers`)
+      : store.error('store-unhealthy', `${url} is not healthy (HTTP ${status})`, hint)
   if (Math.abs(aheadMs) < skewMsMax) return [health]
   const distance = `${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`
   const message = `the clock of ${new URL(url).hostname} is ${distance} this one`
-  return [
-    health,
-    { about: 'clock', state: 'warning', kind: 'clock-skew', message, hint: `on both machines: ${enableNtpCommand}` },
-  ]
+  return [health, resultsAbout('clock').warning('clock-skew', message, `on both machines: ${enableNtpCommand}`)]
 }
 
 function explainSilence(url: string, error: Error): HostCheckResult {
   const { host, hostname, port } = new URL(url)
   const message = error.message.includes(host) ? error.message : `${url} does not answer: ${error.message}`
-  const fault = (about: HostCheckResult['about'], kind: HostProblemKind, hint: string): HostCheckResult => ({
-    about,
-    state: 'error',
-    kind,
-    message,
-    hint,
-  })
   switch (isClusterError(error) ? error.code : '') {
     case 'http/connect-timeout':
     case 'http/unreachable':
-    case 'http/permission-denied':
-      return fault(
-        'firewall',
-        'firewall',
-        `if ${hostname} is up, open TCP port ${port} between the machines (nft list ruleset)`,
-      )
-    case 'http/name-not-found':
-      return fault('names', 'store-name', `add ${hostname} to /etc/hosts, or write its address into fleet.conf`)
+    case 'http/permission-denied': {
+      const hint = `if ${hostname} is up, open TCP port ${port} between the machines (nft list ruleset)`
+      return resultsAbout('firewall').error('firewall', message, hint)
+    }
+    case 'http/name-not-found': {
+      const hint = `add ${hostname} to /etc/hosts, or write its address into fleet.conf`
+      return resultsAbout('names').error('store-name', message, hint)
+    }
     case 'http/tls':
-    case 'http/connection-reset':
-      return fault(
-        'store',
-        'store-tls',
-        `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`,
-      )
-    default:
-      return fault(
-        'store',
-        'store-down',
-        `on ${hostname}, check that the store runs, and that no firewall rejects port ${port}`,
-      )
+    case 'http/connection-reset': {
+      const hint = `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`
+      return store.error('store-tls', message, hint)
+    }
+    default: {
+      const hint = `on ${hostname}, check that the store runs, and that no firewall rejects port ${port}`
+      return store.error('store-down', message, hint)
+    }
   }
 }

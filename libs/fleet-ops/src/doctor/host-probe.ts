@@ -95,3 +95,11 @@ export type HostProbe = {
   /** Paths of the certificate files in a `trust_dir`. */
   readonly trustFilesIn: (directory: string) => Readonly<Record<'caFile' | 'certFile' | 'keyFile', string>>
 }
+
+/** The constructors of the results about one subject. */
+export function resultsAbout(about: HostCheckResult['about']) {
+  const problem = (state: 'warning' | 'error') => (kind: HostProblemKind, message: string, hint: string) =>
+    ({ about, state, kind, message, hint }) satisfies HostCheckResult
+  const good = (message: string): HostCheckResult => ({ about, state: 'good', message })
+  return { good, warning: problem('warning'), error: problem('error') }
+}

@@ -1,7 +1,8 @@
 /** Checks whether the units that a drain or a move has moved are ready on their new machines. */
 import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import type { FleetSnapshot } from '../cluster/read-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'
 
 export type DrainArrivals = {
@@ -33,11 +34,9 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
     const starting: string[] = []
     const failed: FleetUnitState[] = []
     for (const name of moved) {
-      const [{ targetState, options = [] } = {}, state, old] = [
-        now.units.get(name),
-        states.get(name),
-        oldStates.get(name),
-      ]
+      const { targetState, options = [] } = now.units.get(name) ?? {}
+      const state = states.get(name)
+      const old = oldStates.get(name)
       // A unit that had exited by itself, with success or not, does not run again.
       if ((targetState !== 'launched' && targetState !== 'loaded') || old?.report?.hasEnded === true) continue
       if (state === undefined) {
@@ -45,18 +44,17 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
         continue
       }
       const key = `${name} ${state.machineId} ${targetState}`
-      const { check, sinceMs } = checks.get(key) ?? {
+      const { check, sinceMs } = getOrCreate(checks, key, () => ({
         check: createStartOutcomeChecker({ targetState, options, together: moved, originalTimeoutMs }),
         sinceMs: elapsedMs,
-      }
-      checks.set(key, { check, sinceMs })
+      }))
       const outcome = check(state, elapsedMs - sinceMs)
       const isUnready = targetState === 'launched' && state.report?.health !== undefined && !isUnitReady(state)
-      if (isUnready && (outcome === undefined || outcome.kind === 'up') && state.activeState === 'active') {
+      if (state.report?.restartLoop !== undefined) failed.push(state)
+      else if (isUnready && (outcome === undefined || outcome.kind === 'up') && state.activeState === 'active') {
         const { readyTimeoutMs } = readFleetSettings(name, options)
-        if (elapsedMs - (activeSinceMs.get(key) ?? elapsedMs) < readyTimeoutMs) starting.push(name)
+        if (elapsedMs - getOrCreate(activeSinceMs, key, () => elapsedMs) < readyTimeoutMs) starting.push(name)
         else failed.push(withReason(state, { kind: 'failed', reason: notReady(state, readyTimeoutMs) }))
-        if (!activeSinceMs.has(key)) activeSinceMs.set(key, elapsedMs)
       } else if (outcome === undefined) starting.push(name)
       else if (isWorse(outcome, old)) failed.push(withReason(state, outcome))
     }

@@ -1,7 +1,7 @@
 /** Decides how far a drain has come, and whether it is done. */
 
 import { groupOf } from '@cluster/rollout/internal'
-import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { findUnitsStillToMove } from '../predict/predict-moves.ts'
@@ -38,7 +38,7 @@ export type DrainResult = DrainState & {
 }
 
 /** Names of the units that are assigned to any of these machines. */
-const unitsAssignedTo = ({ units }: ClusterSnapshot, machines: ReadonlySet<string>): readonly string[] =>
+const unitsAssignedTo = ({ units }: FleetSnapshot, machines: ReadonlySet<string>): readonly string[] =>
   [...units.values()].flatMap(({ name, machineId }) =>
     machineId !== undefined && machines.has(machineId) ? [name] : [],
   )
@@ -87,15 +87,12 @@ export function createDrainCheck(before: ClusterMirror, machineIds: readonly str
   return (now: ClusterMirror, elapsedMs: number): DrainResult => {
     const { steps } = now
     const progress = drainProgress(now, machines, unitsBefore)
-    const moved = unitsBefore.flatMap((unit) => {
+    const toMove = (unit: string): readonly PredictedMove[] => {
       const [from, to] = [before, now].map(({ units }) => units.get(unit)?.machineId)
       return to === undefined || machines.has(to) ? [] : [{ unit, from, to }]
-    })
-    const isElsewhere = (unit: string): boolean => {
-      const place = now.units.get(unit)?.machineId
-      return place !== undefined && !machines.has(place)
     }
-    const arrived = [...new Set([...unitsBefore, ...movedBefore])].filter(isElsewhere)
+    const moved = unitsBefore.flatMap(toMove)
+    const arrived = [...new Set([...unitsBefore, ...movedBefore])].flatMap(toMove).map(({ unit }) => unit)
     const { failed, ...arrivals } = checkArrivals(now, arrived, elapsedMs)
     const hasFailed = (unit: string): boolean => failed.some(({ name }) => name === unit)
     const passing = unitsInMoveSteps(steps).filter((unit) => arrived.includes(unit) && !hasFailed(unit))

@@ -1,4 +1,6 @@
 /** Decides whether a requested move is done. */
+
+import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'
@@ -19,11 +21,7 @@ export type MoveResult =
 /** A unit that is still on its machine so long after its request and its step have gone will not move. */
 const droppedAfterMs = 5000
 
-type MoveReply = {
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-  readonly companions: readonly string[]
-}
+type MoveReply = RouteResponseBody<Routes['requestStep']>
 
 /** Whether the leader has a request to move the unit, or a step that does. */
 export const isMoveUnderWay = ({ steps }: ClusterMirror, name: string): boolean =>

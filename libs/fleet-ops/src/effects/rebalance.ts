@@ -1,7 +1,6 @@
 /** Decides which moves of a rebalance are over, and how they have ended. */
 
-import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { type FleetSteps, type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
+import { type FleetSteps, type FleetUnit, type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
 import { rebalanceCause } from '@cluster/rollout/internal'
 import type { RebalanceMove } from '@cluster/scheduler'
 

@@ -2,7 +2,8 @@
 
 import { catchUnsupportedRoute } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
+import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'

@@ -1,10 +1,9 @@
 /** Groups machines by the reason why they can or cannot run a unit, so that a thousand machines fit in a few lines. */
 
-import type { MachinePlacementVerdict } from '@cluster/fleet-api/browser'
+import type { MachinePlacementVerdict, PlacementExplanation } from '@cluster/fleet-api/browser'
 import { groupBy as groupByKey } from '@cluster/prelude/internal'
-import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
-import { verdictText } from '@cluster/scheduler/internal'
 import { createVerdictLineLookup, type FileLine, type UnitSourceLookup } from '../files/unit-source.ts'
+import { pluralize } from '../text.ts'
 
 /** Why the scheduler would or would not place a unit on one machine. */
 export type MachinePlacementReason = Omit<MachinePlacementVerdict, 'verdict' | 'otherFailures'> & {
@@ -23,22 +22,20 @@ export type PlacementReasonGroup = {
 
 /** Lists for each machine why it can or cannot run the unit, with the unit file line that is responsible. */
 export function listPlacementReasons(
-  { unit, machines }: Explanation,
+  { unit, machines }: PlacementExplanation,
   sources: UnitSourceLookup,
 ): readonly MachinePlacementReason[] {
   const lineOf = createVerdictLineLookup(sources)
-  const reasonOf = (verdict: PlacementVerdict) => ({
-    rule: verdict.kind,
-    text: verdictText(verdict),
-    line: lineOf(unit, verdict),
+  const withLine = <Rule extends Pick<MachinePlacementVerdict, 'verdict'>>({ verdict, ...rule }: Rule) => ({
+    ...rule,
+    line: verdict && lineOf(unit, verdict),
   })
-  return machines.map(({ machine, verdict, otherFailures }) => ({
-    machineId: machine,
-    fits: verdict.kind === 'fits',
-    ...reasonOf(verdict),
-    otherFailures: otherFailures?.map(reasonOf),
-  }))
+  return machines.map((each) => ({ ...withLine(each), otherFailures: each.otherFailures?.map(withLine) }))
 }
+
+/** A group in one line: `3 machines: …`. */
+export const describeReasonGroup = ({ reasons }: PlacementReasonGroup): string =>
+  `${pluralize(reasons.length, 'machine')}: ${reasons[0].text}`
 
 /** One reason for each rule that a machine fails, instead of one for each machine. */
 export const expandPlacementReasons = (reasons: readonly MachinePlacementReason[]): readonly MachinePlacementReason[] =>

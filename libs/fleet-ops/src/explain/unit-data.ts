@@ -2,10 +2,9 @@
 import { replacedMachineId } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { findLocalData } from '@cluster/unit-file/internal'
-import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
-import type { ProblemText } from '../health/problem.ts'
-import { subjectText } from '../health/problem.ts'
+import { type ProblemText, subjectText } from '../health/problem.ts'
 import { describeRemedy } from '../health/remedy.ts'
 import { shellQuoted } from '../text.ts'
 
@@ -39,7 +38,7 @@ export function findUnitsWithData({
   state,
   units,
   homes,
-}: ClusterSnapshot): ReadonlyMap<string, StickyUnit | UnprotectedUnit> {
+}: FleetSnapshot): ReadonlyMap<string, StickyUnit | UnprotectedUnit> {
   const locations = new Map(homes.dataLocations.map(({ unit, machineIds }) => [unit, machineIds]))
   const found = new Map<string, StickyUnit | UnprotectedUnit>()
   for (const { name: unit, machine, settings, requirements, constraints } of state.units) {

@@ -3,7 +3,8 @@
  * would make the unit schedulable.
  */
 
-import type { FleetUnit, MachinePlacementVerdict, PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { FleetUnit, PlacementExplanation } from '@cluster/fleet-api/browser'
+import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import {
   createPlanner,
   type Explanation,
@@ -16,9 +17,9 @@ import {
 } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
-import { type ClusterSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
-import type { MachinesById } from '../cluster/machine-label.ts'
-import { createUnitSourceLookup, createVerdictLineLookup, type UnitSource } from '../files/unit-source.ts'
+import { type FleetSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { stepWaitsOf } from '../cluster/step-progress.ts'
+import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize, shellQuoted } from '../text.ts'
 import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
 import { rebootingMachineIds, waitForRebootText } from './rebooting.ts'
@@ -45,11 +46,6 @@ export type PlacementDiagnosis = Omit<PlacementExplanation, 'machines'> & {
   readonly remedies?: readonly VerifiedPlacementFix[] | undefined
 }
 
-/** `knownMachines` tells which machines are rebooting. */
-type Snapshot = ClusterSnapshot & { readonly knownMachines?: MachinesById }
-
-const noMachines: MachinesById = new Map()
-
 /**
  * Explains a unit that is stored in the cluster.
  *
@@ -59,39 +55,43 @@ const noMachines: MachinesById = new Map()
 export function explainStoredUnit(
   told: PlacementExplanation | 'unsupported',
   unit: FleetUnit,
-  snapshot: Snapshot,
+  snapshot: FleetSnapshot,
   source: UnitSource,
 ): PlacementDiagnosis {
   const { name } = unit
-  const sources = createUnitSourceLookup(snapshot, new Map([[name, source]]))
   if (told === 'unsupported') {
     const state = toFleet1SchedulerState(snapshot)
-    const here = explain(state, name, { policy: fleetPolicy, allRules: true })
-    const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
-    const reasons = listPlacementReasons(here, sources)
-    return { ...answerOf(here), machineId: unit.machineId, isSubmitted: true, reasons, source, remedies }
+    const here = toApiUnitExplanation(explain(state, name, { policy: fleetPolicy, allRules: true }))
+    const remedies = testedRemedies(createPlanner(state, fleetPolicy), name, snapshot)
+    return { ...toDiagnosis(here, snapshot, source), machineId: unit.machineId, remedies }
   }
-  const { machines, ...words } = told
-  const lineOf = createVerdictLineLookup(sources)
-  const withLine = <Rule extends Pick<MachinePlacementVerdict, 'verdict'>>({ verdict, ...rule }: Rule) => ({
-    ...rule,
-    line: verdict && lineOf(name, verdict),
-  })
-  const reasons = machines.map((each) => ({ ...withLine(each), otherFailures: each.otherFailures?.map(withLine) }))
-  const remedies =
-    told.situation === 'waiting'
-      ? testedRemedies(createPlanner(snapshot.state), name, snapshot.knownMachines)
-      : undefined
-  const notes = dataLines(snapshot, name)
-  const [summary, lines] = [
-    [...words.summary, ...notes],
-    [...words.lines, ...notes],
-  ]
-  return { ...words, summary, lines, isSubmitted: true, reasons, source, remedies }
+  const notes = [...dataLines(snapshot, name), ...requestLines(snapshot, name)]
+  return {
+    ...toDiagnosis(told, snapshot, source),
+    summary: [...told.summary, ...notes],
+    lines: [...told.lines, ...notes],
+    remedies: told.situation === 'waiting' ? testedRemedies(createPlanner(snapshot.state), name, snapshot) : undefined,
+  }
+}
+
+function toDiagnosis(told: PlacementExplanation, snapshot: FleetSnapshot, source: UnitSource): PlacementDiagnosis {
+  const { machines: _, ...words } = told
+  const sources = createUnitSourceLookup(snapshot, new Map([[told.unit, source]]))
+  return { ...words, isSubmitted: true, reasons: listPlacementReasons(told, sources), source }
+}
+
+/** The replacement, restart or move that the leader has yet to finish, and what holds it up. */
+function requestLines({ steps }: FleetSnapshot, name: string): readonly string[] {
+  const { kind, failure } = steps.requests.find(({ unit }) => unit === name) ?? {}
+  if (kind === undefined) return []
+  const request = `its requested ${kind === 'update' ? 'replacement' : kind}`
+  if (failure !== undefined) return [`${request} is halted: ${failure.unit}: ${failure.reason.message}`]
+  const [wait] = stepWaitsOf(steps, [name])
+  return [`${request} is not done yet${wait === undefined ? '' : `; waiting for ${wait}`}`]
 }
 
 /** Where a unit without `Sticky=` has data. fleetd's own lines name the home of a sticky one. */
-function dataLines(snapshot: ClusterSnapshot, name: string): readonly string[] {
+function dataLines(snapshot: FleetSnapshot, name: string): readonly string[] {
   const found = findUnitsWithData(snapshot).get(name)
   if (found?.kind !== 'unprotected') return []
   const left = `it has left data on ${found.leftOn.join(', ')}; "fleetctl status" shows what to do`
@@ -102,36 +102,22 @@ function dataLines(snapshot: ClusterSnapshot, name: string): readonly string[] {
 export function predictUnitPlacement(
   name: string,
   options: readonly UnitOption[],
-  snapshot: Snapshot,
+  snapshot: FleetSnapshot,
   source: UnitSource,
 ): PlacementDiagnosis {
-  const units = toSchedulerUnits(
-    [...snapshot.units.values(), { name, options, targetState: 'launched' }],
-    snapshot.homes,
-  )
-  const planner = createPlanner({ ...snapshot.state, units })
-  const { knownMachines = noMachines } = snapshot
+  const { state, units, homes, steps, knownMachines } = snapshot
+  const started = { name, options, targetState: 'launched' }
+  const planner = createPlanner({ ...state, units: toSchedulerUnits([...units.values(), started], homes, steps) })
   const explanation = explain(planner, name, { allRules: true, rebooting: rebootingMachineIds(knownMachines) })
   const head = `${name} is not in the cluster; ${ifStarted(explanation)}`
-  const { lines, summary, ...answer } = answerOf(explanation)
   return {
-    ...answer,
-    lines: [head, ...lines.slice(1)],
-    summary: [head, ...summary.slice(1)],
+    ...toDiagnosis(toApiUnitExplanation(explanation), snapshot, source),
+    lines: [head, ...explanation.lines.slice(1)],
+    summary: [head, ...explanation.summary.slice(1)],
     isSubmitted: false,
-    reasons: listPlacementReasons(explanation, createUnitSourceLookup(snapshot, new Map([[name, source]]))),
-    source,
-    remedies: testedRemedies(planner, name, knownMachines),
+    remedies: testedRemedies(planner, name, snapshot),
   }
 }
-
-const answerOf = ({ unit, situation, lines, summary }: Explanation): Omit<PlacementExplanation, 'machines'> => ({
-  unit,
-  situation: situation.kind,
-  machineId: situation.kind === 'placed' ? situation.machine : undefined,
-  lines,
-  summary,
-})
 
 function ifStarted({ situation, machines }: Explanation): string {
   const fitting = machines.filter(({ verdict }) => verdict.kind === 'fits').length
@@ -146,11 +132,7 @@ function ifStarted({ situation, machines }: Explanation): string {
 const triesMax = 2000
 const ofOneKindMax = 100
 
-function testedRemedies(
-  planner: Planner,
-  unit: string,
-  machines = noMachines,
-): readonly VerifiedPlacementFix[] | undefined {
+function testedRemedies(planner: Planner, unit: string, { knownMachines }: FleetSnapshot) {
   if (!planner.isUnplaced(unit)) return undefined
   const counts = new Map<Remedy['kind'], number>()
   const fixes = findRemedies(planner, unit, { most: triesMax, tries: triesMax }).flatMap((remedy) => {
@@ -158,16 +140,8 @@ function testedRemedies(
     const count = (counts.get(kind) ?? 0) + 1
     counts.set(kind, count)
     if (count > ofOneKindMax) return []
-    const moves = outcome.moves.filter((move) => move.unit !== unit && move.from !== undefined).length
-    const wait = waitForRebootText(remedy, machines)
-    return [
-      {
-        kind: wait ? ('wait' as const) : kind,
-        text: wait ?? commandOrText(remedy),
-        moves,
-        unplaced: outcome.newlyUnplaced,
-      },
-    ]
+    const wait = waitForRebootText(remedy, knownMachines)
+    return toFix(wait ? 'wait' : kind, wait ?? commandOrText(remedy), unit, outcome)
   })
   const isWait = ({ kind }: VerifiedPlacementFix): number => Number(kind === 'wait')
   return [...fixes.toSorted((one, other) => isWait(other) - isWait(one)), ...leaveDataFix(planner, unit)]
@@ -184,8 +158,12 @@ export function leaveDataFix(planner: Planner, unit: string): readonly VerifiedP
     freed.map((each) => ({ kind: 'put-unit', unit: { ...each, machine: undefined, constraints } })),
   )
   if (!outcome.moves.some((move) => move.unit === unit && move.to !== home.machine)) return []
+  return [toFix('leave-data', leaveDataCommand(home.unit), unit, outcome)]
+}
+
+function toFix(kind: VerifiedPlacementFix['kind'], text: string, unit: string, outcome: Remedy['outcome']) {
   const moves = outcome.moves.filter((move) => move.unit !== unit && move.from !== undefined).length
-  return [{ kind: 'leave-data', text: leaveDataCommand(home.unit), moves, unplaced: outcome.newlyUnplaced }]
+  return { kind, text, moves, unplaced: outcome.newlyUnplaced }
 }
 
 /** A remedy that one command carries out is shown as that command. */

@@ -4,7 +4,7 @@ import type { PlacementVerdict } from '@cluster/scheduler'
 import { createDecidingLineFinder } from '@cluster/scheduler/internal'
 import { hashOptions, renderOptions } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'
-import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { type LineLocator, type UnitArgument, type UnitFiles, unitAndTemplatePaths } from './unit-argument.ts'
 
 /** A line of a unit's text. */
@@ -50,7 +50,7 @@ export type UnitSourceLookup = (unit: string) => UnitSource | undefined
 
 /** Creates a lookup that prefers the `given` sources, and falls back to the stored texts. */
 export function createUnitSourceLookup(
-  { units }: Pick<ClusterSnapshot, 'units'>,
+  { units }: Pick<FleetSnapshot, 'units'>,
   given: ReadonlyMap<string, UnitSource>,
 ): UnitSourceLookup {
   const known = new Map(given)

@@ -5,7 +5,7 @@ import type {
   FleetStoreMembership,
   UnitStatusKind,
 } from '@cluster/fleet-api/browser'
-import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
@@ -29,8 +29,7 @@ import { storeProblem } from './problem-text.ts'
 import { explainByReboots, rebootProblems } from './reboot-checks.ts'
 import { secretProblems } from './secret-checks.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
-import type { WorkInProgress } from './transitions.ts'
-import { separateTransitions } from './transitions.ts'
+import { separateTransitions, type WorkInProgress } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth } from './unit-health.ts'
 
@@ -104,7 +103,7 @@ const byUrgency = (problems: readonly ClusterProblem[]): readonly ClusterProblem
   problems.toSorted((one, other) => problemKinds.indexOf(one.kind) - problemKinds.indexOf(other.kind))
 
 /** The costly values that follow from the facts, for a caller that has them already. */
-export type DerivedFacts = { readonly healths: () => readonly UnitHealth[]; readonly snapshot: () => ClusterSnapshot }
+export type DerivedFacts = { readonly healths: () => readonly UnitHealth[]; readonly snapshot: () => FleetSnapshot }
 
 /** Counts the units of a cluster, and lists its problems. */
 export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: DerivedFacts): ClusterStatus {

@@ -1,6 +1,6 @@
 /** The checks of the machines' certificates, of the CA, and of backups. Pure. */
 import type { ClusterFacts } from './facts.ts'
-import { type ClusterProblem } from './problem.ts'
+import type { ClusterProblem } from './problem.ts'
 import { certificateProblem } from './problem-text.ts'
 
 /** Certificates that were not renewed. That of a machine that is down is not renewed, and cannot be once it has expired. */

@@ -1,5 +1,5 @@
 /** Tells where units have their data, and reports those that are apart from it. Pure. */
-import { type ClusterSnapshot, toClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, toFleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { machinesById } from '../cluster/machine-label.ts'
 import { adviseOnData, findUnitsWithData, stickyRemedy, unprotectedText } from '../explain/unit-data.ts'
 import { joinTruncated, pluralize } from '../text.ts'
@@ -16,7 +16,7 @@ const namedMax = 8
 
 export function assessData(
   { units, knownMachines, homes }: ClusterFacts,
-  snapshotOf = (): ClusterSnapshot => toClusterSnapshot(units, [], [], homes),
+  snapshotOf = (): FleetSnapshot => toFleetSnapshot(units, [], [], homes),
 ): DataAssessment {
   if (homes === undefined || homes.homes.length + homes.dataLocations.length === 0) return { problems: [], notes: [] }
   const machines = machinesById(knownMachines)

@@ -1,7 +1,6 @@
 /** Reads everything from fleetd that the health of a cluster depends on. */
 import {
   type ApplicationStatus,
-  catchUnsupportedRoute,
   type FleetAnomalies,
   type FleetCertificate,
   type FleetEngineLeader,
@@ -18,7 +17,7 @@ import {
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
-import { isAborted, type OpsContext } from '../context.ts'
+import { ifSupported, isAborted, type OpsContext } from '../context.ts'
 
 /** A request that failed. `subject` completes "cannot read …". */
 export type UnansweredQuestion = { readonly subject: string; readonly error: string }
@@ -67,64 +66,42 @@ export async function readClusterFacts(
     unanswered.push({ subject, error: describeError(error).join('; ') })
   }
   const ask = <Answer>(subject: string, request: Promise<Answer>): Promise<Answer | undefined> =>
-    catchUnsupportedRoute(request).then(
-      (answer) => (answer === 'unsupported' ? undefined : answer),
-      (error: unknown) => note(subject, error),
-    )
+    ifSupported(request).catch((error: unknown) => note(subject, error))
 
   const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
-  const [
-    lists,
-    knownMachines = [],
-    engine,
-    brake,
-    anomalies,
-    certificates = [],
-    applications = [],
-    homes,
-    steps,
-    secrets,
-  ] = await Promise.all([
-    Promise.all([
-      fleet.listMachines(signal),
-      known?.units ?? fleet.listUnits(signal),
-      known?.states ?? fleet.listStates({}, signal),
-    ]).catch((error: unknown) => (store === undefined ? Promise.reject(error) : { error })),
-    ask('the machines that are down', fleet.listKnownMachines(signal)),
-    ask("the engine's leader", fleet.engine(signal)),
-    ask('the state of the brake', fleet.brake(signal)),
-    ask('the anomalies of the registry', fleet.anomalies(signal)),
-    ask('the certificates of machines', fleet.certificates(signal)),
-    ask('the applications', fleet.listApplications(signal)),
-    ask('the homes of units', fleet.listHomes(signal)),
-    ask('the steps', fleet.listSteps(signal)),
-    ask('the secrets', fleet.listSecrets(signal)),
-  ])
-  if ('error' in lists) {
-    note('the machines and units', lists.error)
+  try {
+    const { listed, ...facts } = await awaitFields({
+      listed: fleet.listMachines(signal),
+      units: known?.units ?? fleet.listUnits(signal),
+      states: known?.states ?? fleet.listStates({}, signal),
+      knownMachines: ask('the machines that are down', fleet.listKnownMachines(signal)),
+      engine: ask("the engine's leader", fleet.engine(signal)),
+      brake: ask('the state of the brake', fleet.brake(signal)),
+      anomalies: ask('the anomalies of the registry', fleet.anomalies(signal)),
+      certificates: ask('the certificates of machines', fleet.certificates(signal)),
+      applications: ask('the applications', fleet.listApplications(signal)),
+      homes: ask('the homes of units', fleet.listHomes(signal)),
+      steps: ask('the steps', fleet.listSteps(signal)),
+      secrets: ask('the secrets', fleet.listSecrets(signal)),
+    })
+    const { knownMachines = [], certificates = [], applications = [] } = facts
+    const details = machinesById(knownMachines)
+    const machines = machinesById(listed.map((each) => ({ ...each, apiMetadata: details.get(each.id)?.apiMetadata })))
+    return { ...facts, nowMs: clock.nowMs(), store, machines, knownMachines, certificates, applications, unanswered }
+  } catch (error) {
+    if (store === undefined) throw error
+    note('the machines and units', error)
     return { store, unanswered: unanswered.slice(-1) }
   }
-  const [listed, units, states] = lists
-  const machines = machinesById(listed)
-  const nowMs = clock.nowMs()
-  return {
-    nowMs,
-    store,
-    machines,
-    knownMachines,
-    units,
-    states,
-    engine,
-    brake,
-    anomalies,
-    certificates,
-    applications,
-    homes,
-    steps,
-    secrets,
-    unanswered,
-  }
+}
+
+/** `Promise.all` for the fields of an object. */
+async function awaitFields<Fields extends object>(
+  fields: Fields,
+): Promise<{ [Key in keyof Fields]: Awaited<Fields[Key]> }> {
+  const entries = Object.entries(fields).map(async ([key, value]) => [key, await value])
+  return Object.fromEntries(await Promise.all(entries))
 }
 
 /** fleetd answers 404 for a store that has no members. */

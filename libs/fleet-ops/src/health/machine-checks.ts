@@ -3,7 +3,7 @@
 import { ipAddressScope } from '@cluster/prelude/internal'
 import { indexMembersByName } from '../cluster/inventory.ts'
 import type { ClusterFacts } from './facts.ts'
-import { type ClusterProblem } from './problem.ts'
+import type { ClusterProblem } from './problem.ts'
 import { machineProblem, storeProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 

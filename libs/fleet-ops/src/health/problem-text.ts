@@ -2,19 +2,20 @@
 import { addressLabel, newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
-import { joinTruncated } from '../text.ts'
-import type {
-  ApplicationFinding,
-  CertificateFinding,
-  ClusterProblem,
-  Finding,
-  MachineFinding,
-  ProblemKind,
-  ProblemText,
-  StoreFinding,
-  UnitFinding,
+import { joinTruncated, shellQuoted } from '../text.ts'
+import {
+  type ApplicationFinding,
+  type CertificateFinding,
+  type ClusterProblem,
+  type Finding,
+  type MachineFinding,
+  type ProblemKind,
+  type ProblemText,
+  problemText,
+  type StoreFinding,
+  subjectText,
+  type UnitFinding,
 } from './problem.ts'
-import { problemText, subjectText } from './problem.ts'
 import { describeRemedy, type Remedy } from './remedy.ts'
 
 /** An RFC 3339 time in UTC, to the minute: `2030-01-01 12:00 UTC`. */
@@ -230,9 +231,7 @@ export const applicationProblem = renderedBy(({ code, application }: Application
 
 /** The problem of a unit on one machine, or on none. */
 export const unitProblem = renderedBy(({ code, about, machineId, isGlobal, reason }: UnitFinding) => {
-  // The escapes in the name of a mount unit must survive the shell.
-  const onUnit = (verb: string, text?: string) =>
-    fleetctl(`${verb} ${about.includes('\\') ? `'${about}'` : about}`, text)
+  const onUnit = (verb: string, text?: string) => fleetctl(`${verb} ${shellQuoted(about)}`, text)
   const text = (kind: ProblemKind, state: string, remedy = onUnit('status')) => {
     const summary = reason === undefined ? state : `${state}: ${reason.text}`
     // An agent has written this hint, so programs must not take it for a command.

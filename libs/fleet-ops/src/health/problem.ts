@@ -1,7 +1,6 @@
 /** The problems that `fleetctl status` and fleetd's metrics report. */
 import type { ApplicationStatus, FleetReboot, UnitFailureReason, UnitStatusKind } from '@cluster/fleet-api/browser'
-import type { Remedy } from './remedy.ts'
-import { describeRemedy } from './remedy.ts'
+import { describeRemedy, type Remedy } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
 export const problemKinds = [

@@ -1,12 +1,17 @@
 /** The health of a whole cluster: counts, and the problems that need an operator's attention. */
+
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import { isMachineUp, machinesById } from '../cluster/machine-label.ts'
+import { readKnownMachines } from '../cluster/read-snapshot.ts'
 import { defaultRebalanceMoves } from '../cluster/rebalance.ts'
-import { isAborted, type OpsContext } from '../context.ts'
-import { groupPlacementReasons } from '../explain/machine-reasons.ts'
-import { joinTruncated, pluralize } from '../text.ts'
+import { ifSupported, type OpsContext, unlessFailed } from '../context.ts'
+import { describeReasonGroup, groupPlacementReasons } from '../explain/machine-reasons.ts'
+import { joinTruncated } from '../text.ts'
 import { assessCluster, type ClusterStatus } from './assess.ts'
 import { readClusterFacts } from './facts.ts'
 import { findUnderusedMachines } from './load-checks.ts'
 import type { ClusterProblem } from './problem.ts'
+import { classifyUnits, type UnitHealth } from './unit-health.ts'
 
 /** Ask fleetd why a unit is not scheduled for at most this many units, because each costs a request. */
 export const explainedUnitsMax = 8
@@ -26,12 +31,24 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
   return { ...status, ...notes, problems: explainedProblems }
 }
 
+/** The status of every unit on every machine, as `readClusterStatus` counts them. @throws FleetApiError */
+export async function readUnitStatuses(
+  { fleet, signal }: OpsContext,
+  knownStates?: readonly FleetUnitState[],
+): Promise<readonly UnitHealth[]> {
+  const [units, states, known, anomalies] = await Promise.all([
+    fleet.listUnits(signal),
+    knownStates ?? fleet.listStates({}, signal),
+    readKnownMachines({ fleet, signal }),
+    ifSupported(fleet.anomalies(signal)),
+  ])
+  return classifyUnits({ units, states, machines: machinesById([...known.values()].filter(isMachineUp)), anomalies })
+}
+
 /** Suggests a rebalance only if it would give these machines a unit. It is only a hint, so a failed request is no error. */
 async function rebalanceHints({ fleet, signal }: OpsContext, underused: readonly string[]): Promise<readonly string[]> {
   if (underused.length === 0) return []
-  const plan = await fleet.planRebalance({ maxMoves: defaultRebalanceMoves }, signal).catch((error: unknown) => {
-    if (isAborted(error)) throw error
-  })
+  const plan = await unlessFailed(fleet.planRebalance({ maxMoves: defaultRebalanceMoves }, signal))
   const filled = underused.filter((id) => plan?.moves.some(({ to }) => to === id))
   if (filled.length === 0) return []
   const subject = `${joinTruncated(filled, 3)} ${filled.length === 1 ? 'has' : 'have'}`
@@ -40,12 +57,8 @@ async function rebalanceHints({ fleet, signal }: OpsContext, underused: readonly
 
 /** Adds the scheduler's reasons. Without them the problem is still reported, so a failed request is no error. */
 async function explain({ fleet, signal }: OpsContext, problem: ClusterProblem): Promise<ClusterProblem> {
-  const answer = await fleet.why(problem.about ?? '', {}, signal).catch((error: unknown) => {
-    if (isAborted(error)) throw error
-  })
+  const answer = await unlessFailed(fleet.why(problem.about ?? '', {}, signal))
   if (typeof answer !== 'object') return problem
-  const reasons = groupPlacementReasons(answer.machines).map(
-    ({ reasons }) => `${pluralize(reasons.length, 'machine')}: ${reasons[0].text}`,
-  )
+  const reasons = groupPlacementReasons(answer.machines).map(describeReasonGroup)
   return { ...problem, message: answer.lines[0] ?? problem.message, reasons }
 }

@@ -5,7 +5,7 @@
 
 import { canAcknowledge } from '@cluster/fleet-api/internal'
 import type { StoreFacts } from './facts.ts'
-import { type ClusterProblem } from './problem.ts'
+import type { ClusterProblem } from './problem.ts'
 import { storeProblem } from './problem-text.ts'
 
 /** One problem for each member that is not a healthy voter, and for each problem that a member reports. */

@@ -1,7 +1,7 @@
 /** Turns every unit state outside the positive list into a problem with a remedy. Pure. */
 import { deriveUnitFailureReason } from '../wait/unit-status.ts'
 import type { ClusterFacts } from './facts.ts'
-import { type ClusterProblem } from './problem.ts'
+import type { ClusterProblem } from './problem.ts'
 import { unitProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 

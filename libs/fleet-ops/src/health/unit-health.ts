@@ -1,7 +1,6 @@
 /** The status of every unit on every machine that has it or should have it. Pure. */
 
 import {
-  type FleetMachine,
   type FleetUnit,
   type FleetUnitState,
   statusWithoutRun,
@@ -28,9 +27,7 @@ export type UnitHealth = UnitStatus & {
   readonly state?: FleetUnitState | undefined
 }
 
-type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies'> & {
-  readonly knownMachines?: readonly MachineDetails[]
-}
+type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies'>
 
 /** One entry for each unit and machine, and at least one for each unit. */
 export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
@@ -40,8 +37,6 @@ export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
   const stale = new Set(anomalies?.staleMachines)
   const globalMachines = machinesOfGlobalUnits(facts, stateOn)
   const triggers = groupBy(units, ({ name, options }) => triggeredUnitName(name, options) ?? '')
-  const hasActiveTrigger = (name: string, machineId: string): boolean =>
-    (triggers.get(name) ?? []).some((trigger) => stateOn(trigger.name, machineId)?.activeState === 'active')
 
   const strays = (name: string, expected: readonly string[] = []): readonly UnitHealth[] => {
     const all = statesByUnit.get(name) ?? []
@@ -55,25 +50,15 @@ export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
   const classify = (unit: FleetUnit): readonly UnitHealth[] => {
     const { name, options, targetState, currentState, machineId: placedOn = '' } = unit
     const { hash, isGlobal } = traitsOf(unit)
-    const statusOn = (machineId: string, machine: UnitStatusInput['machine']): UnitStatus =>
-      unitStatusOf({
-        unit: {
-          hash,
-          options,
-          targetState,
-          currentState,
-          isGlobal,
-          hasActiveTrigger: () => hasActiveTrigger(name, machineId),
-        },
-        state: stateOn(name, machineId),
-        machine,
-      })
+    const statusOn = (machineId: string, machine: UnitStatusInput['machine']): UnitStatus => {
+      const hasActiveTrigger = (): boolean =>
+        (triggers.get(name) ?? []).some((trigger) => stateOn(trigger.name, machineId)?.activeState === 'active')
+      const stored = { hash, options, targetState, currentState, isGlobal, hasActiveTrigger }
+      return unitStatusOf({ unit: stored, state: stateOn(name, machineId), machine })
+    }
     // A unit that fits nowhere else stays assigned to its lost machine.
-    const expected = isGlobal
-      ? (globalMachines.get(name) ?? [])
-      : isWanted(unit) && machines.has(placedOn)
-        ? [placedOn]
-        : []
+    const placed = isWanted(unit) && machines.has(placedOn) ? [placedOn] : []
+    const expected = isGlobal ? (globalMachines.get(name) ?? []) : placed
     const onMachines = expected.map((machineId): UnitHealth => {
       const status = statusOn(machineId, stale.has(machineId) ? 'stale' : 'up')
       return { name, machineId, isGlobal, state: stateOn(name, machineId), ...status }
@@ -116,19 +101,15 @@ const isWanted = ({ targetState }: FleetUnit): boolean => targetState === 'launc
 
 /** For each wanted global unit, the machines whose agents should have it. */
 function machinesOfGlobalUnits(
-  { units, machines, knownMachines = [] }: UnitFacts,
+  { units, machines }: UnitFacts,
   stateOn: StateLookup,
 ): ReadonlyMap<string, readonly string[]> {
   const globals = toSchedulerUnits(units.filter((unit) => isWanted(unit) && traitsOf(unit).isGlobal))
   const found = new Map(globals.map(({ name }): [string, string[]] => [name, []]))
   if (globals.length === 0) return found
   const placed = groupBy(units, (unit) => (traitsOf(unit).isGlobal ? '' : (unit.machineId ?? '')))
-  const apiMetadata = new Map(knownMachines.map(({ id, apiMetadata }) => [id, apiMetadata]))
-  const targetsOf = (machine: FleetMachine, others: readonly FleetUnit[]): readonly string[] =>
-    computeTargetUnits(
-      { machines: [], units: [...globals, ...toSchedulerUnits(others)] },
-      { ...machine, apiMetadata: apiMetadata.get(machine.id) },
-    )
+  const targetsOf = (machine: MachineDetails, others: readonly FleetUnit[]): readonly string[] =>
+    computeTargetUnits({ machines: [], units: [...globals, ...toSchedulerUnits(others)] }, machine)
       .units.map(({ name }) => name)
       .filter((name) => found.has(name))
   for (const machine of machines.values()) {

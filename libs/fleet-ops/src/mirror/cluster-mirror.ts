@@ -1,17 +1,16 @@
 /** The input of predictions and of the checks for "done". Requests fill it here; an event stream or a registry can too. */
-import { catchUnsupportedRoute, type FleetSteps } from '@cluster/fleet-api/browser'
+
 import { getOrCreate } from '@cluster/prelude/internal'
 import { type ClusterState, createPlanner, defaultPolicy, type Planner, type Policy } from '@cluster/scheduler'
-import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
-import { readSteps } from '../cluster/step-progress.ts'
-import { isAborted, type OpsContext } from '../context.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
+import { readSnapshot } from '../cluster/read-snapshot.ts'
+import { ifSupported, isAborted, type OpsContext } from '../context.ts'
 import { undefinedIfNotFound } from '../health/facts.ts'
 import type { ClusterDetails } from './event-mirror.ts'
 
 /** Everything besides the scheduler's input that decides whether a unit moves. */
 export type SchedulingFacts = Pick<ClusterDetails, 'policy' | 'brakePolicy' | 'unconfirmedMachines' | 'applications'> &
   Partial<Pick<ClusterDetails, 'brake' | 'engine' | 'version' | 'leaderVersion'>> & {
-    readonly steps: FleetSteps
     /** Absent if the store has no members to show; `unknown` if they could not be read. */
     readonly store?: ClusterDetails['store'] | 'unknown'
     /** fleetd's time, in milliseconds since the Unix epoch. */
@@ -28,13 +27,12 @@ export type ClusterMirror = FleetSnapshot &
     readonly planner: () => Planner
   }
 
-/** The original fleetd has no brake, no steps and no applications. */
+/** The original fleetd has no brake and no applications. */
 const originalFacts: SchedulingFacts = {
   policy: defaultPolicy,
   brakePolicy: 'off',
   unconfirmedMachines: [],
   applications: [],
-  steps: { groups: [], requests: [] },
   nowMs: 0,
 }
 
@@ -58,27 +56,22 @@ export function toClusterMirror(
 }
 
 /** Reads a mirror by requests, which needs no event stream. @throws FleetApiError */
-export async function readMirror(context: OpsContext): Promise<ClusterMirror> {
-  const { fleet, signal } = context
-  const orNone = <Answer>(request: Promise<Answer>) =>
-    catchUnsupportedRoute(request).then((answer) => (answer === 'unsupported' ? undefined : answer))
-  const [scheduling, applications = [], store] = await Promise.all([
-    orNone(fleet.scheduling(signal)),
-    orNone(fleet.listApplications(signal)),
+export async function readMirror({ fleet, signal }: OpsContext): Promise<ClusterMirror> {
+  const [snapshot, scheduling, applications = [], store] = await Promise.all([
+    readSnapshot(fleet, signal),
+    ifSupported(fleet.scheduling(signal)),
+    ifSupported(fleet.listApplications(signal)),
     // An external store may refuse to list its members. That matters only for the loss of machines.
-    orNone(fleet.store(signal).catch(undefinedIfNotFound)).catch((error: unknown) =>
+    ifSupported(fleet.store(signal).catch(undefinedIfNotFound)).catch((error: unknown) =>
       isAborted(error) ? Promise.reject(error) : ('unknown' as const),
     ),
   ])
-  return await refreshMirror(context, { ...originalFacts, ...scheduling, applications, store })
+  return toClusterMirror(snapshot, { ...scheduling, applications, store })
 }
 
 /** Reads the steps, units and machines again, for a wait. The other facts stay as they are. @throws FleetApiError */
-export async function refreshMirror(context: OpsContext, facts: SchedulingFacts): Promise<ClusterMirror> {
-  // In this order, a step that is over has moved its unit in the snapshot.
-  const steps = await readSteps(context)
-  return toClusterMirror(await readSnapshot(context.fleet, context.signal, steps), { ...facts, steps })
-}
+export const refreshMirror = async ({ fleet, signal }: OpsContext, facts: SchedulingFacts): Promise<ClusterMirror> =>
+  toClusterMirror(await readSnapshot(fleet, signal), facts)
 
 const derived = new WeakMap<ClusterState, Map<unknown, unknown>>()
 

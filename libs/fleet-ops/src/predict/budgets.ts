@@ -20,7 +20,7 @@ function indexGroups(cluster: ClusterMirror) {
   const { state, units, applications } = cluster
   const planned = new Map(state.units.map((unit) => [unit.name, unit]))
   const launched = state.units.filter(({ targetState }) => targetState === 'launched')
-  const healths = classifyUnits({ ...cluster, units: [...units.values()], knownMachines: [], anomalies: undefined })
+  const healths = classifyUnits({ ...cluster, units: [...units.values()], anomalies: undefined })
   const unwell = healths.filter(({ kind }) => unavailableKinds.includes(kind))
   return {
     planned,

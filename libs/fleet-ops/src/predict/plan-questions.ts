@@ -4,14 +4,15 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import { type ClusterChange, type Machine, withConstraints } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import { parseCapacity, readRequirements, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
-import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
+import { parseCapacity, readRequirements } from '@cluster/unit-file/internal'
+import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
 import { parseLabelChanges, withLabelChanges } from '../cluster/label-changes.ts'
-import type { MachinesById } from '../cluster/machine-label.ts'
 import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { storedUnitSource } from '../files/unit-source.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { createLoadOnlyCheck } from '../units/load-only.ts'
+import { resolveMirroredName, unknownNameText } from '../units/resolve-names.ts'
 import type { WhatIfScenario } from './prediction.ts'
 import type { Question } from './questions.ts'
 import { newIds, typicalCapacity, unitChanges, unitsAfterChanges } from './scenario-changes.ts'
@@ -27,8 +28,9 @@ export type QuestionScenario = WhatIfScenario & {
 }
 
 type Draft = {
-  readonly snapshot: ClusterSnapshot
-  readonly known: MachinesById
+  readonly snapshot: ClusterMirror
+  /** The templates, patterns and applications so far. */
+  readonly groupNames: string[]
   /** The machines that are up, with the changes so far. */
   readonly machines: Map<string, Machine>
   readonly lost: Set<string>
@@ -46,7 +48,7 @@ export function planQuestions(
   const before = new Map(snapshot.state.machines.map((machine) => [machine.id, machine]))
   const draft: Draft = {
     snapshot,
-    known: snapshot.knownMachines,
+    groupNames: [],
     machines: new Map(before),
     lost: new Set(),
     drained: new Set(),
@@ -68,7 +70,7 @@ export function planQuestions(
     changes: [
       ...staying.map((machine) => ({ kind: 'put-machine', machine }) as const),
       ...ofUnits,
-      ...moveChanges(snapshot, ofUnits, draft.moves),
+      ...moveChanges(draft, ofUnits),
     ],
     sources: new Map(put.map((unit) => [unit.name, storedUnitSource(unit)])),
     lost,
@@ -80,7 +82,8 @@ export function planQuestions(
 
 /** Adds one question to the draft. Returns why it does not apply, if it does not. */
 function take(draft: Draft, { kind, args }: Question): string | undefined {
-  const { known, machines, lost, drained, units } = draft
+  const { machines, lost, drained, units } = draft
+  const known = draft.snapshot.knownMachines
   const [first = '', ...rest] = args
   switch (kind) {
     case 'lose':
@@ -106,23 +109,23 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
       return eachMachine(draft, [first], (machine) => label(draft, machine, rest))
     case 'start':
     case 'stop':
-      return eachUnit(draft, args, kind === 'start', (unit) => {
+      return eachUnit(draft, args, kind, (unit) => {
         if (isTemplate(unit.name)) return `${unit.name} is a template; name an instance of it`
         if (kind === 'start' || unit.targetState === 'launched')
           units.set(unit.name, { ...unit, targetState: kind === 'start' ? 'launched' : 'loaded' })
         return undefined
       })
     case 'remove':
-      return eachUnit(draft, args, false, ({ name }) => void units.set(name, undefined))
+      return eachUnit(draft, args, kind, ({ name }) => void units.set(name, undefined))
     case 'edit':
-      return eachUnit(draft, [first], false, (unit) => {
+      return eachUnit(draft, [first], kind, (unit) => {
         const options = editOptions(unit, rest)
         if (!options.ok) return options.error
         units.set(unit.name, { ...unit, options: options.value })
         return undefined
       })
     case 'move':
-      return eachUnit(draft, [first], false, ({ name: unit, machineId: from }) => {
+      return eachUnit(draft, [first], kind, ({ name: unit, machineId: from }) => {
         const to = rest[0] === undefined ? undefined : findUpMachine(rest[0], known)
         if (to?.ok === false) return to.error
         draft.moves.push({ unit, from, to: to?.value.id })
@@ -134,13 +137,13 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
 }
 
 function eachMachine(
-  { known, machines }: Draft,
+  { snapshot, machines }: Draft,
   args: readonly string[],
   change: (machine: Machine) => string | undefined,
 ): string | undefined {
   for (const arg of args) {
     const at = arg.indexOf('=')
-    const found = at !== -1 || machines.has(arg) ? undefined : findMachine(arg, known)
+    const found = at !== -1 || machines.has(arg) ? undefined : findMachine(arg, snapshot.knownMachines)
     const id = found?.ok ? found.value.id : arg
     const selected = [...machines.values()].filter((machine) =>
       at === -1 ? machine.id === id : machine.metadata[arg.slice(0, at)] === arg.slice(at + 1),
@@ -153,16 +156,42 @@ function eachMachine(
   return undefined
 }
 
-/** @param mayBeNew whether a new instance of a stored template counts */
+/** Each template, pattern or application costs a pass over all units, and any viewer may ask. */
+const groupNamesMax = 32
+
+/** The units that the command `kind` would change for these arguments. */
+function expandNames({ snapshot, groupNames }: Draft, args: readonly string[], kind: Question['kind']) {
+  const names: string[] = []
+  for (const arg of args) {
+    if (arg.length > 256) return err('the name of a unit has at most 256 characters')
+    const found = resolveMirroredName(snapshot, arg, kind === 'remove')
+    if (found.kind !== 'unit' || arg.endsWith('@')) groupNames.push(arg)
+    if (groupNames.length > groupNamesMax)
+      return err(`name at most ${groupNamesMax} templates, patterns or applications`)
+    if (found.kind === 'unit') names.push(found.name)
+    else if (!found.exists) return err(unknownNameText(found))
+    else {
+      const isLoadOnly = createLoadOnlyCheck([...snapshot.units.values()], snapshot.applications)
+      for (const unit of found.units) if (kind !== 'start' || !isLoadOnly(unit)) names.push(unit.name)
+    }
+  }
+  const isAmbiguous = (kind === 'edit' || kind === 'move') && names.length !== 1
+  return isAmbiguous ? err(`${kind} needs one unit, and ${args[0]} has ${names.length}`) : ok(new Set(names))
+}
+
+/** For `start`, a new instance of a stored template counts too. */
 function eachUnit(
-  { snapshot, units }: Draft,
+  draft: Draft,
   args: readonly string[],
-  mayBeNew: boolean,
+  kind: Question['kind'],
   change: (unit: FleetUnit) => string | undefined,
 ): string | undefined {
+  const { snapshot, units } = draft
   const find = (name: string) => (units.has(name) ? units.get(name) : snapshot.units.get(name))
-  for (const name of args.map((arg) => withDefaultServiceSuffix(arg))) {
-    const template = mayBeNew ? find(templateNameOfInstance(name) ?? '') : undefined
+  const names = expandNames(draft, args, kind)
+  if (!names.ok) return names.error
+  for (const name of names.value) {
+    const template = kind === 'start' ? find(templateNameOfInstance(name) ?? '') : undefined
     const unit = find(name) ?? (template && { name, options: template.options })
     if (unit === undefined) {
       const near = nearestWords(name, snapshot.units.keys()).filter((each) => each !== name)
@@ -222,16 +251,9 @@ function editOptions({ name, options }: FleetUnit, args: readonly string[]): Res
 }
 
 /** As with `fleetctl move --leave-data`, a unit's home does not keep it. */
-const moveChanges = (
-  snapshot: ClusterSnapshot,
-  before: readonly ClusterChange[],
-  moves: Draft['moves'],
-): readonly ClusterChange[] =>
-  moves.length === 0
-    ? []
-    : withConstraints(unitsAfterChanges(snapshot, before), { ...toPlacementFacts(snapshot.homes), moves }).flatMap(
-        (unit) =>
-          unit.constraints?.move === undefined
-            ? []
-            : { kind: 'put-unit' as const, unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } },
-      )
+function moveChanges({ snapshot, moves }: Draft, before: readonly ClusterChange[]): readonly ClusterChange[] {
+  if (moves.length === 0) return []
+  return withConstraints(unitsAfterChanges(snapshot, before), { ...toPlacementFacts(snapshot.homes), moves })
+    .filter(({ constraints }) => constraints?.move !== undefined)
+    .map((unit) => ({ kind: 'put-unit', unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } }))
+}

@@ -1,4 +1,6 @@
 /** The one answer to "what would happen?": the moves, with the reasons of unplaced units, data, global units and loads. */
+
+import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
@@ -69,7 +71,7 @@ function explainPlacement(
     unplaced: unplaced.map(({ unit, stays }, index) => {
       const home = planner.unitByName(unit)?.constraints?.home?.machine
       if (index >= explainedMax) return { unit, stays, home, lines: [], reasons: [] }
-      const explanation = explain(planner, unit)
+      const explanation = toApiUnitExplanation(explain(planner, unit))
       const reasons = groupPlacementReasons(listPlacementReasons(explanation, sourceOf))
       return { unit, stays, home, lines: explanation.summary.slice(1), reasons }
     }),

@@ -1,10 +1,10 @@
 /** Building blocks of what-if scenarios. */
 
 import type { FleetUnit } from '@cluster/fleet-api/browser'
-import type { Amounts, ClusterChange, Unit } from '@cluster/scheduler'
+import type { Amounts, ClusterChange, Machine, Unit } from '@cluster/scheduler'
 import { differInLabels } from '@cluster/scheduler/internal'
-import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
-import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 
 /** Placeholder IDs for added machines. */
 export function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
@@ -17,13 +17,19 @@ export function newIds(count: number, machines: ReadonlySet<string>): readonly s
 }
 
 /** The size of a machine that a scenario adds without naming one: the median memory and CPU of the present machines. */
-export function typicalCapacity({ state }: ClusterSnapshot): Amounts | undefined {
+export function typicalCapacity({ state }: FleetSnapshot): Amounts | undefined {
   const medians = ['memory', 'cpu'].flatMap((name) => {
     const sizes = state.machines.flatMap(({ capacity }) => capacity?.[name] ?? []).sort((one, other) => one - other)
     const median = sizes[(sizes.length - 1) >> 1]
     return median === undefined ? [] : [[name, median] as const]
   })
   return medians.length === 0 ? undefined : Object.fromEntries(medians)
+}
+
+/** Adds a machine. Its labels count as an operator's, and its size is typical as far as `capacity` does not give it. */
+export function newMachineChange(cluster: ClusterMirror, { id, metadata, capacity: given }: Machine): ClusterChange {
+  const capacity = { ...deriveOnce(cluster, typicalCapacity), ...given }
+  return { kind: 'put-machine', machine: { id, metadata, apiMetadata: metadata, capacity } }
 }
 
 /** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */
@@ -33,7 +39,6 @@ export function unitChanges(
   removed: readonly string[] = [],
 ): readonly ClusterChange[] {
   const planner = cluster.planner()
-  const spares = cluster.steps.groups.flatMap((group) => group.spares ?? [])
   const after = new Map([...cluster.units, ...put.map((unit) => [unit.name, unit] as const)])
   for (const name of removed) after.delete(name)
   const tiesOf = ({ requirements, constraints }: Unit): string => JSON.stringify([requirements.machineOf, constraints])
@@ -44,7 +49,7 @@ export function unitChanges(
     const isSame = !differInLabels(planner.unitByName(unit.name) ?? unit, unit)
     return isSame ? placed : { ...placed, constraints: { ...unit.constraints, requiresNewLabels: true } }
   }
-  const changed = toSchedulerUnits([...after.values()], cluster.homes, spares).filter(
+  const changed = toSchedulerUnits([...after.values()], cluster.homes, cluster.steps).filter(
     (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
   )
   return [
@@ -54,7 +59,7 @@ export function unitChanges(
 }
 
 /** The scheduler's units, with these changes. */
-export function unitsAfterChanges({ state }: ClusterSnapshot, changes: readonly ClusterChange[]): readonly Unit[] {
+export function unitsAfterChanges({ state }: FleetSnapshot, changes: readonly ClusterChange[]): readonly Unit[] {
   if (changes.length === 0) return state.units
   const units = new Map(state.units.map((unit) => [unit.name, unit]))
   for (const change of changes) {

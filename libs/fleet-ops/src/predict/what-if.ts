@@ -6,7 +6,7 @@ import type { ClusterChange, LossScenarioSelector, Machine } from '@cluster/sche
 import { enumerateLossScenarios } from '@cluster/scheduler/internal'
 import { renderAmounts } from '@cluster/unit-file/internal'
 import { match } from 'ts-pattern'
-import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
@@ -16,7 +16,7 @@ import { submissionErrorLines } from '../units/submission-text.ts'
 import { planQuestions } from './plan-questions.ts'
 import type { WhatIfScenario } from './prediction.ts'
 import { type Question, renderQuestions } from './questions.ts'
-import { newIds, typicalCapacity, unitChanges } from './scenario-changes.ts'
+import { newIds, newMachineChange, unitChanges } from './scenario-changes.ts'
 
 /** A hypothetical change to the cluster, whose effect `planWhatIf` and `FleetOps.whatIf` predict. */
 export type WhatIfQuestion =
@@ -65,10 +65,8 @@ export function planWhatIf(question: WhatIfQuestion, snapshot: ClusterMirror): R
     case 'lose-sets':
       return planSets(question.which, snapshot.state.machines)
     case 'add-machine': {
-      const { metadata } = question
-      const capacity = { ...typicalCapacity(snapshot), ...question.capacity }
       const ids = newIds(question.count, new Set(snapshot.state.machines.map(({ id }) => id)))
-      return ok(changesOf(ids.map((id) => ({ kind: 'put-machine', machine: { id, metadata, capacity } }))))
+      return ok(changesOf(ids.map((id) => newMachineChange(snapshot, { ...question, id }))))
     }
     case 'remove': {
       const missing = question.units.filter((name) => !snapshot.units.has(name))
@@ -135,7 +133,7 @@ function planUnits(
 }
 
 /** Marks all units inactive, so that `planSubmission` allows a hypothetical replacement of any of them. */
-const asInactive = (units: ClusterSnapshot['units']): ClusterSnapshot['units'] =>
+const asInactive = (units: FleetSnapshot['units']): FleetSnapshot['units'] =>
   new Map([...units].map(([name, unit]) => [name, { ...unit, targetState: 'inactive' }]))
 
 /** Formats the error and its remedy as lines. @param near returns the unit names that are similar to a mistyped one */

@@ -1,11 +1,10 @@
 /** Keeps `start` and `restart` from running a job that the operator has not named by itself. */
-import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api/browser'
-import { parseBoolean, triggeredUnitName } from '@cluster/unit-file/internal'
-import type { OpsContext } from '../context.ts'
-import { templateNameOfInstance } from '../files/unit-argument.ts'
+import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
+import { isPlainOneshot } from '@cluster/fleet-api/internal'
+import { groupOf } from '@cluster/rollout/internal'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { ifSupported, type OpsContext } from '../context.ts'
 import type { UnitSelection } from './resolve-names.ts'
-
-const groupOf = (unit: string): string => templateNameOfInstance(unit) ?? unit
 
 /**
  * Returns a test of whether a stored unit is meant to stay loaded. An application says that of its units. Any other unit
@@ -28,9 +27,7 @@ export function createLoadOnlyCheck(
 
 function isManualContainer({ options }: FleetUnit): boolean {
   const sections = new Set(options.map(({ section }) => section))
-  const setting = (key: string): string => options.findLast(({ name }) => name === key)?.value ?? ''
-  const isJob = setting('Type') === 'oneshot' && parseBoolean(setting('RemainAfterExit')) !== true
-  return isJob && sections.has('X-Container') && !sections.has('Install')
+  return isPlainOneshot({ options }) && sections.has('X-Container') && !sections.has('Install')
 }
 
 /**
@@ -44,8 +41,7 @@ export async function selectUnitsToRun(
   { units, implied }: UnitSelection,
 ): Promise<{ readonly toRun: readonly FleetUnit[]; readonly loadOnly: readonly FleetUnit[] }> {
   if (implied.size === 0) return { toRun: units, loadOnly: [] }
-  const listed = await catchUnsupportedRoute(fleet.listApplications(signal))
-  const applications = listed === 'unsupported' ? [] : listed
+  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
   const selected = new Set([...implied].map(groupOf))
   const temporary = new Set<string>()
   for (const { name } of applications.filter(({ groups }) => groups.some((group) => selected.has(group.name)))) {

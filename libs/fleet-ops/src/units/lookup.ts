@@ -4,10 +4,10 @@ import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/
 import { isClusterError } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import { type UnitArgument } from '../files/unit-argument.ts'
+import type { UnitArgument } from '../files/unit-argument.ts'
 
 /** With more units than this, listing all units is cheaper than requesting each one. */
-const singleRequestsMax = 8
+export const singleRequestsMax = 8
 
 /**
  * Finds similar unit names. Compares only the part before `@` and the suffix, because a shared suffix makes all short

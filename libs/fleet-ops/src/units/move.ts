@@ -1,5 +1,5 @@
 /** Moves a unit, with its companions, to another machine as a step, and waits until it is ready there. */
-import { isClusterError } from '@cluster/prelude'
+
 import type { OpsContext } from '../context.ts'
 import { createMoveCheck, type MoveResult } from '../effects/move.ts'
 import { type ClusterMirror, refreshMirror } from '../mirror/cluster-mirror.ts'
@@ -45,9 +45,6 @@ export async function* moveUnit(
       if (result.kind === 'timeout') yield { kind: 'moving', waitsFor: result.waitsFor }
       return result.kind !== 'timeout'
     },
-    isRetryable: (error) => isClusterError(error),
-    firstPauseMs: 100,
-    pauseMsMax: 1000,
     timeoutMs,
   })
   return result

@@ -6,7 +6,7 @@ import { catchUnsupportedRoute, isFleetApiError, type OneTimeUnitCommand } from 
 import type { OpsContext } from '../context.ts'
 import type { StartEvent } from '../events.ts'
 import { pollUnits } from '../wait/poll-units.ts'
-import { isActiveOrChanging } from '../wait/unit-status.ts'
+import { isStopped } from '../wait/unit-status.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 
 /** Starts a launched unit again. @returns the unit to wait for, or `undefined` after an event that says why not */
@@ -31,9 +31,7 @@ export async function* relaunch(
   const timedOut = yield* pollUnits(context, {
     names: [name],
     goal: 'stopped',
-    check: (_, { unit: stored, states }) => ({
-      isDone: stored?.currentState !== 'launched' && !states.some(isActiveOrChanging),
-    }),
+    check: (_, status) => ({ isDone: isStopped(status) }),
     timeoutMs,
   })
   if (timedOut.length > 0) {

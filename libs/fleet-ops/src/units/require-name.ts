@@ -69,13 +69,8 @@ export async function requireOneUnit(context: NameContext, typed: string): Promi
   const resolved = await resolveName(context, typed, { includesUnreadable: true })
   if (resolved.kind === 'unit') return resolved
   if (!resolved.exists) throw await unknownNameError(context, resolved)
-  return parseName(
-    requireOne(
-      'unit',
-      typed,
-      resolved.units.map(({ name }) => name),
-    ),
-  )
+  const candidates = resolved.units.map(({ name }) => name)
+  return parseName(requireOne('unit', typed, candidates))
 }
 
 /** The only candidate that an argument stands for. @throws FleetOpsError `fleet-ops/ambiguous-name` */

@@ -2,12 +2,13 @@
  * Decides what a name means: a unit (`web@1`), a template (`web@`), a pattern (`web-*`) or an application (`shop/`).
  * fleetctl and `FleetOps` resolve all their arguments here. See docs/decisions/040-one-resolver-of-names.md.
  */
-import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api/browser'
+import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
 import { baseName, isGlobPattern, isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { findUnits, findUnitsToDestroy } from './lookup.ts'
 
 /** `files` is needed for the path of an application's directory, and for a pattern with a path. */
@@ -77,41 +78,61 @@ export async function resolveNames(
   const parsed = [...new Set(args)].map(parseName)
   const exact = new Set(parsed.flatMap(({ kind, name }) => (kind === 'unit' || kind === 'template' ? name : [])))
   const named = await (includesUnreadable ? findUnitsToDestroy : findUnits)(fleet, [...exact], signal)
-  let listing: Promise<readonly FleetUnit[]> | undefined
-  const select = async (matches: (unit: string) => boolean): Promise<readonly FleetUnit[]> => {
-    listing ??= fleet.listUnits(signal)
-    return (await listing).filter(({ name }) => matches(name) && (includesTemplates || !isTemplate(name)))
-  }
-  const resolve = async (argument: ParsedName): Promise<ResolvedName> => {
-    const { kind, typed, name } = argument
-    if (kind === 'application' || (isBareName(typed) && !named.has(name))) {
-      const found = await findApplication(context, kind === 'application' ? name : typed)
-      if (found === undefined) return { ...argument, exists: false, units: [] }
-      const own = new Set(found.groups.flatMap((group) => [group.name, ...group.instances.map(({ unit }) => unit)]))
-      return {
-        kind: 'application',
-        typed,
-        name: found.name,
-        exists: true,
-        units: await select((unit) => own.has(unit)),
-      }
-    }
-    if (kind === 'pattern' && name.includes('/')) {
-      const local = new Set((await context.files?.glob(name))?.map(baseName))
-      const units = await select((unit) => local.has(unit))
-      return { ...argument, exists: units.length > 0, units }
-    }
-    if (kind === 'pattern' || (kind === 'template' && !(includesTemplates && typed.endsWith(name)))) {
-      const units = await select(compileName({ ...argument, units: [] }))
-      const exists = units.some((unit) => unit.name !== name)
-      if (exists || kind === 'pattern') return { ...argument, exists, units }
-    }
-    const unit = named.get(name)
-    return { kind: 'unit', typed, name, exists: unit !== undefined, units: unit === undefined ? [] : [unit] }
-  }
+  let listed: readonly FleetUnit[] | undefined
   const names: ResolvedName[] = []
-  for (const argument of parsed) names.push(await resolve(argument))
+  for (const argument of parsed) {
+    const { kind, name } = argument
+    const wanted = applicationNameOf(argument, named)
+    const application = wanted === undefined ? undefined : await findApplication(context, wanted)
+    if (application !== undefined || isGroupName(argument, includesTemplates)) listed ??= await fleet.listUnits(signal)
+    const paths = kind === 'pattern' && name.includes('/') ? await context.files?.glob(name) : undefined
+    names.push(matchName(argument, { named, listed, application, paths }, includesTemplates))
+  }
   return toUnitSelection(names)
+}
+
+/** Like {@link resolveName}, without requests. The mirror's applications must have their instances. */
+export function resolveMirroredName({ units, applications }: ClusterMirror, typed: string, includesTemplates: boolean) {
+  const argument = parseName(typed)
+  const wanted = applicationNameOf(argument, units)
+  const application = applications.find(({ name }) => name === wanted)
+  return matchName(argument, { named: units, listed: units.values(), application }, includesTemplates)
+}
+
+function applicationNameOf({ kind, typed, name }: ParsedName, named: NameFacts['named']): string | undefined {
+  if (kind === 'application') return name
+  return isBareName(typed) && !named.has(name) ? typed : undefined
+}
+
+const isGroupName = ({ kind, typed, name }: ParsedName, includesTemplates: boolean): boolean =>
+  kind === 'pattern' || (kind === 'template' && !(includesTemplates && typed.endsWith(name)))
+
+/** What was looked up for an argument. `paths` are the local files that a pattern with a directory matches. */
+type NameFacts = {
+  readonly named: ReadonlyMap<string, FleetUnit>
+  readonly listed: Iterable<FleetUnit> | undefined
+  readonly application: ApplicationStatus | undefined
+  readonly paths?: readonly string[] | undefined
+}
+
+function matchName(argument: ParsedName, facts: NameFacts, includesTemplates: boolean): ResolvedName {
+  const { kind, typed, name } = argument
+  const { named, listed = [], application, paths } = facts
+  const select = (matches: (unit: string) => boolean): readonly FleetUnit[] =>
+    [...listed].filter((unit) => matches(unit.name) && (includesTemplates || !isTemplate(unit.name)))
+  if (application !== undefined) {
+    const own = new Set(application.groups.flatMap((group) => [group.name, ...group.instances.map(({ unit }) => unit)]))
+    return { kind: 'application', typed, name: application.name, exists: true, units: select((unit) => own.has(unit)) }
+  }
+  if (kind === 'application') return { ...argument, exists: false, units: [] }
+  if (isGroupName(argument, includesTemplates)) {
+    const local = new Set(paths?.map(baseName))
+    const units = select(paths === undefined ? compileName({ ...argument, units: [] }) : (unit) => local.has(unit))
+    const exists = units.some((unit) => unit.name !== name)
+    if (exists || kind === 'pattern') return { ...argument, exists, units }
+  }
+  const unit = named.get(name)
+  return { kind: 'unit', typed, name, exists: unit !== undefined, units: unit === undefined ? [] : [unit] }
 }
 
 /** Like {@link resolveNames}, for one argument. */

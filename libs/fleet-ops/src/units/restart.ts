@@ -41,12 +41,8 @@ export async function* restartUnits(
 ): OperationEvents<RestartEvent> {
   const isSkipped = (unit: FleetUnit): boolean =>
     (!isRunning(unit) || unit.targetState === 'loaded') && onlyIfRunning?.has(unit.name) === true
-  const batches = [
-    ...groupBy(
-      given.filter((unit) => !isSkipped(unit)),
-      (unit) => (isRunning(unit) ? groupOf(unit.name) : unit),
-    ).values(),
-  ]
+  const due = given.filter((unit) => !isSkipped(unit))
+  const batches = [...groupBy(due, (unit) => (isRunning(unit) ? groupOf(unit.name) : unit)).values()]
   let hasFailed = false
   for (const [index, batch] of batches.entries()) {
     const later = batches.slice(index + 1).flatMap(namesOf)
@@ -56,7 +52,7 @@ export async function* restartUnits(
       const statesBefore = states.filter((state) => state.name === name)
       return { name, options, stored, isGlobal: isGlobalUnit(name, options), source: sourceOf(stored), statesBefore }
     })
-    const outcome = needsSteps(units)
+    const outcome = needsSteps(units, given)
       ? yield* restartInSteps(context, units, later, { timeoutMs, isForced })
       : 'no-steps'
     if (outcome === 'failed') return false
@@ -87,11 +83,17 @@ const finished = ({ name, stored, isGlobal }: RestartingUnit): RestartEvent => (
 })
 
 /** Whether these units of one group have several instances, none of them on an original agent. */
-function needsSteps(units: readonly RestartingUnit[]): boolean {
+function needsSteps(units: readonly RestartingUnit[], given: readonly FleetUnit[]): boolean {
   const states = units.flatMap(({ statesBefore, isGlobal, stored }) =>
     statesBefore.filter(({ machineId }) => isGlobal || machineId === stored.machineId),
   )
-  const areSeveral = units.length > 1 || units.some(({ isGlobal, stored }) => isGlobal && isRunning(stored))
+  // An instance on a lost machine is in no batch, and must still keep the last running one from an immediate restart.
+  const hasSibling = (unit: string): boolean =>
+    given.some(
+      ({ name, targetState }) => name !== unit && targetState === 'launched' && groupOf(name) === groupOf(unit),
+    )
+  const areSeveral =
+    units.length > 1 || units.some(({ name, isGlobal, stored }) => isRunning(stored) && (isGlobal || hasSibling(name)))
   return areSeveral && states.length > 0 && states.every(({ report }) => report !== undefined)
 }
 

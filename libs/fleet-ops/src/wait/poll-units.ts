@@ -1,8 +1,10 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
 
-import { catchUnsupportedRoute, isTransientError, type PlacementExplanation } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type PlacementExplanation } from '@cluster/fleet-api/browser'
 import { backoffMs } from '@cluster/prelude'
+import { groupBy } from '@cluster/prelude/internal'
 import type { OpsContext } from '../context.ts'
+import { findUnitStates, findUnits, singleRequestsMax } from '../units/lookup.ts'
 import { poll } from './poll.ts'
 import type { UnitWithStates } from './unit-status.ts'
 
@@ -38,9 +40,6 @@ export type PollUnitsOptions<Event> = {
 /** The result of checking a unit's status once: whether the wait for it is over, and the events to yield. */
 export type UnitPollResult<Event> = { readonly isDone: boolean; readonly events?: readonly Event[] }
 
-/** With more units than this, listing all units is cheaper than requesting each one. */
-const singleRequestsMax = 4
-
 /**
  * Polls until `check` is done with every unit.
  *
@@ -67,7 +66,6 @@ export async function* pollUnits<Event = never>(
       return latest.size === 0
     },
     progress: (isFirst) => [{ kind: 'waiting', goal, isFirst, pending: pending() }],
-    isRetryable: isTransientError,
     firstPauseMs: names.length > singleRequestsMax ? 50 : 15,
     pauseMsMax: 250,
     timeoutMs,
@@ -76,19 +74,9 @@ export async function* pollUnits<Event = never>(
 }
 
 async function readStatuses({ fleet, signal }: OpsContext, names: readonly string[]): Promise<readonly AwaitedUnit[]> {
-  if (names.length > singleRequestsMax) {
-    const [units, states] = await Promise.all([fleet.listUnits(signal), fleet.listStates({}, signal)])
-    return names.map((name) => ({
-      name,
-      status: { unit: units.find((unit) => unit.name === name), states: states.filter((state) => state.name === name) },
-    }))
-  }
-  return await Promise.all(
-    names.map(async (name) => {
-      const [unit, states] = await Promise.all([fleet.getUnit(name, signal), fleet.listStates({ unit: name }, signal)])
-      return { name, status: { unit, states } }
-    }),
-  )
+  const [units, states] = await Promise.all([findUnits(fleet, names, signal), findUnitStates(fleet, names, signal)])
+  const statesByUnit = groupBy(states, ({ name }) => name)
+  return names.map((name) => ({ name, status: { unit: units.get(name), states: statesByUnit.get(name) ?? [] } }))
 }
 
 const whyBackoff = { initialMs: 400, maxMs: 2000 }

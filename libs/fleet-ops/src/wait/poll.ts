@@ -1,4 +1,6 @@
 /** The polling loop that all waits share. It backs off, times out, and retries while fleetd restarts. */
+
+import { isTransientError } from '@cluster/fleet-api/browser'
 import { systemClock } from '@cluster/prelude/system'
 import { isAborted, type OpsContext } from '../context.ts'
 
@@ -7,10 +9,10 @@ export type PollOptions<Event> = {
   readonly attempt: (elapsedMs: () => number) => AsyncGenerator<Event, boolean>
   /** The progress events to yield before each pause. */
   readonly progress?: (isFirst: boolean) => readonly Event[]
-  /** Whether a failed round is retried. */
-  readonly isRetryable: (error: unknown) => boolean
-  readonly firstPauseMs: number
-  readonly pauseMsMax: number
+  /** Whether a failed round is retried. Default: if the error may be temporary. */
+  readonly isRetryable?: (error: unknown) => boolean
+  readonly firstPauseMs?: number
+  readonly pauseMsMax?: number
   /** How long to keep polling. Absent: no limit. */
   readonly timeoutMs?: number | undefined
   /** How long failed rounds are retried: fleetd may be restarting, or the store may be electing a leader. Default 30 s. */
@@ -23,18 +25,10 @@ export type PollOptions<Event> = {
  * @returns false on timeout
  * @throws the last error after `outageMsMax` of failed rounds; the signal's reason on abort
  */
-export async function* poll<Event>(
-  { clock = systemClock, signal }: OpsContext,
-  {
-    attempt,
-    progress,
-    isRetryable,
-    firstPauseMs,
-    pauseMsMax,
-    timeoutMs = Infinity,
-    outageMsMax = 30_000,
-  }: PollOptions<Event>,
-): AsyncGenerator<Event, boolean> {
+export async function* poll<Event>(context: OpsContext, options: PollOptions<Event>): AsyncGenerator<Event, boolean> {
+  const { clock = systemClock, signal } = context
+  const { attempt, progress, isRetryable = isTransientError } = options
+  const { firstPauseMs = 100, pauseMsMax = 1000, timeoutMs = Infinity, outageMsMax = 30_000 } = options
   const startedMs = clock.monotonicMs()
   const elapsedMs = (): number => clock.monotonicMs() - startedMs
   let failingSinceMs: number | undefined

@@ -8,6 +8,7 @@ import {
   isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api/browser'
+import { isOneshot } from '@cluster/fleet-api/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
@@ -105,14 +106,12 @@ const oneshotSettleMs = 1000
 
 /** As in the original fleetctl, `active` is success and the timeout is failure. A finished oneshot is success, too. */
 function createOriginalChecker({ options, originalTimeoutMs }: AwaitedStartRequest): StartOutcomeChecker {
-  const isOneshot =
-    options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
   let wasActivating = false
   let inactiveSinceMs: number | undefined
   return (state, elapsedMs) => {
     const { loadState, activeState, subState } = state
     if (loadState === 'loaded' && isUnitRunning(state)) return { kind: 'up' }
-    if (loadState === 'loaded' && activeState === 'inactive' && isOneshot) {
+    if (loadState === 'loaded' && activeState === 'inactive' && isOneshot({ options })) {
       inactiveSinceMs ??= elapsedMs
       if (wasActivating || elapsedMs - inactiveSinceMs >= oneshotSettleMs) return { kind: 'ended' }
     } else {

@@ -23,6 +23,10 @@ export const primaryUnitState = ({ unit, states }: UnitWithStates): FleetUnitSta
 export const isActiveOrChanging = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState !== 'inactive' && activeState !== 'failed'
 
+/** Whether fleet no longer reports the unit as launched, and no machine runs it. */
+export const isStopped = ({ unit, states }: UnitWithStates): boolean =>
+  unit?.currentState !== 'launched' && !states.some(isActiveOrChanging)
+
 /** The reason of a run's status. If no cause was observed, it says what state the unit is in. */
 export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
   const { activeState, subState, report } = state

@@ -1,5 +1,5 @@
 /** Follows the leader while it restarts units, or gives them new texts, one instance at a time. Writes nothing. */
-import { type FleetUnitState, isTransientError } from '@cluster/fleet-api/browser'
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
@@ -24,6 +24,7 @@ export async function* waitForSteps(
   const limitMs = timeoutMs + Math.max(...units.map(({ name, options }) => readFleetSettings(name, options).minReadyMs))
   /** The combinations of steps and waits so far. Each is reported once. */
   const seen = new Set<string>()
+  const pending = () => Array.from(open.keys(), (name) => ({ name, status: { states: [] } }))
   let progressAtMs = 0
   let hasFailed = false
   yield* poll<StartEvent>(context, {
@@ -53,18 +54,7 @@ export async function* waitForSteps(
       }
       return open.size === 0 || elapsedMs() - progressAtMs >= limitMs
     },
-    progress: (isFirst) => [
-      {
-        kind: 'waiting',
-        goal: 'step',
-        isFirst,
-        pending: Array.from(open.keys(), (name) => ({ name, status: { states: [] } })),
-      },
-    ],
-    isRetryable: isTransientError,
-    firstPauseMs: 100,
-    // Listing the steps reads the whole registry.
-    pauseMsMax: 1000,
+    progress: (isFirst) => [{ kind: 'waiting', goal: 'step', isFirst, pending: pending() }],
   })
   if (open.size > 0) yield { kind: 'steps-pending', request, units: [...open.keys()] }
   return !hasFailed && open.size === 0

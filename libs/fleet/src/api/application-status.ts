@@ -25,9 +25,9 @@ import { type ErrorReply, errorReply } from './reply.ts'
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
 
 export const listApplications: RouteHandler<'listApplications'> = async (context, call) =>
-  await describeApplications(context, await context.readView(1, call.signal), call)
+  (await describeApplications(context, await context.readView(1, call.signal), call)).map(withoutInstances)
 
-/** By name, and without their instances. */
+/** By name. */
 export async function describeApplications(
   { registry, nowMs }: ApiContext,
   view: ClusterView,
@@ -38,7 +38,7 @@ export async function describeApplications(
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
     await nextTurn()
-    listed.push(withoutInstances(await runYielding(describeApplication(stored, application, view, nowMs()), signal)))
+    listed.push(await runYielding(describeApplication(stored, application, view, nowMs()), signal))
   }
   return listed
 }

@@ -1,7 +1,7 @@
 /** `what-if`, an extension of fleet's API: the prediction of `@cluster/fleet-ops`, on a mirror of the registry. */
 import type { WhatIfQuestion } from '@cluster/fleet-api'
 import { type ClusterMirror, predict, toClusterMirror, toFleetSnapshot, type WhatIfScenario } from '@cluster/fleet-ops'
-import { parseQuestions, planQuestions, pluralize } from '@cluster/fleet-ops/internal'
+import { describeReasonGroup, newMachineChange, parseQuestions, planQuestions } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { describeApplications } from './application-status.ts'
 import type { RouteHandler } from './context.ts'
@@ -25,14 +25,13 @@ export const whatIf: RouteHandler<'whatIf'> = async (context, call) => {
     ...toScheduling(context, view),
     ...(context.daemonFacts ?? (await readDaemonFacts(context))),
     applications: await describeApplications(context, view, call),
-    steps,
     nowMs,
   })
   const scenario = scenarioOf(call.input, cluster)
   if (!scenario.ok) return errorReply(409, scenario.error)
   const prediction = predict(cluster, scenario.value)
   const unplaced = prediction.unplaced.map(({ lines, reasons: groups, ...unit }) => {
-    const reasons = groups.map(({ reasons }) => `${pluralize(reasons.length, 'machine')}: ${reasons[0].text}`)
+    const reasons = groups.map(describeReasonGroup)
     return { ...unit, summary: [...lines, ...reasons.slice(0, reasonsMax)] }
   })
   return { ...prediction, unplaced }
@@ -41,17 +40,15 @@ export const whatIf: RouteHandler<'whatIf'> = async (context, call) => {
 function scenarioOf(question: WhatIfQuestion, cluster: ClusterMirror): Result<WhatIfScenario, string> {
   if ('add' in question) {
     const machines = question.add.map(({ metadata = {}, ...machine }) => ({ ...machine, metadata }))
-    return ok({ changes: machines.map((machine) => ({ kind: 'put-machine', machine })) })
+    return ok({ changes: machines.map((machine) => newMachineChange(cluster, machine)) })
   }
   if ('all' in question) {
     const questions = parseQuestions(question.all)
     return questions.ok ? planQuestions(questions.value, cluster) : questions
   }
-  const plan = (kind: 'remove' | 'drain' | 'lose', names: readonly string[]) => {
-    const missing = names.find((name) => !(kind === 'remove' ? cluster.units : cluster.machines).has(name))
-    if (missing !== undefined) return err(`there is no ${missing}`)
-    return planQuestions([{ kind, args: [...new Set(names)] }], cluster)
-  }
-  if ('remove' in question) return plan('remove', question.remove)
-  return 'drain' in question ? plan('drain', question.drain) : plan('lose', question.lose)
+  if ('remove' in question) return planQuestions([{ kind: 'remove', args: question.remove }], cluster)
+  const ids = [...new Set('drain' in question ? question.drain : question.lose)]
+  const missing = ids.find((id) => !cluster.machines.has(id))
+  if (missing !== undefined) return err(`there is no ${missing}`)
+  return ok('drain' in question ? { drained: ids } : { lost: ids })
 }

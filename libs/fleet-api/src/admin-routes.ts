@@ -1,18 +1,8 @@
-/**
- * The routes of applications, events and administration; see `routes.ts`. A client loads them at their first use,
- * because most commands need none of them.
- */
+/** The routes of certificates, join tokens, backups, store members and users. */
 import * as v from 'valibot'
-import * as applications from './application-schema.ts'
-import { eventList, eventQuery } from './event-log-schema.ts'
-import { nameRoutes } from './name-routes.ts'
-import { rebalanceRoutes } from './rebalance-routes.ts'
-import { rebootRoutes } from './reboot-routes.ts'
-import { limitedArray, limitedString } from './request-limits.ts'
+import { limitedArray, limitedString, wholeNumber } from './request-limits.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
-import { secretRoutes } from './secret-routes.ts'
-import { whatIfRoutes } from './what-if-routes.ts'
 import { booleanParameter, dryRunParameter, singleFieldObject, wireObject, withOpenApiDescription } from './wire.ts'
 
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
@@ -24,11 +14,6 @@ const invalidRoles = 'expect an object with a list of texts under "roles"'
 const invalidSwitch = 'expect an object with true or false under "on"'
 
 const backupTimeoutMs = 600_000
-
-function wholeNumber(name: string, max: number) {
-  const invalid = `"${name}" is a whole number from 1 to ${max}`
-  return v.pipe(v.number(invalid), v.integer(invalid), v.minValue(1, invalid), v.maxValue(max, invalid))
-}
 
 const userName = v.pipe(
   limitedString(),
@@ -53,111 +38,7 @@ const credential = wireObject({
 })
 const invalidCredentialId = 'the ID of a credential has 12 hex digits: see "fleetctl auth credentials"'
 
-const ofApplication = { name: applications.applicationName } as const
-const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
-/** A plan places up to 10,000 units, and a commit also writes once for each new unit name and each file. */
-const commitTimeoutMs = 60_000
-/** A revision has at most 1 MiB, and JSON may spell each byte as a six-byte escape. */
-const revisionBodyBytesMax = 8 * 1024 * 1024
-
-/** A refused change of an application has status 409, and a message with the reason and the remedy. */
-export const lazyRoutes = {
-  listApplications: route('GET', '/fleet/v1/apps', 'read', {
-    summary: 'List the applications',
-    reply: singleFieldObject('applications', v.array(applications.status)),
-  }),
-  getApplication: route('GET', '/fleet/v1/apps/{name}', 'read', {
-    summary: 'The state of an application and of its instances',
-    ...noSuchApplication,
-    reply: applications.status,
-  }),
-  /** Needs `submit` for every unit that it affects. Upload the blobs first. */
-  commitApplication: route('PUT', '/fleet/v1/apps/{name}', 'submit-some', {
-    summary: 'Commit a revision; the leader then updates the units',
-    ...ofApplication,
-    isIdempotent: true,
-    timeoutMs: commitTimeoutMs,
-    body: applications.commitRequest,
-    bodyBytesMax: revisionBodyBytesMax,
-    reply: applications.plan,
-    outcomes: { 424: 'missing-blobs' },
-  }),
-  destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
-    summary: 'Remove the units of an application, and then its history',
-    query: wireObject({ isDryRun: dryRunParameter }),
-    ...noSuchApplication,
-    isIdempotent: true,
-  }),
-  planApplication: route('POST', '/fleet/v1/apps/{name}/plan', 'read', {
-    summary: 'What the commit of a revision would do; changes nothing',
-    ...ofApplication,
-    isIdempotent: true,
-    timeoutMs: commitTimeoutMs,
-    body: applications.planRequest,
-    bodyBytesMax: revisionBodyBytesMax,
-    reply: applications.plan,
-  }),
-  applicationHistory: route('GET', '/fleet/v1/apps/{name}/history', 'read', {
-    summary: 'The revisions of an application, oldest first',
-    ...noSuchApplication,
-    reply: singleFieldObject('revisions', v.array(applications.historyEntry)),
-  }),
-  rollBackApplication: route('POST', '/fleet/v1/apps/{name}/rollback', 'submit-some', {
-    summary: 'Commit the texts and files of an earlier revision',
-    ...noSuchApplication,
-    timeoutMs: commitTimeoutMs,
-    body: applications.rollbackRequest,
-    reply: applications.plan,
-  }),
-  promoteApplication: route('POST', '/fleet/v1/apps/{name}/promotion', 'run-some', {
-    summary: "End a canary's pause",
-    query: wireObject({ isDryRun: dryRunParameter }),
-    ...noSuchApplication,
-    isIdempotent: true,
-    reply: singleFieldObject('revision', v.number()),
-  }),
-  scaleApplication: route('PUT', '/fleet/v1/apps/{name}/scale', 'run-some', {
-    summary: 'Set the number of instances of a template',
-    ...noSuchApplication,
-    isIdempotent: true,
-    timeoutMs: commitTimeoutMs,
-    body: applications.scaleRequest,
-    reply: applications.plan,
-  }),
-  ...rebalanceRoutes,
-  findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
-    summary: 'Which of these blobs the store lacks; changes nothing',
-    isIdempotent: true,
-    body: singleFieldObject('blobs', limitedArray(applications.sha256, 16_000)),
-    bodyBytesMax: 1024 * 1024,
-    reply: singleFieldObject('missing', v.array(v.string())),
-  }),
-  getBlob: route('GET', '/fleet/v1/blobs/{name}', 'read', {
-    summary: 'A file of an application, by its SHA-256',
-    name: applications.sha256,
-    timeoutMs: commitTimeoutMs,
-    reply: singleFieldObject('base64', v.string()),
-    outcomes: { 404: 'no-such-blob' },
-  }),
-  putBlob: route('PUT', '/fleet/v1/blobs/{name}', 'submit-some', {
-    summary: 'Store a file of at most 1 MiB; it is deleted unless a revision names it within ten minutes',
-    name: applications.sha256,
-    isIdempotent: true,
-    timeoutMs: commitTimeoutMs,
-    body: singleFieldObject('base64', limitedString(2 * 1024 * 1024)),
-    bodyBytesMax: 2 * 1024 * 1024,
-  }),
-  ...nameRoutes,
-  ...secretRoutes,
-  ...rebootRoutes,
-  ...whatIfRoutes,
-  /** The event log. With `after`, the reply may take five seconds. */
-  listEvents: route('GET', '/fleet/v1/events', 'read', {
-    summary: 'What happened to units, applications and machines, and why',
-    query: eventQuery,
-    timeoutMs: 20_000,
-    reply: eventList,
-  }),
+export const adminRoutes = {
   /**
    * Revokes a machine's certificate, and removes it from the store's members. Its keys in the store are gone when
    * `authority` no longer lists it as revoking.

@@ -1,0 +1,101 @@
+/** The routes of applications and of their files. */
+import * as v from 'valibot'
+import * as applications from './application-schema.ts'
+import { limitedArray, limitedString } from './request-limits.ts'
+import { route } from './route.ts'
+import { dryRunParameter, singleFieldObject, wireObject } from './wire.ts'
+
+const ofApplication = { name: applications.applicationName } as const
+const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
+/** A plan places up to 10,000 units, and a commit also writes once for each new unit name and each file. */
+const commitTimeoutMs = 60_000
+/** A revision has at most 1 MiB, and JSON may spell each byte as a six-byte escape. */
+const revisionBodyBytesMax = 8 * 1024 * 1024
+
+/** A refused change of an application has status 409, and a message with the reason and the remedy. */
+export const applicationRoutes = {
+  listApplications: route('GET', '/fleet/v1/apps', 'read', {
+    summary: 'List the applications',
+    reply: singleFieldObject('applications', v.array(applications.status)),
+  }),
+  getApplication: route('GET', '/fleet/v1/apps/{name}', 'read', {
+    summary: 'The state of an application and of its instances',
+    ...noSuchApplication,
+    reply: applications.status,
+  }),
+  /** Needs `submit` for every unit that it affects. Upload the blobs first. */
+  commitApplication: route('PUT', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Commit a revision; the leader then updates the units',
+    ...ofApplication,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: applications.commitRequest,
+    bodyBytesMax: revisionBodyBytesMax,
+    reply: applications.plan,
+    outcomes: { 424: 'missing-blobs' },
+  }),
+  destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Remove the units of an application, and then its history',
+    query: wireObject({ isDryRun: dryRunParameter }),
+    ...noSuchApplication,
+    isIdempotent: true,
+  }),
+  planApplication: route('POST', '/fleet/v1/apps/{name}/plan', 'read', {
+    summary: 'What the commit of a revision would do; changes nothing',
+    ...ofApplication,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: applications.planRequest,
+    bodyBytesMax: revisionBodyBytesMax,
+    reply: applications.plan,
+  }),
+  applicationHistory: route('GET', '/fleet/v1/apps/{name}/history', 'read', {
+    summary: 'The revisions of an application, oldest first',
+    ...noSuchApplication,
+    reply: singleFieldObject('revisions', v.array(applications.historyEntry)),
+  }),
+  rollBackApplication: route('POST', '/fleet/v1/apps/{name}/rollback', 'submit-some', {
+    summary: 'Commit the texts and files of an earlier revision',
+    ...noSuchApplication,
+    timeoutMs: commitTimeoutMs,
+    body: applications.rollbackRequest,
+    reply: applications.plan,
+  }),
+  promoteApplication: route('POST', '/fleet/v1/apps/{name}/promotion', 'run-some', {
+    summary: "End a canary's pause",
+    query: wireObject({ isDryRun: dryRunParameter }),
+    ...noSuchApplication,
+    isIdempotent: true,
+    reply: singleFieldObject('revision', v.number()),
+  }),
+  scaleApplication: route('PUT', '/fleet/v1/apps/{name}/scale', 'run-some', {
+    summary: 'Set the number of instances of a template',
+    ...noSuchApplication,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: applications.scaleRequest,
+    reply: applications.plan,
+  }),
+  findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
+    summary: 'Which of these blobs the store lacks; changes nothing',
+    isIdempotent: true,
+    body: singleFieldObject('blobs', limitedArray(applications.sha256, 16_000)),
+    bodyBytesMax: 1024 * 1024,
+    reply: singleFieldObject('missing', v.array(v.string())),
+  }),
+  getBlob: route('GET', '/fleet/v1/blobs/{name}', 'read', {
+    summary: 'A file of an application, by its SHA-256',
+    name: applications.sha256,
+    timeoutMs: commitTimeoutMs,
+    reply: singleFieldObject('base64', v.string()),
+    outcomes: { 404: 'no-such-blob' },
+  }),
+  putBlob: route('PUT', '/fleet/v1/blobs/{name}', 'submit-some', {
+    summary: 'Store a file of at most 1 MiB; it is deleted unless a revision names it within ten minutes',
+    name: applications.sha256,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: singleFieldObject('base64', limitedString(2 * 1024 * 1024)),
+    bodyBytesMax: 2 * 1024 * 1024,
+  }),
+}
