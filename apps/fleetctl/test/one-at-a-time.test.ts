@@ -138,7 +138,7 @@ it('restart waits while another instance uses up the budget; a single restart an
 })
 
 it('restart of two instances leaves the running one alone while the machine of the other is lost', async () => {
-  const { world, seen } = await threeCopies('web@.service', 'MaxUnavailable=1', 'Conflicts=web@*.service')
+  const { world, seen } = await threeInstances('web@.service', 'MaxUnavailable=1', 'Conflicts=web@*.service')
   await world.cluster.powerOff(second)
   await advance(world, 40_000)
   expect(await run(world, 'restart --block-attempts 3 web@[12]')).toMatchObject({ exit: 1 })

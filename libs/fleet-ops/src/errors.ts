@@ -108,12 +108,10 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
       return new FleetOpsError('fleet-ops/timeout', `${event.unit} did not stop in time`, { hint: 'start it again' })
     case 'steps-halted':
       return new FleetOpsError('fleet-ops/start-failed', renderUpdateFailure(event.failure).join('\n  '))
-    case 'steps-pending':
-      return new FleetOpsError(
-        'fleet-ops/timeout',
-        `the ${event.request} of ${event.units.join(', ')} is not done yet`,
-        { hint: 'the leader goes on with it' },
-      )
+    case 'steps-pending': {
+      const message = `the ${event.request} of ${event.units.join(', ')} is not done yet`
+      return new FleetOpsError('fleet-ops/timeout', message, { hint: 'the leader goes on with it' })
+    }
     case 'request-dropped':
       return new FleetOpsError('fleet-ops/withdrawn', `${event.unit} was stopped or changed, or has lost its machine`)
     case 'withdrawn':

@@ -115,21 +115,9 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
   })
   return {
     submit: (name, text, options) => complete(callOf(name, options), (call) => submit(call, text)),
-    async start(name, text, options) {
-      const call = callOf(name, options)
-      await complete(call, () => start(call, text))
-      return await statesOf(call)
-    },
+    start: (name, text, options) => completeWithStates(callOf(name, options), (call) => start(call, text)),
     stop: (name, options) => complete(callOf(name, options), stop),
-    async restart(name, options) {
-      const call = callOf(name, options)
-      const selection = await requireNames(call.context, [name])
-      const { toRun } = await selectUnitsToRun(call.context, selection)
-      await complete(call, ({ context, timeoutMs }) =>
-        restartUnits(context, toRun, { timeoutMs, onlyIfRunning: selection.implied }),
-      )
-      return await statesOf(call)
-    },
+    restart: (name, options) => completeWithStates(callOf(name, options), restart),
     async waitFor(typed, condition, options) {
       const call = callOf(typed, options)
       for (const name of await findAwaitedUnits(call, condition))
@@ -193,9 +181,10 @@ async function complete(call: Call, operation: (call: Call) => OperationEvents<F
   assert(isDone, `an operation on ${call.name} yields the reason of its failure`)
 }
 
-async function statesOf({ context, name }: Call): Promise<readonly FleetUnitState[]> {
-  const names = (await resolveName(context, name)).units.map((unit) => unit.name)
-  return await findUnitStates(context.fleet, names, context.signal)
+async function completeWithStates(call: Call, operation: (call: Call) => OperationEvents<FleetOpsEvent>) {
+  await complete(call, operation)
+  const names = (await resolveName(call.context, call.name)).units.map((unit) => unit.name)
+  return await findUnitStates(call.context.fleet, names, call.context.signal)
 }
 
 /** A single unit need not exist yet. Nothing waits for a load-only unit to run. */
@@ -226,16 +215,20 @@ async function* start(call: Call, text: string | undefined): OperationEvents<Fle
   return yield* activateUnits(call.context, units, { verb: 'start', waitForOriginals: true, timeoutMs: call.timeoutMs })
 }
 
-async function* stop(call: Call): OperationEvents<FleetOpsEvent> {
-  const { context, name, timeoutMs } = call
+async function* restart({ context, name, timeoutMs }: Call): OperationEvents<FleetOpsEvent> {
+  const selection = await requireNames(context, [name])
+  const { toRun } = await selectUnitsToRun(context, selection)
+  return yield* restartUnits(context, toRun, { timeoutMs, onlyIfRunning: selection.implied })
+}
+
+async function* stop({ context, name, timeoutMs }: Call): OperationEvents<FleetOpsEvent> {
   const { units } = await requireNames(context, [name])
   const names = units.map((unit) => unit.name)
   const states = await findUnitStates(context.fleet, names, context.signal)
   return yield* stopUnits(context, units, { verb: 'stop', states, onlyIfRunning: new Set(names), timeoutMs })
 }
 
-async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
-  const { context, name, timeoutMs } = call
+async function* waitFor({ context, name, timeoutMs }: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
   const holds = typeof condition === 'function' ? condition : preconditions[condition]
   const check = (_: string, status: UnitWithStates) => ({ isDone: holds(status) })
   const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })

@@ -55,8 +55,7 @@ async function checkClock({ run }: HostProbe): Promise<HostCheckResult> {
   if (answer === 'yes') return resultsAbout('clock').good('the clock is synchronized')
   const message =
     'the clock is not synchronized: certificates look expired or not yet valid, and logs cannot be compared'
-  const hint = enableNtpCommand
-  return resultsAbout('clock').warning('clock-unsynchronized', message, hint)
+  return resultsAbout('clock').warning('clock-unsynchronized', message, enableNtpCommand)
 }
 
 async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheckResult[]> {

@@ -32,19 +32,14 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
   const [ids, units] = [new Set(away.map(({ id }) => id)), new Set(away.flatMap(({ units = [] }) => units))]
   const waiting = knownMachines.flatMap(({ id, reboot }) => (reboot?.state === 'wanted' ? { id, ...reboot } : []))
   const [next] = waiting.toSorted((one, other) => one.requestedAtMs - other.requestedAtMs)
+  const wait = next?.waitsFor?.message ?? 'for the leader'
+  const toWork = ({ id, state }: (typeof holders)[number]): WorkInProgress => ({
+    about: id,
+    cause: { kind: 'reboot', machine: id, message: `reboot (${state})` },
+  })
   return {
-    inProgress: holders.map(
-      ({ id, state }): WorkInProgress => ({
-        about: id,
-        cause: { kind: 'reboot', machine: id, message: `reboot (${state})` },
-      }),
-    ),
-    notes:
-      next === undefined
-        ? []
-        : [
-            `${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${next.waitsFor?.message ?? 'for the leader'}`,
-          ],
+    inProgress: holders.map(toWork),
+    notes: next === undefined ? [] : [`${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${wait}`],
     /** A unit that has failed is a problem in any case. */
     explainsUnit: ({ name, machineId, kind }: UnitHealth): boolean =>
       !['unreadable', 'failed', 'restarting'].includes(kind) &&

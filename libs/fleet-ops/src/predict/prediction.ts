@@ -28,13 +28,8 @@ export type HeldMove = WhatIfResult['held'][number]
 /** A consequence other than the move of a unit. */
 export type PredictedEffect = WhatIfResult['effects'][number]
 
-/** A unit that no machine could run, with the reasons. */
-export type UnplacedUnit = {
-  readonly unit: string
-  /** It keeps running on its present machine until another one fits. */
-  readonly stays: boolean
-  /** The ID of its home, if it has one. */
-  readonly home?: string | undefined
+/** A unit that no machine could run, with the reasons. One that `stays` keeps running where it is. */
+export type UnplacedUnit = Omit<WhatIfResult['unplaced'][number], 'summary'> & {
   /** Reasons that concern no single machine, one line each: its home, a missing `MachineOf=` peer, or a cycle. */
   readonly lines: readonly string[]
   readonly reasons: readonly PlacementReasonGroup[]

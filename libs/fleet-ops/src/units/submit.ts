@@ -8,8 +8,7 @@ import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import { readSteps } from '../cluster/step-progress.ts'
-import type { OpsContext } from '../context.ts'
+import { ifSupported, type OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
 import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
 import { type UnitFiles } from '../files/unit-argument.ts'
@@ -107,7 +106,7 @@ async function observe(
   const templates = templatesToFetch({ units, remote, files, replace }).filter((name) => !remote.has(name))
   for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
   const reported = replace && verb === 'start' ? states.filter(({ report }) => report !== undefined) : []
-  const { requests = [] } = reported.length === 0 ? {} : await readSteps({ fleet, signal })
+  const { requests = [] } = reported.length === 0 ? {} : ((await ifSupported(fleet.listSteps(signal))) ?? {})
   const halfway = new Set([
     ...requests.flatMap(({ kind, unit, failure }) => (kind === 'update' && failure === undefined ? unit : [])),
     ...reported.flatMap(({ name, report }) => (report?.machineText === undefined ? [] : name)),
