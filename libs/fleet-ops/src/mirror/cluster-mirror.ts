@@ -57,14 +57,14 @@ export function toClusterMirror(
 
 /** Reads a mirror by requests, which needs no event stream. @throws FleetApiError */
 export async function readMirror({ fleet, signal }: OpsContext): Promise<ClusterMirror> {
-  const [snapshot, scheduling, applications = [], store] = await Promise.all([
-    readSnapshot(fleet, signal),
+  const [scheduling, applications = [], store, snapshot] = await Promise.all([
     ifSupported(fleet.scheduling(signal)),
     ifSupported(fleet.listApplications(signal)),
     // An external store may refuse to list its members. That matters only for the loss of machines.
     ifSupported(fleet.store(signal).catch(undefinedIfNotFound)).catch((error: unknown) =>
       isAborted(error) ? Promise.reject(error) : ('unknown' as const),
     ),
+    readSnapshot(fleet, signal),
   ])
   return toClusterMirror(snapshot, { ...scheduling, applications, store })
 }
