@@ -37,14 +37,13 @@ export function currentOrNextWindow(
   { weekdays, startMs, lengthMs }: RebootWindow,
   nowMs: number,
   utcOffsetMsAt: (atMs: number) => number,
-): { readonly opensAtMs: number; readonly closesAtMs: number } {
+): { readonly opensAtMs: number } {
   const offsetMs = utcOffsetMsAt(nowMs)
   for (let day = Math.floor((nowMs + offsetMs) / dayMs) - 8; ; day++) {
     const localMs = day * dayMs + startMs
     const opensAtMs = localMs - utcOffsetMsAt(localMs - offsetMs)
     // 1 January 1970 was a Thursday.
     const weekday = (((day + 4) % 7) + 7) % 7
-    if (weekdays.includes(weekday) && nowMs < opensAtMs + lengthMs)
-      return { opensAtMs, closesAtMs: opensAtMs + lengthMs }
+    if (weekdays.includes(weekday) && nowMs < opensAtMs + lengthMs) return { opensAtMs }
   }
 }
