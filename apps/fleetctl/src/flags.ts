@@ -49,7 +49,6 @@ export const replaceFlag = /* @__PURE__ */ booleanFlag({
 export const signFlag = /* @__PURE__ */ booleanFlag({ help: 'Has no effect', hidden: true })
 export const sshPortFlag = /* @__PURE__ */ integerFlag({ default: 22, help: 'Use this SSH port' })
 export const fullIdsFlag = /* @__PURE__ */ booleanFlag({ short: 'l', help: 'Show whole IDs and hashes' })
-export const noLegendFlag = /* @__PURE__ */ booleanFlag({ help: 'Leave out the column names' })
 export const watchFlag = /* @__PURE__ */ booleanFlag({
   short: 'w',
   help: 'Show the list again when it changes, until Ctrl-C',
@@ -62,7 +61,10 @@ export const showAllFlag = /* @__PURE__ */ booleanFlag({
 export const outputFlags = { output: outputFlag }
 
 /** The flags of a command that prints one table. */
-export const tableFlags = { output: outputFlag, noLegend: noLegendFlag }
+export const tableFlags = {
+  output: outputFlag,
+  noLegend: /* @__PURE__ */ booleanFlag({ help: 'Leave out the column names' }),
+}
 
 /** `--output`, for a command whose text is not a table. */
 export const textOrJsonFlag = /* @__PURE__ */ choiceFlag({

@@ -77,7 +77,7 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
     }
     case 'secret-unreadable': {
       const message = `the secret ${found.about} is encrypted to a key that the cluster no longer has`
-      return problemText('secrets', message, fleetctl(`secret set ${found.about} < FILE`))
+      return problemText('secrets', message, fleetctl(`secret set --yes ${found.about} < FILE`))
     }
   }
 })
