@@ -57,7 +57,7 @@ const actions: { readonly [Kind in Action['kind']]: Action & { readonly kind: Ki
     baseHash: hashOptions(valueOr(readOptions(service()), [])),
   },
   move: { kind: 'move', unit: 'db.service', leavesData: true },
-  label: { kind: 'label', machine: first, set: [['rack', 'a 1']], remove: ['az'] },
+  label: { kind: 'label', machine: first, labels: ['rack=a 1', 'az-'] },
   drain: { kind: 'drain', machines: [second] },
   cordon: { kind: 'cordon', machines: [first, second] },
   uncordon: { kind: 'uncordon', machines: [first, second] },
@@ -75,7 +75,7 @@ const actions: { readonly [Kind in Action['kind']]: Action & { readonly kind: Ki
 
 it('prints for every action a command that makes the same requests', async () => {
   const [{ world, session, read }, twin] = [await openConsole(), (await openConsole()).world]
-  twin.files.set('db.service', edited)
+  twin.files.set('./db.service', edited)
   for (const listed of Object.values(actions)) {
     const action = listed.kind === 'rebalance' ? ((await read('rebalance', listed)).action ?? listed) : listed
     for (const each of [world, twin]) takeWrites(each)

@@ -23,7 +23,6 @@ import {
   stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
 import { hashOptions } from '@cluster/unit-file'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
@@ -44,7 +43,7 @@ type Since = { readonly elapsedMs: number; readonly hasCaughtUp: boolean }
 /** Looks for the effect of an action in the cluster. It is called again until its result is final. */
 export type EffectCheck = (cluster: Cluster, since: Since) => Progress
 
-export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Requested', lines })
+const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Requested', lines })
 export const failed = (...lines: readonly string[]): Progress => ({ tone: 'failed', word: 'Failed', lines })
 const waiting = (...lines: readonly string[]): Progress => ({ tone: 'waiting', word: 'Waiting', lines })
 export const done: Progress = { tone: 'ok', word: 'Done', lines: [], isFinal: true }
@@ -129,12 +128,10 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
 export function replaced(name: string, hash: string): EffectCheck {
   const checkStart = started(name, { hash })
   return (cluster, since) => {
-    const { requests = [], groups = [] } = cluster.details.steps ?? {}
-    const request = requests.find(({ kind, unit }) => kind === 'update' && unit === name)
+    const request = cluster.snapshot().steps.requests.find(({ kind, unit }) => kind === 'update' && unit === name)
     if (request === undefined) return checkStart(cluster, since)
     if (request.failure !== undefined) return failed(...renderUpdateFailure(request.failure).slice(0, 1))
-    const wait = groups.find(({ group }) => group === groupOf(name))?.waitsFor
-    return wait === undefined ? asked() : asked(`${name} waits: ${wait.message}`)
+    return inSteps(cluster, [name])
   }
 }
 
@@ -169,6 +166,10 @@ const waitsFor = (reasons: readonly string[]): Progress =>
   asked(...reasons.slice(0, 1).map((reason) => `Waiting for ${reason}`))
 const arrived = ([failure]: readonly FleetUnitState[]): Progress =>
   failure === undefined ? done : failureOf('has moved, but does not run', failure)
+
+/** The progress of units that the leader takes down in steps, with what the next step waits for. */
+export const inSteps = ({ snapshot }: Cluster, units: readonly string[]): Progress =>
+  waitsFor(stepWaitsOf(snapshot().steps, units))
 
 export function moved(...[before, name, reply]: Parameters<typeof createMoveCheck>): EffectCheck {
   const check = createMoveCheck(before, name, reply)
@@ -244,26 +245,12 @@ export function rebooted(before: Cluster, id: string): EffectCheck {
   )
 }
 
-/** The moves of a rebalance that are under way or still to come. */
-export const openMovesOf = ({ details: { steps } }: Cluster): ReturnType<typeof openRebalanceMoves> =>
-  steps === undefined ? [] : openRebalanceMoves(steps)
-
-/** Why the moves of the rebalance do not go on, one line for each group that waits. */
-export function waitsOfMoves(cluster: Cluster): readonly string[] {
-  const groups = new Set(openMovesOf(cluster).map(({ unit }) => groupOf(unit)))
-  return (cluster.details.steps?.groups ?? []).flatMap(({ group, waitsFor }) =>
-    waitsFor !== undefined && groups.has(group)
-      ? cluster.withLabels(`${shortUnitName(group)} waits: ${waitsFor.message}`)
-      : [],
-  )
-}
-
 export const rebalanced = (moves: Extract<Action, { kind: 'rebalance' }>['moves']): EffectCheck =>
   onceSeen(
-    (cluster) => openMovesOf(cluster).length > 0,
+    ({ snapshot }) => openRebalanceMoves(snapshot().steps).length > 0,
     (cluster) => {
-      const left = openMovesOf(cluster).length
-      if (left > 0) return asked(`${countOf(left, 'move')} left`, ...waitsOfMoves(cluster).slice(0, 1))
+      const left = openRebalanceMoves(cluster.snapshot().steps).map(({ unit }) => unit)
+      if (left.length > 0) return asked(`${countOf(left.length, 'move')} left`, ...inSteps(cluster, left).lines)
       const missed = moves
         .map((move) =>
           judgeRebalanceMove(move, { unit: cluster.units.get(move.unit), states: cluster.states.get(move.unit) ?? [] }),

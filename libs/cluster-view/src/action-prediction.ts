@@ -5,13 +5,11 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { machineLossChanges } from '@cluster/scheduler'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
-import { labelArguments } from './describe-action.ts'
-import { machineName } from './machine-name.ts'
 import { explainedMax } from './prediction.ts'
 
 /** The what-if questions that assume an action; none if the action cannot be put as questions. */
 export function questionsOfAction(cluster: Cluster, action: Action): readonly Question[] {
-  const argument = (id: string): string => machineName(cluster, id)
+  const { argument } = cluster
   const unlessEmpty = (kind: Question['kind'], args: readonly string[]) => (args.length === 0 ? [] : [{ kind, args }])
   // A machine that is down has no effect on placement.
   const isUp = (id: string): boolean => cluster.upMachines().has(id)
@@ -37,9 +35,7 @@ export function questionsOfAction(cluster: Cluster, action: Action): readonly Qu
       // Several machines reboot in turn, which one stack of questions cannot express.
       return action.machines.length === 1 ? [{ kind: 'drain', args: action.machines.map(argument) }] : []
     case 'label':
-      return isUp(action.machine)
-        ? [{ kind: 'relabel', args: [argument(action.machine), ...labelArguments(action)] }]
-        : []
+      return isUp(action.machine) ? [{ kind: 'relabel', args: [argument(action.machine), ...action.labels] }] : []
     case 'move':
       return [{ kind: 'move', args: [action.unit, ...(action.to === undefined ? [] : [argument(action.to)])] }]
     case 'scale': {
@@ -72,7 +68,8 @@ export function predictAction(
   return ok({ ...predict(cluster.snapshot(), { ...scenario.value, explainedMax }), stopped: stopped.length })
 }
 
-function scenarioOf(cluster: Cluster, action: Action): Result<Partial<QuestionScenario>, string> | undefined {
+/** The changes that an action makes, for `predict`. */
+export function scenarioOf(cluster: Cluster, action: Action): Result<Partial<QuestionScenario>, string> | undefined {
   const { brake } = cluster.details
   if (action.kind === 'release-brake')
     return brake?.kind === 'held'

@@ -8,12 +8,8 @@ export type Action =
   | { readonly kind: 'start' | 'stop' | 'restart' | 'destroy'; readonly units: readonly string[] }
   | { readonly kind: 'move'; readonly unit: string; readonly to?: string | undefined; readonly leavesData?: boolean }
   | { readonly kind: 'cordon' | 'uncordon' | 'drain'; readonly machines: readonly string[] }
-  | {
-      readonly kind: 'label'
-      readonly machine: string
-      readonly set: readonly (readonly [key: string, value: string])[]
-      readonly remove: readonly string[]
-    }
+  /** `labels` are the arguments of `fleetctl machine label`: `KEY=VALUE` and `KEY-`. */
+  | { readonly kind: 'label'; readonly machine: string; readonly labels: readonly string[] }
   /** `isAll`: these are all machines that are up, or all that are in the queue. */
   | { readonly kind: 'reboot' | 'cancel-reboot'; readonly machines: readonly string[]; readonly isAll?: boolean }
   /** The moves of a plan that was made with `maxMoves`. */

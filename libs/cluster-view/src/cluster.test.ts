@@ -1,4 +1,4 @@
-import { type ClusterDetails } from '@cluster/fleet-ops/internal'
+import type { ClusterDetails } from '@cluster/fleet-ops/internal'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { createClusterReader } from './cluster.ts'
@@ -41,9 +41,9 @@ it.each<[string, Partial<ClusterDetails>, string]>([
 
 it('keeps the address that a machine reports out of the command of a remedy', () => {
   expect(
-    showRemedy({ text: 'to go on', command: `fleetctl machine replace ${up}` }, clusterWith({}, '$(reboot)')),
+    showRemedy(clusterWith({}, '$(reboot)'), { text: 'to go on', command: `fleetctl machine replace ${up}` }),
   ).toEqual({
-    text: 'to go on',
+    text: 'To go on:',
     command: 'fleetctl machine replace aaaaaaaa',
   })
 })

@@ -14,6 +14,7 @@ import {
   compareNames,
   createSharedPlanner,
   isMachineUp,
+  machineArgument,
   machineLabel,
   machinesById,
   withMachineLabels,
@@ -45,6 +46,8 @@ export type Cluster = ClusterData & {
   readonly memoize: <Value>(compute: (cluster: Cluster) => Value) => Value
   /** The name by which `fleetctl` shows a machine. */
   readonly label: (machineId: string) => string
+  /** A machine as an argument of a command or a question. A label will not do: it may hold what the machine reports. */
+  readonly argument: (machineId: string) => string
   /** Replaces the machine IDs in a sentence by their labels. */
   readonly withLabels: (text: string) => string
 }
@@ -94,12 +97,12 @@ function deriveCluster(
     ...data,
     nowMs,
     upMachines,
-    machineRanks: () => rankMachines(machines),
+    machineRanks: () => getOrCreate(ranksByMachines, machines, () => rankMachines(machines)),
     unitsOn: (machineId) => unsortedUnitsOn(machineId).toSorted((one, other) => compareNames(one.name, other.name)),
     unsortedUnitsOn,
     unitStatus(unit) {
-      const worst = worstHealth(healthsByUnit().get(unit) ?? [])
-      return worst && toShownUnit(worst)
+      const own = healthsByUnit().get(unit)
+      return own && toShownUnit(worstHealth(own))
     },
     unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toShownUnit),
     status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot: mirror })),
@@ -108,6 +111,7 @@ function deriveCluster(
     // The value under a function is that function's result.
     memoize: (compute) => getOrCreate(memoized, compute, () => compute(at(nowMs))) as ReturnType<typeof compute>,
     label: (machineId) => machineLabel(machineId, machines),
+    argument: (machineId) => (machines.has(machineId) ? machineArgument(machineId, machines) : machineId),
     withLabels: (text) => withMachineLabels(text, machines),
   })
   return at
@@ -117,13 +121,9 @@ function deriveCluster(
 const ranksByMachines = new WeakMap<ClusterData['machines'], ReadonlyMap<string, number>>()
 
 function rankMachines(machines: ClusterData['machines']): ReadonlyMap<string, number> {
-  const known = ranksByMachines.get(machines)
-  if (known !== undefined) return known
   const labelled = Array.from(machines.keys(), (id) => ({ id, label: machineLabel(id, machines) }))
   labelled.sort((one, other) => compareNames(one.label, other.label))
-  const ranks = new Map(labelled.map(({ id }, rank) => [id, rank]))
-  ranksByMachines.set(machines, ranks)
-  return ranks
+  return new Map(labelled.map(({ id }, rank) => [id, rank]))
 }
 
 function once<Value>(compute: () => Value): () => Value {

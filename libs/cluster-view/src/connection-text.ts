@@ -2,7 +2,7 @@
 
 import type { Connection } from './connection.ts'
 import { formatAge } from './format-age.ts'
-import { toSentence } from './text.ts'
+import { toSentences } from './text.ts'
 
 /** For a status line. */
 export const connectionWords: Readonly<Record<Connection['kind'], string>> = {
@@ -24,10 +24,6 @@ export function describeConnectionProblem(connection: Extract<Connection, { line
       lastLiveAtMs === undefined
         ? undefined
         : `The data is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are disabled.`,
-    detail: lines
-      .flatMap((text) => text.split('\n'))
-      .filter(Boolean)
-      .map(toSentence)
-      .join(' '),
+    detail: toSentences(lines).join(' '),
   }
 }

@@ -2,12 +2,11 @@
 import { isTemplate, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
-import { machineName } from './machine-name.ts'
 import { capitalize, countOf, shortUnitName } from './text.ts'
 
 /** `title` is an imperative whose first word is the verb: `Drain fra-b1`. */
 export function describeAction(cluster: Cluster, action: Action): { readonly title: string; readonly command: string } {
-  const argument = (id: string): string => machineName(cluster, id)
+  const { argument } = cluster
   const verb = capitalize(action.kind)
   const named = (names: readonly string[], noun: string): string =>
     `${verb} ${names.length > 2 ? countOf(names.length, noun) : names.join(' and ')}`
@@ -32,7 +31,7 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
     }
     case 'label': {
       const title = `Relabel ${cluster.label(action.machine)}`
-      return described(title, 'machine label', [argument(action.machine), ...labelArguments(action)])
+      return described(title, 'machine label', [argument(action.machine), ...action.labels])
     }
     case 'reboot':
     case 'cancel-reboot': {
@@ -62,12 +61,11 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
         action.group,
         `${action.count}`,
       ])
-    case 'submit':
-      return action.baseHash === undefined
-        ? described(`Create ${shortUnitName(action.unit)}`, isTemplate(action.unit) ? 'submit' : 'start', [action.unit])
-        : described(`Replace ${shortUnitName(action.unit)}`, `${replaceVerb(cluster, action.unit)} --replace`, [
-            action.unit,
-          ])
+    case 'submit': {
+      const isNew = action.baseHash === undefined
+      const title = `${isNew ? 'Create' : 'Replace'} ${shortUnitName(action.unit)}`
+      return { title, command: submitCommand(cluster, action.unit, isNew) }
+    }
     default:
       return action satisfies never
   }
@@ -76,14 +74,10 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
 /** The words after `fleetctl`. */
 export const rebalanceCommand = (maxMoves: number): string => `rebalance --max-moves ${maxMoves}`
 
-/** The command that replaces a unit's text and keeps its target state. */
-export function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
+/** The command that creates and starts a unit from its file, or replaces its text and keeps its target state. */
+export function submitCommand({ units }: Cluster, unit: string, isNew: boolean): string {
+  const file = shellQuoted(`./${unit}`)
+  if (isNew) return `fleetctl ${isTemplate(unit) ? 'submit' : 'start'} ${file}`
   const targetState = units.get(unit)?.targetState
-  return targetState === 'launched' ? 'start' : targetState === 'loaded' ? 'load' : 'submit'
+  return `fleetctl ${targetState === 'launched' ? 'start' : targetState === 'loaded' ? 'load' : 'submit'} --replace ${file}`
 }
-
-/** `KEY=VALUE` and `KEY-`. */
-export const labelArguments = ({ set, remove }: Extract<Action, { kind: 'label' }>): readonly string[] => [
-  ...set.map(([key, value]) => `${key}=${value}`),
-  ...remove.map((key) => `${key}-`),
-]

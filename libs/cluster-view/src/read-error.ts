@@ -2,7 +2,7 @@
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import type { Cluster } from './cluster.ts'
-import { toSentence } from './text.ts'
+import { toSentences } from './text.ts'
 
 /** Whether fleetd answers and cannot use its store. Until it has given the store up, it says so in an HTTP 500. */
 export const isStoreAway = (error: unknown): boolean =>
@@ -16,8 +16,5 @@ export function describeReadError(error: unknown, cluster: Pick<Cluster, 'withLa
     return ['This fleetd is too old for this.', 'Upgrade it, or open the console on another member.']
   const answer = isFleetApiError(error) ? error.answer : undefined
   const [first = '', ...others] = describeError(error)
-  return [answer?.message || first, ...others]
-    .flatMap((text) => text.split('\n'))
-    .filter(Boolean)
-    .map((line) => cluster?.withLabels(toSentence(line)) ?? toSentence(line))
+  return toSentences([answer?.message || first, ...others]).map((line) => cluster?.withLabels(line) ?? line)
 }

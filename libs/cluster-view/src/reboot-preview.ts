@@ -22,7 +22,7 @@ export const findRebootRefusal = (context: OpsContext, machines: readonly string
 /** `headline` is set for several machines, which have no single prediction. */
 export function remarksOnReboot(cluster: Cluster, machines: readonly string[]) {
   const expected = predictReboots(cluster.snapshot(), machines, { drainsMax: simulatedMax })
-  const hasNoStore = cluster.details.store === undefined && machines.includes(cluster.details.servedBy ?? '')
+  const hasNoStore = cluster.snapshot().store === undefined && machines.includes(cluster.details.servedBy ?? '')
   const isSingle = machines.length === 1
   const notes = [
     ...describeReboots(expected).map((remark) => toEffect(cluster, remark)),

@@ -5,14 +5,14 @@ import { formatAge } from './format-age.ts'
 import { sentence } from './text.ts'
 
 /** A machine's entry in the reboot queue. */
-export type Reboot = NonNullable<FleetKnownMachine['reboot']>
+type Reboot = NonNullable<FleetKnownMachine['reboot']>
 
 /** In the order in which a reboot passes them. */
 export const rebootStages = {
-  wanted: { word: 'Queued', meaning: 'It waits for its turn' },
-  leaving: { word: 'Draining', meaning: 'Its units move to other machines' },
-  cleared: { word: 'Rebooting', meaning: 'It shuts down and starts' },
-  settling: { word: 'Settling', meaning: 'Its units get ready again' },
+  wanted: { word: 'Queued', headline: 'Queued for a reboot', meaning: 'It waits for its turn' },
+  leaving: { word: 'Draining', headline: 'Draining for its reboot', meaning: 'Its units move to other machines' },
+  cleared: { word: 'Rebooting', headline: 'Rebooting', meaning: 'It shuts down and starts' },
+  settling: { word: 'Settling', headline: 'Back from its reboot', meaning: 'Its units get ready again' },
 } as const satisfies Record<Reboot['state'], unknown>
 
 /** What a reboot waits for, or else what its state means. */

@@ -1,14 +1,22 @@
-/** The remedies of `fleetctl status`, for a screen that offers their commands to be copied. */
-
-import type { Remedy } from '@cluster/fleet-ops'
+/** The problems and remedies of `fleetctl status`, for a screen that offers their commands to be copied. */
+import type { ClusterProblem, Remedy } from '@cluster/fleet-ops'
 import { describeRemedy, shellQuoted, withMachineArguments } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
-import { machineName } from './machine-name.ts'
+import type { Notice, Tone } from './status.ts'
+import { sentence } from './text.ts'
+
+type ProblemText = Pick<ClusterProblem, 'message' | 'reasons' | 'remedy'>
+type Naming = Pick<Cluster, 'argument' | 'withLabels'>
 
 /** A remedy as its advice, which is empty if there is none, and its command. */
-export function showRemedy(remedy: Remedy, cluster: Cluster | undefined) {
-  // A label may contain the address that a machine reports, so it must not become part of a command.
-  const argument = (id: string): string => (cluster === undefined ? id : shellQuoted(machineName(cluster, id)))
-  const { command, ...advice } = withMachineArguments(remedy, argument)
-  return { text: describeRemedy(advice), command }
+export function showRemedy(naming: Naming, remedy: Remedy) {
+  const { command, ...advice } = withMachineArguments(remedy, (id) => shellQuoted(naming.argument(id)))
+  const text = sentence(naming, describeRemedy(advice))
+  return { text: text && command ? `${text}:` : text, command }
+}
+
+export function showProblem(naming: Naming, { message, reasons, remedy }: ProblemText, tone: Tone): Notice {
+  const { text, command } = showRemedy(naming, remedy)
+  const lines = [message, ...reasons].map((line) => sentence(naming, line))
+  return { tone, lines: text === '' ? lines : [...lines, text], command }
 }

@@ -15,23 +15,22 @@ import {
   findUnitStates,
   findUnits,
   findUnitsWithData,
+  isGlobalUnit,
   isTemplate,
   joinTruncated,
   leaveDataCommand,
   parseLabelChanges,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
-import { groupOf } from '@cluster/rollout/internal'
-import { hashOptions } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   allOf,
-  asked,
   destroyed,
   done,
   drained,
   type EffectCheck,
   failed,
+  inSteps,
   moved,
   type Progress,
   rebalanced,
@@ -46,11 +45,9 @@ import {
 import { predictAction } from './action-prediction.ts'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
-import { labelArguments } from './describe-action.ts'
-import { machineName } from './machine-name.ts'
 import { requestReboots } from './request-reboots.ts'
-import { submitUnit } from './submit-unit.ts'
 
+type ActionOf<Kind> = Extract<Action, { kind: Kind }>
 type Sent = { readonly kind: 'accepted'; readonly check: EffectCheck } | Exclude<ActionResult, { kind: 'accepted' }>
 
 const accepted = (...checks: readonly EffectCheck[]): Sent => ({ kind: 'accepted', check: allOf(checks) })
@@ -88,18 +85,18 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
     case 'drain':
       return await setCordons(context, cluster, action)
     case 'label': {
-      const { machine, set, remove } = action
-      const changes = parseLabelChanges(machine, labelArguments(action))
+      const { machine, labels } = action
+      const changes = parseLabelChanges(machine, labels)
       if (!changes.ok) return refused(changes.error)
       // A remedy takes its value from a view, in which such characters are escaped.
-      const escaped = set.find(([, value]) => /<U\+[\dA-F]{4}>/.test(value))
+      const escaped = labels.find((label) => /<U\+[\dA-F]{4}>/.test(label))
       if (escaped !== undefined)
-        return refused(`Nothing done: ${escaped.join('=')} has an invisible character; remove it from the unit file`)
+        return refused(`Nothing done: ${escaped} has an invisible character; remove it from the unit file`)
       const effects = predictedEffects(cluster, action)
       await fleet.changeMetadata(changes.value, signal)
       const isLabelled = ({ machines }: Cluster): boolean => {
         const metadata = new Map(Object.entries(machines.get(machine)?.metadata ?? {}))
-        return set.every(([key, value]) => metadata.get(key) === value) && !remove.some((key) => metadata.has(key))
+        return changes.value.every((each) => metadata.get(each.key) === (each.kind === 'set' ? each.value : undefined))
       }
       return accepted(whileInForce(isLabelled, effects))
     }
@@ -131,21 +128,28 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
     case 'rollback':
     case 'scale':
       return await changeApplication(context, action)
-    case 'submit': {
-      const result = await submitUnit(fleet, action)
-      if (result.kind !== 'accepted') return result
-      const options = readOptions(action.text)
-      const hash = hashOptions(options.ok ? options.value : [])
-      const isStored = ({ units }: Cluster): boolean => hashOptions(units.get(action.unit)?.options ?? []) === hash
-      const runs =
-        action.baseHash === undefined
-          ? !isTemplate(action.unit)
-          : cluster.units.get(action.unit)?.targetState === 'launched'
-      return accepted(runs ? replaced(action.unit, hash) : whileInForce(isStored))
-    }
+    case 'submit':
+      return await submit(context, cluster, action)
     default:
       return action satisfies never
   }
+}
+
+/** Creates and starts a unit, or replaces its text if it still has `baseHash`. A replaced unit keeps its target state. */
+async function submit({ fleet }: OpsContext, cluster: Cluster, action: ActionOf<'submit'>): Promise<Sent> {
+  const { unit, text, baseHash } = action
+  const options = readOptionsOrEmpty(text)
+  const targetState = baseHash === undefined && !isTemplate(unit) ? 'launched' : undefined
+  const onlyIf = baseHash === undefined ? 'absent' : { hash: baseHash }
+  try {
+    await fleet.putUnit(unit, { text, targetState, onlyIf, isRolling: isGlobalUnit(unit, options) || undefined })
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 412) throw error
+    return { kind: 'conflict', lines: [error.answer.message] }
+  }
+  const hash = hashOptions(options)
+  if ((targetState ?? cluster.units.get(unit)?.targetState) === 'launched') return accepted(replaced(unit, hash))
+  return accepted(whileInForce(({ units }) => hashOptions(units.get(unit)?.options ?? []) === hash))
 }
 
 /** Sends one request for each name. After a failure, it says for which names nothing was done. */
@@ -194,14 +198,11 @@ function observe({ fleet, ...context }: OpsContext, onWrite = (): void => undefi
   }
 }
 
-/** The stored units, read anew as `fleetctl` does; or a refusal if one of them is gone. */
-async function readUnits(
-  { fleet, signal }: OpsContext,
-  names: readonly string[],
-): Promise<readonly FleetUnit[] | Sent> {
+/** The stored units, read anew as `fleetctl` does. @throws if one of them is gone */
+async function readUnits({ fleet, signal }: OpsContext, names: readonly string[]): Promise<readonly FleetUnit[]> {
   const known = await findUnits(fleet, names, signal)
   const gone = names.filter((name) => !known.has(name))
-  if (gone.length > 0) return refused(`Nothing done: the cluster has no unit ${joinTruncated(gone, 5)}`)
+  if (gone.length > 0) throw new Error(`Nothing done: the cluster has no unit ${joinTruncated(gone, 5)}`)
   return names.flatMap((name) => known.get(name) ?? [])
 }
 
@@ -225,7 +226,6 @@ async function stop(given: OpsContext, cluster: Cluster, names: readonly string[
     readUnits(context, names),
     findUnitStates(context.fleet, names, context.signal),
   ])
-  if ('kind' in units) return units
   // As with a pattern, the units of a selection that do not run are skipped.
   const options = { verb: 'stop', states, onlyIfRunning: new Set(names), noBlock: true } as const
   if (!(await runOperation(stopUnits(context, units, options), onEvent)))
@@ -238,40 +238,29 @@ const restartTimeoutMs = 300_000
 /** A restart is accepted with its first request. It goes on to the next group only while the session is open. */
 function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
   return new Promise((resolve) => {
-    let progress: Progress = asked()
-    const { context, onEvent, lines } = observe(given, () => resolve(accepted(() => progress)))
+    let result: Progress | undefined
     let remaining: readonly string[] = []
+    const check: EffectCheck = (cluster) => result ?? inSteps(cluster, names)
+    const { context, onEvent, lines } = observe(given, () => resolve(accepted(check)))
+    const options = { timeoutMs: restartTimeoutMs, onlyIfRunning: new Set(names.length > 1 ? names : []) }
     const run = async (): Promise<readonly string[] | undefined> => {
-      const units = await readUnits(context, names)
-      if ('kind' in units) return 'lines' in units ? units.lines : []
-      const onlyIfRunning = new Set(names.length > 1 ? names : [])
-      const isDone = await runOperation(
-        restartUnits(context, units, { timeoutMs: restartTimeoutMs, onlyIfRunning }),
-        (event) => {
-          onEvent(event)
-          if (event.kind === 'step-waits') progress = asked(`${event.unit} waits: ${event.wait.message}`)
-          if (event.kind !== 'restart-begun') return
-          remaining = event.remaining
-          if (names.length > 1) progress = asked(`restarting ${groupOf(event.unit)}`)
-        },
-      )
+      const isDone = await runOperation(restartUnits(context, await readUnits(context, names), options), (event) => {
+        onEvent(event)
+        if (event.kind === 'restart-begun') remaining = event.remaining
+      })
       return isDone ? undefined : lines()
     }
     void run()
       .catch(errorLines)
       .then((problem) => {
         const left = remaining.length === 0 ? [] : [`Not restarted: ${joinTruncated(remaining, 5)}`]
-        progress = problem === undefined ? done : { ...failed(...problem, ...left), isFinal: true }
-        resolve(problem === undefined ? accepted() : refused(...progress.lines))
+        result = problem === undefined ? done : { ...failed(...problem, ...left), isFinal: true }
+        resolve(problem === undefined ? accepted() : refused(...result.lines))
       })
   })
 }
 
-async function move(
-  { fleet, signal }: OpsContext,
-  cluster: Cluster,
-  action: Extract<Action, { kind: 'move' }>,
-): Promise<Sent> {
+async function move({ fleet, signal }: OpsContext, cluster: Cluster, action: ActionOf<'move'>): Promise<Sent> {
   const { unit, to, leavesData } = action
   try {
     const reply = await fleet.requestStep(unit, { kind: 'move', to, leavesData }, signal)
@@ -280,7 +269,7 @@ async function move(
   } catch (error) {
     const isRefused = isFleetApiError(error) && error.answer?.status === 409
     if (!isRefused || leavesData || findUnitsWithData(cluster.snapshot()).get(unit)?.kind !== 'sticky') throw error
-    const command = leaveDataCommand(unit, to && machineName(cluster, to))
+    const command = leaveDataCommand(unit, to && cluster.argument(to))
     return refused(...errorLines(error), `When you have copied its data, or can do without it: ${command}`)
   }
 }
@@ -288,7 +277,7 @@ async function move(
 async function setCordons(
   { fleet, signal }: OpsContext,
   cluster: Cluster,
-  action: Extract<Action, { kind: 'cordon' | 'uncordon' | 'drain' }>,
+  action: ActionOf<'cordon' | 'uncordon' | 'drain'>,
 ): Promise<Sent> {
   const { kind, machines } = action
   const down = kind === 'drain' ? machines.find((id) => !cluster.upMachines().has(id)) : undefined
@@ -315,7 +304,7 @@ function predictedEffects(cluster: Cluster, action: Action): EffectCheck {
 
 async function changeApplication(
   { fleet, signal }: OpsContext,
-  action: Extract<Action, { kind: 'promote' | 'rollback' | 'scale' }>,
+  action: ActionOf<'promote' | 'rollback' | 'scale'>,
 ): Promise<Sent> {
   const { application: name } = action
   const reply = await (action.kind === 'promote'

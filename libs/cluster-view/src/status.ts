@@ -1,12 +1,16 @@
 /** The one word for the state of a unit or a machine, from the same classification as `fleetctl status`. */
 import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
 import type { MachineDetails, UnitHealth } from '@cluster/fleet-ops'
+import { deriveUnitFailureReason } from '@cluster/fleet-ops/internal'
 
 /** How much attention a state needs. Each tone has its own shape, and `ok` and `idle` have no colour. */
 export type Tone = 'failed' | 'waiting' | 'progress' | 'ok' | 'idle'
 
 /** A state as a user interface shows it. */
 export type Status = { readonly tone: Tone; readonly word: string }
+
+/** Sentences that the reader must not miss, and a command to copy. */
+export type Notice = { readonly tone: Tone; readonly lines: readonly string[]; readonly command?: string | undefined }
 
 /** How many rows of a list are in a state, and the term of the list's filter that shows them. */
 export type StateCount = Status & { readonly count: number; readonly term: string }
@@ -39,13 +43,19 @@ export const unitStatuses: Readonly<Record<UnitStatusKind, Status>> = {
 /** Adds the tone and the word to the status of a unit on one machine. */
 export const toShownUnit = (health: UnitHealth): ShownUnit => ({ ...health, ...unitStatuses[health.kind] })
 
-/** The worst of a unit's entries; a global unit has one for each machine. */
-export const worstHealth = (healths: readonly UnitHealth[]): UnitHealth | undefined =>
-  healths.reduce<UnitHealth | undefined>(
-    (worst, each) =>
-      worst === undefined || unitStatusKinds.indexOf(each.kind) < unitStatusKinds.indexOf(worst.kind) ? each : worst,
-    undefined,
-  )
+/** Orders statuses, the worst first. */
+export const severityRank = ({ kind }: UnitHealth): number => unitStatusKinds.indexOf(kind)
+
+/** The worst of a unit's entries, of which there must be one; a global unit has one for each machine. */
+export const worstHealth = (healths: readonly UnitHealth[]): UnitHealth =>
+  healths.reduce((worst, each) => (severityRank(each) < severityRank(worst) ? each : worst))
+
+/** The reason that `fleetctl status` gives for a run. A stale report has none, and orderly work only an observed one. */
+export function reportedReason({ kind, tone, state }: ShownUnit): UnitHealth['reason'] {
+  if (state === undefined || kind === 'unknown' || tone === 'ok') return undefined
+  const reason = deriveUnitFailureReason(state)
+  return reason.kind === 'unknown' && (tone === 'progress' || tone === 'idle') ? undefined : reason
+}
 
 const machineStatuses: Readonly<Record<NonNullable<MachineDetails['state']>, Status>> = {
   up: { tone: 'ok', word: 'Up' },

@@ -13,7 +13,7 @@ export const countOf = (count: number, noun: string): string => `${formatCount(c
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
 /** Capitalizes a first word. The names of programs, units and machines keep their case. */
-export const capitalizeProse = (line: string): string =>
+const capitalizeProse = (line: string): string =>
   /^(?!(?:fleetd|fleetctl|kvd|etcd|systemd|docker|podman|[a-f]{32})\b)[a-z]+ /.test(line) ? capitalize(line) : line
 
 /** A line of an error message as a sentence. A command gets no full stop. */
@@ -25,3 +25,11 @@ export function toSentence(line: string): string {
 /** A message as a screen shows it: capitalized, and with machines by name. */
 export const sentence = (cluster: { readonly withLabels: (text: string) => string }, message: string): string =>
   cluster.withLabels(capitalizeProse(message))
+
+/** The lines of an error, which may hold line breaks, as sentences. */
+export const toSentences = (lines: readonly string[]): readonly string[] =>
+  lines.flatMap((text) => text.split('\n').filter(Boolean)).map(toSentence)
+
+/** A machine's metadata as `KEY=VALUE`. */
+export const labelTexts = (metadata: Readonly<Record<string, string>>): readonly string[] =>
+  Object.entries(metadata).map(([key, value]) => `${key}=${value}`)

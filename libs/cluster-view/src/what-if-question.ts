@@ -4,13 +4,14 @@
  */
 import type { Question } from '@cluster/fleet-ops'
 import type { RemedyAction } from '@cluster/scheduler'
+import { labelTexts } from './text.ts'
 
 export type { Question } from '@cluster/fleet-ops'
 export { parseQuestions, renderQuestions } from '@cluster/fleet-ops/internal'
 
-/** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name; default: its ID */
-export function questionOfRemedy(remedy: RemedyAction, nameOf = (machineId: string) => machineId): Question {
-  const labels = 'metadata' in remedy ? Object.entries(remedy.metadata).map(([key, value]) => `${key}=${value}`) : []
+/** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name */
+export function questionOfRemedy(remedy: RemedyAction, nameOf: (machineId: string) => string): Question {
+  const labels = 'metadata' in remedy ? labelTexts(remedy.metadata) : []
   const amounts = Object.entries(('capacity' in remedy && remedy.capacity) || {}).map(
     ([name, amount]) => `+${name}=${name === 'memory' && amount % 2 ** 20 === 0 ? `${amount / 2 ** 20}M` : amount}`,
   )

@@ -22,7 +22,7 @@ async function openActing(config: TestClusterOptions['config'] = {}) {
   }
 }
 
-it('says "Asked" while only the old run is active, until a state has the hash or the order that was sent', async () => {
+it('says "Requested" while only the old run is active, until a state has the hash or the order that was sent', async () => {
   await using test = await openActing()
   const text = service('[X-Fleet]', `MachineID=${test.idOf(2)}`)
   const { systemd } = test.cluster.machine(2)
@@ -160,7 +160,7 @@ it('follows the edit of a global unit from machine to machine, and reports where
   await test.start('log.service', version(1))
   await test.cluster.settle(3000)
   await edit(2)
-  expect(await test.latest(12_000)).toMatchObject({ word: 'Asked' })
+  expect(await test.latest(12_000)).toMatchObject({ word: 'Requested' })
   expect(await test.latest(8000)).toMatchObject({ word: 'Done' })
   test.cluster.machine(0).systemd.failNextStart('log.service')
   await edit(3)
@@ -212,7 +212,7 @@ it('denies exactly what fleetd denies, and names the role that it takes', async 
     { kind: 'destroy', units: ['web@1.service'] },
     { kind: 'destroy', units: ['db.service'] },
     { kind: 'uncordon', machines: [test.idOf(1)] },
-    { kind: 'label', machine: test.idOf(1), set: [['a', 'b']], remove: [] },
+    { kind: 'label', machine: test.idOf(1), labels: ['a=b'] },
     { kind: 'release-brake' },
     { kind: 'cancel-reboot', machines: [test.idOf(1)] },
     { kind: 'cancel-rebalance' },
@@ -245,4 +245,20 @@ it.each([
   const identity = { name: 'ann', roles, isReadOnly: false, applications: [{ name: 'shop', groups: ['web@.service'] }] }
   expect(findDenial(identity, action)).toBe(denial)
   expect(findDenial({ ...identity, isReadOnly: true }, action)).toContain('--read-only')
+})
+
+it('announces a restart only for an edit that needs one, and shows on a drained machine that its unit has failed', async () => {
+  await using test = await openActing()
+  const unit = 'web.service'
+  await test.start(unit, service())
+  await test.cluster.settle(2000)
+  const effectsOf = async (text: string) =>
+    (await test.read('actionPreview', { kind: 'submit', unit, text, baseHash: hashOf(service()) }, 0)).effects
+  expect(await effectsOf(service('Nice=1'))).toMatchObject([{ text: expect.stringContaining('web restarts') }])
+  expect(await effectsOf(service('[X-Fleet]', 'MinReadySec=1'))).toEqual([])
+
+  const machine = test.idOf(test.cluster.runsOn(unit)[0] ?? 0)
+  for (const { systemd } of test.cluster.machines) systemd.failNextStart(unit)
+  await test.act({ kind: 'drain', machines: [machine] })
+  expect(await test.read('machine', { machine }, 8000)).toMatchObject({ drain: { tone: 'failed' } })
 })

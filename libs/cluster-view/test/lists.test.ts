@@ -149,8 +149,8 @@ it('shows commands that are quoted, name the right unit and do not start it, and
     'fleetctl load --replace ./web.service',
   )
   expect((await test.read('unit', { name: 'a.timer.service' }, 0)).command).toBe('fleetctl why a.timer.service')
-  const set = [['zone', 'a<U+202E>']] as const
-  expect(await wait(test.session.act({ kind: 'label', machine: machine(0).id, set, remove: [] }))).toMatchObject({
+  const labels = ['zone=a<U+202E>']
+  expect(await wait(test.session.act({ kind: 'label', machine: machine(0).id, labels }))).toMatchObject({
     kind: 'refused',
   })
 })

@@ -146,6 +146,25 @@ describe('the overview', () => {
     expect(overview?.rows).toHaveLength(kind === 'brake' ? 0 : 1)
   })
 
+  it('names a machine in a command by an ID that no other shares, and never by what it reports', () => {
+    const { details, units, states, nowMs } = syntheticCluster(0, 0)
+    const ids = ['1', '2'].map((last) => last.padStart(32, 'a'))
+    const reported = { primaryIp: '$(reboot)', metadata: {}, state: 'up', units: 0 } as const
+    const machines = new Map(ids.map((id) => [id, { id, ...reported }]))
+    const cluster = createClusterReader()({ details, units, states, machines }, nowMs)
+    const command = `fleetctl drain ${ids[0]}`
+    const problem: ClusterProblem = {
+      kind: 'engine',
+      code: 'no-leader',
+      message: '',
+      reasons: [],
+      remedy: { command },
+      next: command,
+    }
+    const overview = overviewOf({ ...cluster, status: () => ({ ...cluster.status(), problems: [problem] }) })
+    expect(overview?.rows[0]?.details).toEqual([`Next: ${command}`])
+  })
+
   it("puts the brake first, names what lost machines share, and takes ages from the server's time", () => {
     const { details, units, states, machines, nowMs } = syntheticCluster(8, 1, [1, 3])
     const lostMachines = [testMachineId(1), testMachineId(3)]
@@ -199,7 +218,7 @@ describe('the map', () => {
 it('reads changes of metadata as fleetctl does', () => {
   expect(parseLabelAction('m', 'site="Frankfurt 2" disk-')).toEqual({
     ok: true,
-    value: { kind: 'label', machine: 'm', set: [['site', 'Frankfurt 2']], remove: ['disk'] },
+    value: { kind: 'label', machine: 'm', labels: ['site=Frankfurt 2', 'disk-'] },
   })
   for (const text of ['', 'disk', 'disk=']) expect(parseLabelAction('m', text).ok).toBe(false)
 })

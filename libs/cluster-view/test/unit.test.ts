@@ -64,8 +64,8 @@ describe('a unit', () => {
     const { remedies = [] } = await test.read('unitRemedies', { name: 'search@2.service' }, 0)
     expect(remedies.map(({ title, action }) => [title, action?.action.kind])).toEqual([
       ['Uncordon m1', 'uncordon'],
-      ['Give m2 the label disk=ssd', 'label'],
-      ['Add a machine with disk=ssd', undefined],
+      ['Relabel m2 disk=ssd', 'label'],
+      ['One more machine with disk=ssd', undefined],
     ])
     expect(remedies[0]?.outcome).toBe('search@2 starts on m1. Nothing else moves.')
     expect(remedies.map(({ preview }) => parseQuestions(preview).ok && preview)).toEqual([
@@ -162,11 +162,11 @@ it('tells of a timer, and of units whose machine is lost', async () => {
   ]
   expect(await tell('db.service')).toEqual([
     ['db.service waits: its data is on m1, which is down'],
-    ['Bring back m1', 'Move db without its data'],
+    ['Bring back machine m1', 'Move db without its data'],
   ])
   expect(await tell('fast.service')).toEqual([
     ['Its machine m1 is lost, and no other one can run it'],
-    ['Bring back m1', 'Give m0 the label disk=ssd', 'Add a machine with disk=ssd'],
+    ['Bring back machine m1', 'Relabel m0 disk=ssd', 'One more machine with disk=ssd'],
   ])
 })
 
@@ -236,7 +236,7 @@ it('a unit that keeps a drain from finishing says so, and has remedies', async (
   expect(why.notes[0]?.lines[0]).toBe('It keeps the drain of m0 from finishing')
   const { remedies = [] } = await test.read('unitRemedies', { name: 'search@1.service' }, 0)
   expect(remedies.map(({ title, outcome }) => [title, outcome])).toEqual([
-    ['Give m1 the label disk=ssd', 'search@1 starts on m1. Nothing else moves.'],
-    ['Add a machine with disk=ssd', 'search@1 starts on the new machine. Nothing else moves.'],
+    ['Relabel m1 disk=ssd', 'search@1 starts on m1. Nothing else moves.'],
+    ['One more machine with disk=ssd', 'search@1 starts on the new machine. Nothing else moves.'],
   ])
 })

@@ -23,6 +23,6 @@ export {
 } from './rules/constraints.ts'
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
 export { hasMetadata, metadataWarnings } from './rules/metadata.ts'
-export { amountTexts, type Excess, findExcesses } from './rules/resources.ts'
+export { type Excess, findExcesses } from './rules/resources.ts'
 export { belongsOn } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

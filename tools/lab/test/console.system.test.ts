@@ -55,7 +55,10 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await headline(page, /^gpu waits for a machine/)
     const reason = page.getByRole('listitem').filter({ hasText: '3 machines' })
     await reason.getByText('MachineMetadata=gpu=yes').waitFor()
-    const remedy = page.getByRole('listitem').filter({ hasText: 'the label gpu=yes' }).first()
+    const remedy = page
+      .getByRole('listitem')
+      .filter({ hasText: /Relabel node\d gpu=yes/ })
+      .first()
     const [machine] = /node\d/.exec(await remedy.innerText()) ?? []
     await activate(remedy.getByRole('button', { name: 'Label' }))
     await headline(page, new RegExp(`^gpu runs on ${machine}`))

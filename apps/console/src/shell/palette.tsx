@@ -4,7 +4,8 @@ import { type KeyboardEvent, useEffect, useId, useState } from 'react'
 import { useActions } from '../actions/actions.tsx'
 import { useIsLive, useView } from '../data/hooks.ts'
 import { Icon, type IconName } from '../ui/icon.tsx'
-import { ErrorLines, ToneIcon } from '../ui/status.tsx'
+import { ErrorLines, StatusText } from '../ui/status.tsx'
+import { screens } from './screens.ts'
 import { setTheme, themes } from './theme.ts'
 
 type Item = {
@@ -18,22 +19,7 @@ type Item = {
   readonly choose: () => void
 }
 
-const screens = [
-  ['/', 'Overview', 'overview'],
-  ['/applications', 'Applications', 'application'],
-  ['/units', 'Units', 'unit'],
-  ['/machines', 'Machines', 'machine'],
-  ['/names', 'Names', 'name'],
-  ['/secrets', 'Secrets', 'secret'],
-  ['/what-if', 'What if', 'what-if'],
-  ['/events', 'Events', 'events'],
-  ['/reboots', 'Reboots', 'reboot'],
-  ['/rebalance', 'Rebalance', 'balance'],
-  ['/store', 'Store', 'store'],
-  ['/access', 'Access', 'lock'],
-  ['/editor', 'Start a unit', 'plus'],
-] as const
-
+const destinations = [...screens, ['/editor', 'Start a unit', 'plus']] as const
 const notes = { unit: 'Unit', machine: 'Machine', application: 'Application', action: 'Action' } as const
 
 type PaletteProps = { readonly close: () => void; readonly showKeys: () => void }
@@ -59,7 +45,12 @@ export function Palette({ close, showKeys }: PaletteProps) {
     return navigate({ to: '/applications/$name', params: { name } })
   }
   const fixed: readonly Omit<Item, 'key'>[] = [
-    ...screens.map(([to, title, icon]) => ({ title, icon, note: 'Screen', choose: andClose(() => navigate({ to })) })),
+    ...destinations.map(([to, title, icon]) => ({
+      title,
+      icon,
+      note: 'Screen',
+      choose: andClose(() => navigate({ to })),
+    })),
     { title: 'Show the keys', icon: 'keys', note: 'Help', choose: showKeys },
     ...themes.map(([key, name]) => ({
       title: `${name} theme`,
@@ -151,12 +142,7 @@ export function Palette({ close, showKeys }: PaletteProps) {
           >
             <Icon name={icon} />
             <span className="truncate">{title}</span>
-            {status && status.tone !== 'ok' && (
-              <span className="palette-status row" data-tone={status.tone}>
-                <ToneIcon tone={status.tone} />
-                {status.word}
-              </span>
-            )}
+            {status && status.tone !== 'ok' && <StatusText {...status} className="palette-status row" />}
             <span className="palette-note end">{note}</span>
           </div>
         ))}

@@ -2,12 +2,13 @@
 import './shell.css'
 import { type Connection, connectionWords, describeConnectionProblem, formatCount } from '@cluster/cluster-view'
 import { Link, Outlet } from '@tanstack/react-router'
-import { createContext, type ReactNode, use, useEffect, useState } from 'react'
+import { createContext, Fragment, type ReactNode, use, useEffect, useState } from 'react'
 import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
 import { LiveContext, useView } from '../data/hooks.ts'
 import { Icon } from '../ui/icon.tsx'
 import { FindButton, SkipLink, ThemeChoice } from './controls.tsx'
 import { ReloadOffer } from './reload-offer.tsx'
+import { screens } from './screens.ts'
 
 export const ToolbarContext = createContext<ReactNode>(undefined)
 
@@ -15,6 +16,12 @@ export function Shell() {
   const { value: connection = { kind: 'loading' } } = useView('connection', undefined)
   const { value: cluster } = useView('navigation', undefined)
   const isLive = connection.kind === 'live'
+  const counts: Readonly<Record<string, number | undefined>> = {
+    '/applications': cluster?.applications,
+    '/units': cluster?.units,
+    '/machines': cluster?.machines,
+    '/reboots': cluster?.reboots || undefined,
+  }
   return (
     <LiveContext value={isLive}>
       <ActionsProvider>
@@ -30,55 +37,16 @@ export function Shell() {
             </div>
             <FindButton />
             <div className="nav-links">
-              <Link to="/" activeOptions={{ exact: true, includeSearch: false }}>
-                <Icon name="overview" />
-                Overview
-              </Link>
-              <Link to="/applications">
-                <Icon name="application" />
-                Applications<span className="end">{cluster?.applications}</span>
-              </Link>
-              <Link to="/units">
-                <Icon name="unit" />
-                Units<span className="end">{cluster && formatCount(cluster.units)}</span>
-              </Link>
-              <Link to="/machines">
-                <Icon name="machine" />
-                Machines<span className="end">{cluster && formatCount(cluster.machines)}</span>
-              </Link>
-              <Link to="/names">
-                <Icon name="name" />
-                Names
-              </Link>
-              <Link to="/secrets">
-                <Icon name="secret" />
-                Secrets
-              </Link>
-              <Link to="/what-if">
-                <Icon name="what-if" />
-                What if
-              </Link>
-              <Link to="/events">
-                <Icon name="events" />
-                Events
-              </Link>
-              <p>Cluster</p>
-              <Link to="/reboots">
-                <Icon name="reboot" />
-                Reboots<span className="end">{cluster?.reboots ? formatCount(cluster.reboots) : undefined}</span>
-              </Link>
-              <Link to="/rebalance">
-                <Icon name="balance" />
-                Rebalance
-              </Link>
-              <Link to="/store">
-                <Icon name="store" />
-                Store
-              </Link>
-              <Link to="/access">
-                <Icon name="lock" />
-                Access
-              </Link>
+              {screens.map(([to, title, icon]) => (
+                <Fragment key={to}>
+                  {to === '/reboots' && <p>Cluster</p>}
+                  <Link to={to} activeOptions={{ exact: to === '/', includeSearch: false }}>
+                    <Icon name={icon} />
+                    {title}
+                    {counts[to] !== undefined && <span className="end">{formatCount(counts[to])}</span>}
+                  </Link>
+                </Fragment>
+              ))}
             </div>
             <div className="nav-footer">
               <div>

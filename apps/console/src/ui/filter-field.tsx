@@ -1,7 +1,9 @@
 import './filter-field.css'
 import { formatCount, type StateCount } from '@cluster/cluster-view'
-import { useEffect, useRef, useState } from 'react'
+import { useNavigate } from '@tanstack/react-router'
+import { type ReactNode, useEffect, useRef, useState } from 'react'
 import { Icon } from './icon.tsx'
+import { Empty } from './page.tsx'
 import { useKey } from './use-key.ts'
 
 type FilterFieldProps = {
@@ -81,3 +83,23 @@ export const StateFilters = ({ states, value, onChange }: StateFiltersProps) => 
     ))}
   </div>
 )
+
+type FilteredListProps = Pick<FilterFieldProps, 'placeholder' | 'value'> &
+  Readonly<{ noun: string; shown: number; omitted: number; children: ReactNode }>
+
+/** A list that shows its first entries, under the filter that the search parameter `q` holds. */
+export function FilteredList({ noun, shown, omitted, children, ...field }: FilteredListProps) {
+  const navigate = useNavigate()
+  const setFilter = (q: string | undefined) => navigate({ to: '.', search: { q }, replace: true })
+  return (
+    <>
+      <div className="list-tools">
+        <FilterField {...field} label={`Filter the ${noun}s`} onChange={setFilter} />
+      </div>
+      {shown === 0 ? <Empty title={`No ${noun} matches the filter`} /> : children}
+      {omitted > 0 && (
+        <p className="note">{`${formatCount(omitted)} more ${noun}s are not shown. Narrow the filter.`}</p>
+      )}
+    </>
+  )
+}

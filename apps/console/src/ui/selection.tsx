@@ -2,7 +2,7 @@
 import './selection.css'
 import { type ParsedLocation, useLocation, useRouter } from '@tanstack/react-router'
 import { type ReactNode, useMemo } from 'react'
-import { textParam } from '../shell/root-route.ts'
+import { textParam } from '../shell/search-params.ts'
 import { Icon } from './icon.tsx'
 import { useKey } from './use-key.ts'
 

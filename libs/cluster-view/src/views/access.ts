@@ -50,7 +50,7 @@ export function describeAccess({ isOn, users }: FleetAccessRules, q: string) {
         rights: actions.map(([action]) => !isEnforced || scopesOf(roles, action)),
       }
     }),
-    moreUsers: Math.max(0, matching.length - usersMax),
+    omitted: Math.max(0, matching.length - usersMax),
     command: 'fleetctl auth list',
     changes: [
       { text: 'Let a person log in, as a viewer at first', command: 'fleetctl auth login-line USER' },

@@ -7,40 +7,23 @@ import {
   joinTruncated,
   renderQuestions,
 } from '@cluster/fleet-ops/internal'
+import { groupOf } from '@cluster/rollout/internal'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { classifyUnitChange } from '@cluster/unit-file/internal'
 import { predictAction, questionsOfAction } from '../action-prediction.ts'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
-import { type Effect, note, type PredictionView, viewPrediction } from '../prediction.ts'
+import { type Effect, note, viewPrediction } from '../prediction.ts'
 import { findRebootRefusal, remarksOnReboot, remarksOnRebootCancellation } from '../reboot-preview.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
-
-type ActionPreview = {
-  readonly cluster: string
-  readonly title: string
-  readonly command: string
-  /** The answer in one sentence. */
-  readonly headline: string
-  /** Why the action does not apply to the cluster as it is now. */
-  readonly problem: string | undefined
-  readonly prediction: PredictionView | undefined
-  readonly effects: readonly Effect[]
-  /** False if the action moves and stops nothing, so that it can be sent at once. */
-  readonly needsConfirmation: boolean
-  /** The user must type this to confirm. */
-  readonly nameToType: string | undefined
-  /** The same as a stack of questions for the What if screen. */
-  readonly q: string | undefined
-  /** Changes when the answer does. */
-  readonly fingerprint: string
-}
 
 const listedMax = 8
 /** In a larger cluster, any change shifts the least loaded machine, so a new destination is not a new answer. */
 const exactUpToMachines = 60
 
-export const actionPreviewView: View<Action, ActionPreview> = async function* (context, action) {
+export const actionPreviewView: View<Action, ReturnType<typeof previewAction>> = async function* (context, action) {
   let refusal: string | undefined
   let askedAbout: string | undefined
   for await (const cluster of context.clusters()) {
@@ -54,7 +37,7 @@ export const actionPreviewView: View<Action, ActionPreview> = async function* (c
   }
 }
 
-function previewAction(cluster: Cluster, action: Action, refusal: string | undefined): ActionPreview {
+function previewAction(cluster: Cluster, action: Action, refusal: string | undefined) {
   const predicted = predictAction(cluster, action)
   const facts = predicted?.ok ? predicted.value : undefined
   const prediction = facts && viewPrediction(cluster, facts, { limit: listedMax, stopped: facts.stopped })
@@ -68,14 +51,20 @@ function previewAction(cluster: Cluster, action: Action, refusal: string | undef
   return {
     ...describeAction(cluster, action),
     cluster: cluster.details.name,
+    /** The answer in one sentence. */
     headline: headline ?? 'No unit moves',
+    /** Why the action does not apply to the cluster as it is now. */
     problem,
     prediction,
     effects,
+    /** False if the action moves and stops nothing, so that it can be sent at once. */
     needsConfirmation:
       problem !== undefined || (facts !== undefined && isDisruptive(facts)) || !isHarmlessByItself(action),
+    /** The user must type this to confirm. */
     nameToType: only && (others.length === 0 ? shortUnitName(only) : cluster.details.name),
+    /** The same as a stack of questions for the What if screen. */
     q: q === '' || q.length > 2000 ? undefined : q,
+    /** Changes when the answer does. */
     fingerprint: JSON.stringify([
       headline,
       problem,
@@ -112,11 +101,13 @@ function remarksOn(
       const running = action.units.filter((name) => units.get(name)?.targetState === 'launched')
       const named = action.units.length > 1 ? [note(`${joinTruncated(action.units.map(shortUnitName), 12)}.`)] : []
       if (action.kind === 'restart') {
-        const text = 'They restart one after another, and the first failure ends it. Keep this tab open until then.'
+        const text = 'They restart one after another, and the first failure ends it.'
+        // The leader restarts the instances of one group, but this tab goes on to the next group.
+        const advice = new Set(action.units.map(groupOf)).size > 1 ? ' Keep this tab open until then.' : ''
         const isSeries = action.units.length > 1 || (cluster.states.get(action.units[0] ?? '')?.length ?? 0) > 1
         return {
           headline: subjectOf(action.units.length === 1 ? action.units : running, 'restart'),
-          notes: [...named, ...(isSeries ? [note(text)] : [])],
+          notes: [...named, ...(isSeries ? [note(text + advice)] : [])],
         }
       }
       const headline = running.length === 0 ? 'No running unit stops' : subjectOf(running, 'stop')
@@ -174,12 +165,10 @@ function remarksOn(
     case 'scale':
       return { notes: [note('No other instance restarts. The count applies until a revision changes Replicas=.')] }
     case 'submit': {
-      const runs = units.get(action.unit)?.targetState === 'launched'
-      return {
-        notes: runs
-          ? [note(`${subjectOf([action.unit], 'restart')} with the new unit file, unless it has to move.`)]
-          : [],
-      }
+      const { targetState, options = [] } = units.get(action.unit) ?? {}
+      const change = classifyUnitChange(options, readOptionsOrEmpty(action.text))
+      const text = `${subjectOf([action.unit], 'restart')} with the new unit file, unless it has to move.`
+      return { notes: targetState === 'launched' && change === 'restart' ? [note(text)] : [] }
     }
     default:
       return { notes: [] }

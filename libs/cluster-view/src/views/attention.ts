@@ -8,6 +8,7 @@ import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import type { Cluster } from '../cluster.ts'
+import { showRemedy } from '../remedy.ts'
 import type { Tone } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { type AttentionRow, ageOf, namedMax, showReboots } from './attention-row.ts'
@@ -101,12 +102,13 @@ function problemRow(cluster: Cluster, key: string, problems: Problems): Attentio
   const [first] = problems
   const [category] = problemTraits[first.kind]
   const reasons = first.reasons.slice(0, namedMax).map((reason) => cluster.withLabels(reason))
+  const remedy = showRemedy(cluster, first.remedy)
   const row = {
     key,
     tone: toneOf(cluster, first),
     subject: category === 'store' ? 'Store' : 'Cluster',
     text: sentence(cluster, first.summary ?? first.message),
-    details: [...reasons, cluster.withLabels(`Next: ${first.next}`)],
+    details: [...reasons, ['Next:', remedy.text, remedy.command].filter(Boolean).join(' ')],
     age: undefined,
     next: undefined,
   }
@@ -162,8 +164,7 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   const reason = isBraked ? 'their machines are lost, and the brake holds' : 'reason' in first && first.reason?.text
   const lead = `${who} ${problemTraits[first.kind][2]}`
   const cause = isUnplaced ? ' for a machine' : reason ? ` for one reason: ${reason}` : ''
-  const word = cluster.unitStatus(name)?.word.toLowerCase().replace(' ', '-')
-  const filter = `${family === undefined ? '' : `${family.replace('@.', '@*.')} `}state:${word}`
+  const filter = `${family === undefined ? '' : `${family.replace('@.', '@*.')} `}state:${cluster.unitStatus(name)?.kind}`
   return {
     ...common,
     subjectLink: { screen: 'units', filter },
@@ -172,7 +173,8 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   }
 }
 
-const machineStateTexts = {
+/** The word for each state other than `up`, and its meaning. */
+export const machineStateTexts = {
   lost: ['Lost', 'it has stopped reporting to the cluster'],
   'shut-down': ['Shut down', 'it left the cluster in an orderly way'],
   cordoned: ['Cordoned', 'it gets no new units'],

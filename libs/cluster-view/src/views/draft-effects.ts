@@ -1,24 +1,21 @@
 /** What saving a draft would do: where its unit would run, and what would restart or move. */
 
-import { type Prediction, parseUnitArguments, planWhatIf, predict } from '@cluster/fleet-ops'
+import { type Prediction, predict } from '@cluster/fleet-ops'
 import {
   describePrediction,
+  isTemplate,
   joinTruncated,
-  pluralize,
   quadletSuffix,
   unprotectedText,
 } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
-import {
-  checkStandaloneUnit,
-  classifyUnitChange,
-  parseFleetName,
-  withDefaultServiceSuffix,
-} from '@cluster/unit-file/internal'
+import { checkStandaloneUnit, classifyUnitChange, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import { scenarioOf } from '../action-prediction.ts'
 import type { Cluster } from '../cluster.ts'
-import { toEffect } from '../prediction.ts'
+import { note, toEffect } from '../prediction.ts'
 import type { Tone } from '../status.ts'
+import { countOf } from '../text.ts'
 import { computedView } from '../view.ts'
 import { findOwner } from './editor.ts'
 
@@ -36,7 +33,7 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   if (owner !== undefined) {
     const { application, group } = owner
     const details = [`"fleetctl diff ${application.name}/" shows the whole plan, with placement.`]
-    const instances = `${pluralize(group.size, 'instance')} of ${application.name}`
+    const instances = `${countOf(group.size, 'instance')} of ${application.name}`
     // The count is no part of an instance's text.
     const optionsOf = (source: string) => readOptionsOrEmpty(source).filter((option) => option.name !== 'Replicas')
     if (quadletSuffix.test(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${instances}`, details }]
@@ -47,7 +44,7 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   const checked = checkStandaloneUnit(unit, [{ path: unit, text }])
   if (!checked.ok) return []
   const stored = cluster.units.get(unit)
-  if (parseFleetName(unit)?.isTemplate === true) {
+  if (isTemplate(unit)) {
     const instances = [...cluster.units.keys()].filter((each) => each !== unit && groupOf(each) === unit)
     const details =
       instances.length === 0
@@ -55,23 +52,18 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
         : [`These keep their unit file until each is replaced: ${joinTruncated(instances, 5)}`]
     return [{ tone: 'idle', text: 'A template does not run. New instances get this unit file', details }]
   }
-  if (stored?.targetState === 'inactive')
-    return [{ tone: 'idle', text: 'It is inactive, and stays so until it is started' }]
+  if (stored?.targetState === 'inactive') return [note('It is inactive, and stays so until it is started')]
 
-  const snapshot = cluster.snapshot()
-  const files = { files: new Map([[unit, { kind: 'text', text } as const]]), dropIns: new Map() }
-  const plan = planWhatIf({ kind: stored ? 'edit' : 'add', units: parseUnitArguments([unit]), files }, snapshot)
-  if (!plan.ok || plan.value.kind !== 'changes') return []
-  const impact = predict(snapshot, plan.value)
+  const scenario = scenarioOf(cluster, { kind: 'submit', unit, text, baseHash: undefined })
+  if (!scenario?.ok) return []
+  const impact = predict(cluster.snapshot(), scenario.value)
   const others = effectsOnOthers(cluster, unit, impact)
   return [
     ownEffect(cluster, unit, checked.value.options, impact),
     ...impact.leftBehind.map((each): Effect => ({ tone: 'failed', text: cluster.withLabels(unprotectedText(each)) })),
     ...describePrediction(impact).map((remark) => toEffect(cluster, remark)),
     ...others.slice(0, listedMax),
-    ...(others.length > listedMax
-      ? [{ tone: 'idle', text: `And ${others.length - listedMax} more units` } as const]
-      : []),
+    ...(others.length > listedMax ? [note(`And ${others.length - listedMax} more units`)] : []),
     ...(others.length === 0 ? [{ tone: 'ok', text: 'Nothing else moves' } as const] : []),
   ]
 })
@@ -81,7 +73,7 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
   const restarts = stored?.targetState === 'launched' && classifyUnitChange(stored.options, options) === 'restart'
   const machines = impact.globals.find((each) => each.unit === unit)?.machines
   if (machines !== undefined) {
-    const where = pluralize(machines.length, 'machine')
+    const where = countOf(machines.length, 'machine')
     const details = [joinTruncated(machines.map(cluster.label), 6)]
     if (!restarts) return { tone: machines.length === 0 ? 'waiting' : 'ok', text: `It would run on ${where}`, details }
     return { tone: 'progress', text: `It would restart on ${where}, one at a time`, details }
@@ -91,7 +83,7 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
     const reasons = (unplaced?.reasons ?? []).slice(0, listedMax).map(({ reasons }) => {
       const [{ text, line }] = reasons
       const where =
-        reasons.length > 2 ? pluralize(reasons.length, 'machine') : reasons.map(({ machineId }) => machineId).join(', ')
+        reasons.length > 2 ? countOf(reasons.length, 'machine') : reasons.map(({ machineId }) => machineId).join(', ')
       return `${where}: ${text}${line?.file === unit ? ` (line ${line.line})` : ''}`
     })
     const text = `It would ${stored?.machineId ? 'stop and ' : stored ? 'still ' : ''}wait: no machine can run it`
@@ -109,13 +101,11 @@ function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[
     : { tone: 'ok', text: `It stays ${where}, without a restart` }
 }
 
-const effectsOnOthers = ({ label }: Cluster, own: string, { unplaced, moves }: Prediction): readonly Effect[] => [
-  ...unplaced
+const effectsOnOthers = ({ label }: Cluster, own: string, { unplaced, moves, held }: Prediction): readonly Effect[] => [
+  ...unplaced.filter(({ unit }) => unit !== own).map(({ unit }) => note(`${unit} would have no machine`, 'failed')),
+  ...[...moves, ...held]
     .filter(({ unit }) => unit !== own)
-    .map(({ unit }): Effect => ({ tone: 'failed', text: `${unit} would have no machine` })),
-  ...moves.flatMap(({ unit, from, to }): Effect[] =>
-    unit === own || to === undefined
-      ? []
-      : [{ tone: 'progress', text: `${unit} would ${from ? `move from ${label(from)} to` : 'start on'} ${label(to)}` }],
-  ),
+    .map(({ unit, from, to }) =>
+      note(`${unit} would ${from ? `move from ${label(from)} to` : 'start on'} ${label(to)}`, 'progress'),
+    ),
 ]

@@ -12,7 +12,7 @@ import {
 } from '@cluster/unit-file/internal'
 import { applyPatch, createTwoFilesPatch, structuredPatch } from 'diff'
 import type { Cluster } from '../cluster.ts'
-import { replaceVerb } from '../describe-action.ts'
+import { submitCommand } from '../describe-action.ts'
 import { type ExactText, encodeExactText } from '../exact-text.ts'
 import type { Tone } from '../status.ts'
 import { diffTexts } from '../text-diff.ts'
@@ -62,9 +62,9 @@ export const editorView: View<EditorQuery, ReturnType<typeof review>> = async fu
       owner === undefined || query.isNew
         ? unitSubject(cluster, unit, query, owner?.application.name)
         : await sourceSubject(context, unit, owner)
-    const verb = replaceVerb(cluster, unit)
-    const version = JSON.stringify([subject, verb])
-    if (version !== last) yield review(subject, query, verb)
+    const command = submitCommand(cluster, subject.path, subject.stored === undefined)
+    const version = JSON.stringify([subject, command])
+    if (version !== last) yield review(subject, query, command)
     last = version
   }
 }
@@ -120,7 +120,7 @@ async function sourceSubject(context: ViewContext, unit: string, { application, 
   return { unit, path, application: name, stored: sources.get(fleet)?.stored, nameProblem: undefined }
 }
 
-function review(subject: Subject, { name, draft }: EditorQuery, storedVerb: ReturnType<typeof replaceVerb>) {
+function review(subject: Subject, { name, draft }: EditorQuery, command: string) {
   const { unit, path, application, stored, nameProblem } = subject
   const initial = stored?.text ?? (application === undefined ? exampleText : '')
   const text = draft?.text ?? initial
@@ -156,13 +156,11 @@ function review(subject: Subject, { name, draft }: EditorQuery, storedVerb: Retu
   }
   const before = (conflict === undefined ? stored : draft?.base)?.text
   const patchName = `${application}-${path.replaceAll('/', '-')}.patch`
-  const verb = stored === undefined ? (isTemplate ? 'submit' : 'start') : `${storedVerb} --replace`
   return {
     /** The name as typed, from which `unit` is derived. */
     name,
     unit,
     path,
-    application,
     headline: headline(),
     detail: detail(),
     /** The text to show without a draft. `hash` is absent if it is only an example. */
@@ -191,7 +189,7 @@ function review(subject: Subject, { name, draft }: EditorQuery, storedVerb: Retu
         : { name: patchName, text: encodeExactText(createTwoFilesPatch(`a/${path}`, `b/${path}`, initial, text)) },
     command:
       application === undefined
-        ? `fleetctl ${verb} ${shellQuoted(`./${path}`)}`
+        ? command
         : `patch -p1 -d ${application} < ${shellQuoted(patchName)} && fleetctl apply ${application}/`,
   }
 }

@@ -3,7 +3,7 @@
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import { lastTimeOf } from '@cluster/fleet-api/internal'
 import { followEvents } from '@cluster/fleet-ops'
-import { compareNames, machineArgument, shellQuoted } from '@cluster/fleet-ops/internal'
+import { compareNames, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
@@ -127,10 +127,10 @@ function headlineOf(query: EventsQuery, rows: readonly EventRow[], { label }: Cl
   return `What ${isProblem ? 'went wrong' : 'happened'}${isProblem ? scope.replace(/^ to/, ' with') : scope || ' in the cluster'}${from ? ' earlier' : ''}`
 }
 
-const commandOf = ({ unit, application, machine }: EventsQuery, { machines }: Cluster): string =>
+const commandOf = ({ unit, application, machine }: EventsQuery, { argument }: Cluster): string =>
   [
     'fleetctl events --follow',
-    machine && `--machine ${shellQuoted(machines.has(machine) ? machineArgument(machine, machines) : machine)}`,
+    machine && `--machine ${shellQuoted(argument(machine))}`,
     unit ? shellQuoted(unit) : application && shellQuoted(`${application}/`),
   ]
     .filter(Boolean)

@@ -93,7 +93,6 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
   return {
     number,
     status,
-    atMs,
     age: formatAge(cluster.nowMs - atMs),
     summary: capitalize(describeCause(entry)),
     files: joinTruncated(paths, 3),

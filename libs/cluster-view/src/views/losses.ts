@@ -7,7 +7,6 @@ import {
   searchLosses,
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
-import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'
 import { countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
@@ -78,7 +77,7 @@ function lossOf(cluster: Cluster, loss: PredictedLoss): MachineLoss {
     harm,
     tone,
     unplaced,
-    q: renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }]),
+    q: renderQuestions([{ kind: 'lose', args: [cluster.argument(id)] }]),
   }
   if (harm !== 'unplaced') return { ...row, word, brief: `${label}: ${word}` }
   const verb = unplaced === 1 ? 'waits' : word

@@ -1,33 +1,18 @@
 /** The list of machines, with what can be done to a selection. */
-import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
 import { compareNames, isMachineUp } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
-import { type Gauge, shareOf, toGauges } from '../gauge.ts'
+import { shareOf, toGauges } from '../gauge.ts'
 import { listView } from '../list-view.ts'
-import { machineStatus, type StateCount, type Status } from '../status.ts'
-import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
+import { machineStatus, type StateCount, severityRank } from '../status.ts'
+import { countOf, formatCount, labelTexts, shortUnitName } from '../text.ts'
+import { machinesUpText } from './overview.ts'
 
-export type MachineRow = {
-  readonly id: string
-  readonly label: string
-  readonly status: Status
-  /** How long it has been down or cordoned. */
-  readonly age: string | undefined
-  /** Scheduled units; global ones are not counted. */
-  readonly units: number
-  /** Its units in the worst state, if that is not a healthy one: `2 failed`. */
-  readonly trouble: Status | undefined
-  /** None for a machine that is down, or whose fleetd reports no capacity. */
-  readonly gauges: readonly Gauge[]
-  readonly metadata: string
-  readonly address: string
-  readonly role: string
-  readonly version: string
-}
+export type MachineRow = ReturnType<typeof toRow>
 
 /** What can be asked of some machines. An action names only the machines that it would change. */
 export type MachineActions = Readonly<
@@ -82,6 +67,7 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
   const chosen = selected.flatMap((id) => machines.get(id) ?? [])
   const shown = new Set(keys)
   const hidden = chosen.filter(({ id }) => !shown.has(id)).length
+  const share = `${formatCount(keys.length)} of ${countOf(all.length, 'machine')}`
   const states = groupBy(all, ({ state }) => state)
   return {
     keys,
@@ -90,7 +76,7 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
       return machine && toRow(cluster, machine, roleOf(machine))
     },
     summary: {
-      headline: headlineOf(all, filter.trim() === '' ? undefined : keys.length),
+      headline: filter.trim() === '' ? machinesUpText(cluster) : `${share} ${keys.length === 1 ? 'matches' : 'match'}`,
       /** The states that occur, worst first. */
       states: stateOrder.flatMap((state): StateCount | [] => {
         const [first, ...others] = states.get(state) ?? []
@@ -109,14 +95,6 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
     },
   }
 })
-
-function headlineOf(all: readonly FleetKnownMachine[], matching: number | undefined): string {
-  const total = countOf(all.length, 'machine')
-  const up = all.filter(isMachineUp).length
-  if (matching !== undefined) return `${formatCount(matching)} of ${total} ${matching === 1 ? 'matches' : 'match'}`
-  if (up < all.length || up === 0) return `${formatCount(up)} of ${total} ${up === 1 ? 'is' : 'are'} up`
-  return capitalize(up === 1 ? 'one machine is up' : `all ${total} are up`)
-}
 
 /** A cordon would end a drain, and a machine that is down has nothing to drain. */
 export function actionsFor(machines: readonly FleetKnownMachine[]): MachineActions {
@@ -139,25 +117,27 @@ export function stateAge({ nowMs }: Cluster, { downSinceMs, cordonedAtMs }: Flee
   return sinceMs === undefined ? undefined : formatAge(nowMs - sinceMs)
 }
 
-function toRow(cluster: Cluster, machine: FleetKnownMachine, role: string): MachineRow {
+function toRow(cluster: Cluster, machine: FleetKnownMachine, role: string) {
   const { id, metadata, primaryIp, version = '' } = machine
   const units = cluster.unitsOn(id)
   const statuses = units.flatMap(({ name }) => cluster.unitStatus(name) ?? [])
-  const [worst] = (['failed', 'waiting', 'progress'] as const).flatMap(
-    (tone) => statuses.find((status) => status.tone === tone) ?? [],
-  )
-  const affected = statuses.filter(({ word }) => word === worst?.word).length
+  const [worst] = statuses
+    .filter((status) => !isHealthyStatus(status))
+    .sort((one, other) => severityRank(one) - severityRank(other))
+  const affected = statuses.filter(({ kind }) => kind === worst?.kind).length
   return {
     id,
     label: cluster.label(id),
     status: machineStatus(machine),
+    /** How long it has been down or cordoned. */
     age: stateAge(cluster, machine),
+    /** Scheduled units; global ones are not counted. */
     units: units.length,
+    /** Its units in the worst state, if that is not a healthy one: `2 failed`. */
     trouble: worst && { tone: worst.tone, word: `${affected} ${worst.word.toLowerCase()}` },
+    /** None for a machine that is down, or whose fleetd reports no capacity. */
     gauges: toGauges(machine),
-    metadata: Object.entries(metadata)
-      .map(([key, value]) => `${key}=${value}`)
-      .join(' · '),
+    metadata: labelTexts(metadata).join(' · '),
     address: primaryIp,
     role,
     version,

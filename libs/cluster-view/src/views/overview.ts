@@ -132,19 +132,19 @@ function headlineOf(cluster: Cluster): string {
   return cluster.units.size === 0 ? 'the cluster is ready for its first unit' : 'all is well'
 }
 
+/** `All 3 machines are up`, `2 of 3 machines are up`. */
+export function machinesUpText({ upMachines, machines: { size } }: Cluster): string {
+  const up = upMachines().size
+  if (up < size || size === 0) return `${formatCount(up)} of ${countOf(size, 'machine')} ${up === 1 ? 'is' : 'are'} up`
+  return size === 1 ? 'One machine is up' : `All ${countOf(size, 'machine')} are up`
+}
+
 function detailOf(cluster: Cluster): string {
   const status = cluster.status()
-  const [up, all] = [cluster.upMachines().size, cluster.machines.size]
-  const machines =
-    up < all || all === 0
-      ? `${formatCount(up)} of ${countOf(all, 'machine')} ${up === 1 ? 'is' : 'are'} up`
-      : all === 1
-        ? 'One machine is up'
-        : `All ${countOf(all, 'machine')} are up`
   const running = status.kind === 'available' ? status.unitsByState.running : 0
   const updates = updatesOf(cluster).filter(({ state }) => state !== 'paused').length
   const parts = [
-    machines,
+    machinesUpText(cluster),
     ...clause(running, 'unit', 'is running', 'are running'),
     ...clause(updates, 'update', 'is under way', 'are under way'),
   ]
@@ -185,10 +185,8 @@ function certificateFacts({ details, upMachines, nowMs }: Cluster): readonly Fac
 
 /** How long a certificate lasts. */
 export function describeValidity(leftMs: number, isOverdue: boolean): Omit<Fact, 'term'> {
-  if (leftMs <= 0) return { text: 'expired', tone: 'failed' }
+  if (leftMs <= 0) return { text: `expired ${formatAge(-leftMs)} ago`, tone: 'failed' }
   const days = Math.floor(leftMs / 86_400_000)
-  return {
-    text: `valid for ${days > 0 ? countOf(days, 'day') : formatAge(leftMs)}`,
-    tone: isOverdue ? 'waiting' : undefined,
-  }
+  const left = days > 0 ? countOf(days, 'day') : formatAge(leftMs)
+  return isOverdue ? { text: `not renewed, ${left} left`, tone: 'waiting' } : { text: `valid for ${left}` }
 }

@@ -1,10 +1,9 @@
 /** Completes what a person types into a what-if question. */
 import type { Question } from '@cluster/fleet-ops'
-import { compareNames, isMachineUp, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
+import { compareNames, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
-import { machineName } from '../machine-name.ts'
-import { countOf, shortUnitName } from '../text.ts'
+import { countOf, labelTexts, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
 /** `text` is the new content of the input. With `question`, choosing the option completes a question instead. */
@@ -58,7 +57,7 @@ export const questionOptionsView = computedView(
         ]
       case 'relabel': {
         if (words.length === 1) return begin([...machinesOf(cluster), ...labelsOf(cluster)])
-        const machine = [...cluster.upMachines().values()].find(({ id }) => machineName(cluster, id) === first)
+        const machine = [...cluster.upMachines().values()].find(({ id }) => cluster.argument(id) === first)
         const own = Object.entries(machine?.metadata ?? {})
         const others = labelsOf(cluster).filter(({ text }) => !own.some(([key, value]) => text === `${key}=${value}`))
         const removals = own.map(([key, value]) => ({ text: `${key}-`, detail: `remove ${key}=${value}` }))
@@ -104,20 +103,15 @@ function matching(candidates: readonly Candidate[], typed: string): readonly Can
 const byText = (one: Candidate, other: Candidate): number => compareNames(one.text, other.text)
 
 const machinesOf = (cluster: Cluster): readonly Candidate[] =>
-  [...cluster.machines.values()]
-    .filter(isMachineUp)
+  [...cluster.upMachines().values()]
     .map(({ id, metadata }) => ({
-      text: machineName(cluster, id),
-      detail: Object.entries(metadata)
-        .map(([key, value]) => `${key}=${value}`)
-        .join(' · '),
+      text: cluster.argument(id),
+      detail: labelTexts(metadata).join(' · '),
     }))
     .sort(byText)
 
 function labelsOf({ upMachines }: Cluster): readonly Candidate[] {
-  const labels = [...upMachines().values()].flatMap(({ metadata }) =>
-    Object.entries(metadata).map(([key, value]) => `${key}=${value}`),
-  )
+  const labels = [...upMachines().values()].flatMap(({ metadata }) => labelTexts(metadata))
   return [...groupBy(labels, (label) => label)]
     .map(([text, all]) => ({ text, detail: countOf(all.length, 'machine') }))
     .sort(byText)

@@ -1,7 +1,7 @@
 /** The moves that would even out the load, or those of the rebalance that is under way. fleetd makes the plan. */
 import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
-import { compareNames, defaultRebalanceMoves, isMachineUp } from '@cluster/fleet-ops/internal'
-import { openMovesOf, waitsOfMoves } from '../action-effects.ts'
+import { compareNames, defaultRebalanceMoves, isMachineUp, openRebalanceMoves } from '@cluster/fleet-ops/internal'
+import { inSteps } from '../action-effects.ts'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { rebalanceCommand } from '../describe-action.ts'
@@ -15,6 +15,8 @@ type RebalanceQuery = { readonly maxMoves?: number | undefined }
 const moveLimits = [1, defaultRebalanceMoves, 10, 25]
 /** Up to this many machines, those whose load does not change are listed too. */
 const machinesMax = 30
+
+const openMovesOf = ({ snapshot }: Cluster) => openRebalanceMoves(snapshot().steps)
 
 export const rebalanceView = joinedView(
   {
@@ -33,6 +35,7 @@ function describeRebalance(
   { maxMoves = defaultRebalanceMoves }: RebalanceQuery,
 ) {
   const moves = plan?.moves ?? openMovesOf(cluster)
+  const moving = openMovesOf(cluster).map(({ unit }) => unit)
   const touched = new Set(moves.flatMap(({ from, to }) => [from, to]))
   const loads = plan?.machines ?? presentLoads(cluster)
   const listed = loads
@@ -56,7 +59,7 @@ function describeRebalance(
     maxMoves,
     /** The choices for `maxMoves`; none while a rebalance is under way. */
     limits: plan && [...new Set([...moveLimits, maxMoves])].sort((one, other) => one - other),
-    waits: plan === undefined ? waitsOfMoves(cluster) : [],
+    waits: inSteps(cluster, moving).lines.map(cluster.withLabels),
     moves: toMoveRows(cluster, moves, 2 * machinesMax),
     machines: listed
       .map(({ machineId: id, capacity, before, after }) => ({

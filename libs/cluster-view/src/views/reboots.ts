@@ -1,13 +1,13 @@
 /** The reboot queue: which machine has the slot, and why the others wait. */
 import type { FleetReboot } from '@cluster/fleet-api/browser'
-import { isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
+import { joinTruncated } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'
-import { showRemedy } from '../remedy.ts'
+import { showProblem } from '../remedy.ts'
 import type { Status } from '../status.ts'
-import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
+import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { joinedView } from '../view.ts'
 
 const rowsMax = 50
@@ -20,14 +20,11 @@ export const rebootsView = joinedView(
 
 const sources = new Map(Object.entries({ 'reboot-required': 'for /run/reboot-required', fleetlock: 'by FleetLock' }))
 
-export function describeReboots(cluster: Cluster, queue: readonly FleetReboot[], _query: undefined) {
+function describeReboots(cluster: Cluster, queue: readonly FleetReboot[], _query: undefined) {
   const problems = cluster.status().problems.filter(({ kind }) => kind === 'reboot')
   const stuck = problems.map(({ about = '' }) => about)
   const queued = new Set(queue.map(({ machineId }) => machineId))
-  const up = [...cluster.machineRanks().keys()].filter((id) => {
-    const machine = cluster.machines.get(id)
-    return machine !== undefined && isMachineUp(machine)
-  })
+  const up = [...cluster.machineRanks().keys()].filter((id) => cluster.upMachines().has(id))
   const action = (kind: 'reboot' | 'cancel-reboot', machines: readonly string[]): Action => ({
     kind,
     machines,
@@ -37,10 +34,7 @@ export function describeReboots(cluster: Cluster, queue: readonly FleetReboot[],
     headline: headlineOf(cluster, queue, stuck),
     detail:
       'Machines reboot in turn, the leader last. Each is drained first, and the next begins when all is ready again.',
-    problems: problems.map(({ message, reasons, remedy }) => {
-      const { text, command } = showRemedy(remedy, cluster)
-      return { lines: [message, ...reasons, `${text}:`].map((line) => sentence(cluster, line)), command }
-    }),
+    problems: problems.map((problem) => showProblem(cluster, problem, 'failed')),
     stages: Object.values(rebootStages),
     rows: queue.slice(0, rowsMax).map((reboot) => {
       const { machineId, state, user, source = '', isForced, units = [] } = reboot

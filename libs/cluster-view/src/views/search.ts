@@ -1,11 +1,12 @@
 /** What the palette finds for a text: `web`, `why search`, `drain fra-b1`. */
-import { compareNames, isMachineUp } from '@cluster/fleet-ops/internal'
+import { compareNames } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'
-import { shortUnitName } from '../text.ts'
+import { capitalize, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
+import { actionsFor, type MachineActions } from './machines.ts'
 
 type Subject = {
   readonly kind: 'unit' | 'machine' | 'application'
@@ -96,25 +97,29 @@ type Verb = {
 const isRunnable = (name: string): boolean => parseFleetName(name)?.isTemplate !== true
 const isLaunched = ({ units }: Cluster, name: string): boolean => units.get(name)?.targetState === 'launched'
 
-const actionVerb = (
-  kind: Subject['kind'],
-  title: string,
-  applies: (cluster: Cluster, name: string) => boolean,
-  toAction: (name: string) => Action,
-): Verb => ({
+const unitVerb = (kind: 'start' | 'restart' | 'stop' | 'destroy', applies: typeof isLaunched): Verb =>
+  actionVerb('unit', capitalize(kind), (cluster, name) => applies(cluster, name) && { kind, units: [name] })
+
+const machineVerb = (kind: keyof MachineActions): Verb =>
+  actionVerb('machine', capitalize(kind), ({ machines }, id) => {
+    const machine = machines.get(id)
+    return machine && actionsFor([machine])[kind]
+  })
+
+type ActionFor = (cluster: Cluster, name: string) => Action | false | undefined
+
+const actionVerb = (kind: Subject['kind'], title: string, actionFor: ActionFor): Verb => ({
   word: title.toLowerCase().replace(' ', ''),
   kind,
   title,
-  target: (cluster, name) => (applies(cluster, name) ? { kind: 'action', action: toAction(name) } : undefined),
+  target(cluster, name) {
+    const action = actionFor(cluster, name)
+    return action ? { kind: 'action', action } : undefined
+  },
 })
 
 const canStart = (cluster: Cluster, name: string): boolean =>
   isRunnable(name) && cluster.unitStatus(name)?.kind !== 'running'
-const isCordoned = ({ machines }: Cluster, id: string): boolean => machines.get(id)?.cordon !== undefined
-function canDrain({ machines }: Cluster, id: string): boolean {
-  const machine = machines.get(id)
-  return machine !== undefined && isMachineUp(machine) && machine.cordon !== 'draining'
-}
 const applicationOf = ({ details }: Cluster, name: string) => details.applications.find((each) => each.name === name)
 
 const verbs: readonly Verb[] = [
@@ -125,40 +130,16 @@ const verbs: readonly Verb[] = [
     title: 'Log of',
     target: (_, name) => (isRunnable(name) ? { kind: 'unit', name, tab: 'log' } : undefined),
   },
-  actionVerb('unit', 'Start', canStart, (name) => ({ kind: 'start', units: [name] })),
-  actionVerb('unit', 'Restart', isLaunched, (name) => ({ kind: 'restart', units: [name] })),
-  actionVerb('unit', 'Stop', isLaunched, (name) => ({ kind: 'stop', units: [name] })),
-  actionVerb(
-    'unit',
-    'Destroy',
-    () => true,
-    (name) => ({ kind: 'destroy', units: [name] }),
+  unitVerb('start', canStart),
+  unitVerb('restart', isLaunched),
+  unitVerb('stop', isLaunched),
+  unitVerb('destroy', () => true),
+  ...(['drain', 'cordon', 'reboot', 'uncordon'] as const).map(machineVerb),
+  actionVerb('application', 'Promote', (cluster, application) =>
+    applicationOf(cluster, application)?.state === 'paused' ? { kind: 'promote', application } : undefined,
   ),
-  actionVerb('machine', 'Drain', canDrain, (id) => ({ kind: 'drain', machines: [id] })),
-  actionVerb(
-    'machine',
-    'Cordon',
-    (cluster, id) => !isCordoned(cluster, id),
-    (id) => ({ kind: 'cordon', machines: [id] }),
-  ),
-  actionVerb(
-    'machine',
-    'Reboot',
-    ({ upMachines, machines }, id) => upMachines().has(id) && machines.get(id)?.reboot === undefined,
-    (id) => ({ kind: 'reboot', machines: [id] }),
-  ),
-  actionVerb('machine', 'Uncordon', isCordoned, (id) => ({ kind: 'uncordon', machines: [id] })),
-  actionVerb(
-    'application',
-    'Promote',
-    (cluster, name) => applicationOf(cluster, name)?.state === 'paused',
-    (application) => ({ kind: 'promote', application }),
-  ),
-  actionVerb(
-    'application',
-    'Roll back',
-    (cluster, name) => (applicationOf(cluster, name)?.newest.number ?? 0) > 1,
-    (application) => ({ kind: 'rollback', application }),
+  actionVerb('application', 'Roll back', (cluster, application) =>
+    (applicationOf(cluster, application)?.newest.number ?? 0) > 1 ? { kind: 'rollback', application } : undefined,
   ),
 ]
 

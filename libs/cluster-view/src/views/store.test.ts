@@ -15,7 +15,7 @@ it('names the member that does not answer, and the command that removes it', () 
   expect(describeStore({ mayFail: 0, members }, undefined)).toMatchObject({
     headline: 'The store tolerates no member failure',
     detail: '2 of 3 voting members can commit, and a change needs 2.',
-    advice: [{ text: 'If https://c:2380 does not come back', command: 'fleetctl store remove https://c:2380' }],
+    advice: [{ text: 'If https://c:2380 does not come back:', command: 'fleetctl store remove https://c:2380' }],
     members: [
       { status: { tone: 'ok', word: 'Leads' } },
       { status: { tone: 'ok', word: 'Follows, 3 changes behind' } },

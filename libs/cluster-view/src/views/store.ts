@@ -6,7 +6,6 @@ import {
   isFleetApiError,
 } from '@cluster/fleet-api/browser'
 import { canAcknowledge } from '@cluster/fleet-api/internal'
-import type { Remedy } from '@cluster/fleet-ops'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import {
   describeFaultTolerance,
@@ -16,10 +15,11 @@ import {
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import { showRemedy } from '../remedy.ts'
+import { showProblem, showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
-import { capitalize, capitalizeProse, countOf, formatCount } from '../text.ts'
+import { capitalize, countOf, formatCount } from '../text.ts'
 import type { View } from '../view.ts'
+import { problemTraits } from './attention.ts'
 import { describeValidity } from './overview.ts'
 
 const pollMs = 2000
@@ -44,11 +44,7 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
 }
 
 export function describeStore(store: FleetStoreMembership | undefined, cluster: Cluster | undefined) {
-  const withLabels = cluster?.withLabels ?? ((text: string) => text)
-  const toRemedy = (remedy: Remedy) => {
-    const { text, command } = showRemedy(remedy, cluster)
-    return { text: withLabels(capitalizeProse(text)), command }
-  }
+  const naming = cluster ?? { withLabels: (text: string) => text, argument: (id: string) => id }
   const [headline, ...advice] = store === undefined ? aloneLines : describeFaultTolerance(store)
   const problems = [
     ...assessCluster({ store, unanswered: [] }).problems,
@@ -66,17 +62,15 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
       store === undefined
         ? 'One fleetd keeps the store by itself. Running units do not depend on it.'
         : `${quorum}${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
-    advice: advice.map(toRemedy),
-    problems: problems.slice(0, problemsMax).map(({ kind, message, reasons, remedy }) => ({
-      tone: kind === 'store-quorum' || kind === 'store' ? ('failed' as const) : ('waiting' as const),
-      message: capitalize(withLabels(message)),
-      reasons: reasons.map(withLabels),
-      remedy: remedy.command === command ? undefined : toRemedy(remedy),
-    })),
+    advice: advice.map((remedy) => showRemedy(naming, remedy)),
+    problems: problems.slice(0, problemsMax).map((problem) => {
+      const remedy = problem.remedy.command === command ? {} : problem.remedy
+      return showProblem(naming, { ...problem, remedy }, problemTraits[problem.kind][1])
+    }),
     moreProblems: Math.max(0, problems.length - problemsMax),
     members: (store?.members ?? []).map((member) => ({
       id: member.id,
-      name: withLabels(member.name) || member.id,
+      name: naming.withLabels(member.name) || member.id,
       machineId: cluster?.machines.has(member.name) ? member.name : undefined,
       address: storeMemberAddress(member),
       status: memberStatus(member),
@@ -109,11 +103,8 @@ function memberStatus(member: FleetStoreMember): Status {
 function describeAuthority({ details: { certificates }, label, nowMs }: Cluster) {
   if (certificates.length === 0) return 'none' as const
   const left = (time: string, isOverdue: boolean): Status => {
-    const ms = Date.parse(time) - nowMs
-    if (ms < 0) return { tone: 'failed', word: `Expired ${formatAge(-ms)} ago` }
-    return isOverdue
-      ? { tone: 'waiting', word: `Not renewed, ${formatAge(ms)} left` }
-      : { tone: 'ok', word: capitalize(describeValidity(ms, false).text) }
+    const { text, tone = 'ok' } = describeValidity(Date.parse(time) - nowMs, isOverdue)
+    return { tone, word: capitalize(text) }
   }
   const caNotAfter = certificates[0]?.caNotAfter
   const shown =

@@ -1,22 +1,22 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
-import type { Question, WhatIfScenario } from '@cluster/fleet-ops'
+import type { Question } from '@cluster/fleet-ops'
 import {
   createSharedPlanner,
   describeEffect,
+  isQuorumLost,
   joinTruncated,
   leaveDataFix,
-  machineArgument,
+  planQuestions,
   predictMoves,
   renderQuestions,
   waitForRebootText,
 } from '@cluster/fleet-ops/internal'
-import { findRemedies, type Planner, type Remedy } from '@cluster/scheduler'
-import { amountTexts } from '@cluster/scheduler/internal'
+import { findRemedies, type Planner, type Remedy, remedyText } from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Tone } from '../status.ts'
-import { capitalize, countOf, shortUnitName } from '../text.ts'
+import { countOf, labelTexts, sentence, shortUnitName } from '../text.ts'
 import { polledView, type View } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
 
@@ -85,11 +85,14 @@ function toTrial(cluster: Cluster, name: string, remedy: Remedy): Trial {
   const to = moves.find(({ unit }) => unit === name)?.to ?? cluster.units.get(name)?.machineId ?? ''
   const place = cluster.machines.has(to) ? cluster.label(to) : 'the new machine'
   const moved = moves.filter(({ unit, from }) => unit !== name && from !== undefined).length
+  const wait = waitForRebootText(remedy, cluster.machines)
   return {
-    ...describe(cluster, remedy),
+    title: sentence(cluster, wait ?? remedyText(remedy)),
+    action: wait === undefined ? actionOf(remedy) : undefined,
+    edit: 'unit' in remedy ? remedy.unit : undefined,
     outcome: `${shortUnitName(name)} starts on ${place}. ${costOf(moved, newlyUnplaced)}`,
     tone: newlyUnplaced.length === 0 ? 'ok' : 'waiting',
-    preview: renderQuestions([questionOfRemedy(remedy, (id) => machineArgument(id, cluster.machines))]),
+    preview: renderQuestions([questionOfRemedy(remedy, cluster.argument)]),
   }
 }
 
@@ -101,47 +104,16 @@ function costOf(moved: number, unplaced: readonly string[]): string {
   return costs.filter(Boolean).join(' ') || 'Nothing else moves.'
 }
 
-function describe({ label, withLabels, machines }: Cluster, remedy: Remedy): Pick<Trial, 'title' | 'action' | 'edit'> {
-  const wait = waitForRebootText(remedy, machines)
-  if (wait !== undefined) return { title: capitalize(withLabels(wait)) }
-  const set = 'metadata' in remedy ? Object.entries(remedy.metadata) : []
-  const labels = set.map(([key, value]) => `${key}=${value}`).join(' ')
-  const drop = (line: string, edit: string) => ({ title: `Remove ${line} from ${shortUnitName(edit)}`, edit })
+function actionOf(remedy: Remedy): Trial['action'] {
   switch (remedy.kind) {
     case 'uncordon':
-      return {
-        title: `Uncordon ${label(remedy.machine)}`,
-        action: { label: 'Uncordon', action: { kind: 'uncordon', machines: [remedy.machine] } },
-      }
+      return { label: 'Uncordon', action: { kind: 'uncordon', machines: [remedy.machine] } }
     case 'relabel':
-      return {
-        title: `Give ${label(remedy.machine)} the label${set.length === 1 ? '' : 's'} ${labels}`,
-        action: { label: 'Label', action: { kind: 'label', machine: remedy.machine, set, remove: [] } },
-      }
+      return { label: 'Label', action: { kind: 'label', machine: remedy.machine, labels: labelTexts(remedy.metadata) } }
     case 'start-peer':
-      return {
-        title: `Start ${shortUnitName(remedy.peer)}`,
-        action: { label: 'Start', action: { kind: 'start', units: [remedy.peer] } },
-      }
-    case 'drop-conflict':
-      return drop(`Conflicts=${remedy.globs.join(' ')}`, remedy.unit)
-    case 'drop-peer':
-      return drop(`MachineOf=${remedy.peer}`, remedy.unit)
-    case 'drop-machine-id':
-      return drop('MachineID=', remedy.unit)
-    case 'change-port':
-      return { title: `Give ${shortUnitName(remedy.unit)} another port than ${remedy.port}`, edit: remedy.unit }
-    case 'lower-needs':
-      return { title: `Set ${remedy.lines.join(' and ')} in ${shortUnitName(remedy.unit)}`, edit: remedy.unit }
-    case 'add-capacity':
-      return { title: `Add ${amountTexts(remedy.added).join(' and ')} to ${label(remedy.machine)}` }
-    case 'add-machine': {
-      const features = [labels, ...amountTexts(remedy.capacity)].filter(Boolean).join(' and ')
-      const machine = remedy.machine === undefined ? 'Add a machine' : `Bring back ${withLabels(remedy.machine)}`
-      return { title: features === '' ? machine : `${machine} with ${features}` }
-    }
+      return { label: 'Start', action: { kind: 'start', units: [remedy.peer] } }
     default:
-      return remedy satisfies never
+      return undefined
   }
 }
 
@@ -161,10 +133,12 @@ function forecastOf(cluster: Cluster, name: string): Trial | undefined {
   const planner = cluster.planner()
   const [unit, from] = [planner.unitByName(name), cluster.units.get(name)?.machineId]
   if (unit === undefined || unit.requirements.global) return undefined
-  const trial = (title: string, question: Question, scenario: WhatIfScenario): Trial => {
-    const { moves, held, effects } = predictMoves(cluster.snapshot(), scenario)
+  const trial = (title: string, question: Question): Trial | undefined => {
+    const scenario = planQuestions([question], cluster.snapshot())
+    if (!scenario.ok) return undefined
+    const { moves, held, effects } = predictMoves(cluster.snapshot(), scenario.value)
     const hold = held.some((move) => move.unit === name)
-      ? effects.findLast(({ kind }) => kind !== 'leader-lost')
+      ? effects.find((effect) => isQuorumLost(effect) || ['no-engine', 'brake', 'brake-holds'].includes(effect.kind))
       : undefined
     const to = moves.find((move) => move.unit === name)?.to
     const why = unit.constraints?.home === undefined ? 'No machine would fit.' : 'It stays with its data.'
@@ -175,15 +149,7 @@ function forecastOf(cluster: Cluster, name: string): Trial | undefined {
       preview: renderQuestions([question]),
     }
   }
-  if (unit.targetState === 'inactive') {
-    const started = { ...unit, targetState: 'launched' } as const
-    return trial(
-      'If it is started',
-      { kind: 'start', args: [name] },
-      { changes: [{ kind: 'put-unit', unit: started }] },
-    )
-  }
+  if (unit.targetState === 'inactive') return trial('If it is started', { kind: 'start', args: [name] })
   if (from === undefined || from !== unit.machine || !cluster.upMachines().has(from)) return undefined
-  const question = { kind: 'lose', args: [machineArgument(from, cluster.machines)] } as const
-  return trial(`If ${cluster.label(from)} is lost`, question, { lost: [from] })
+  return trial(`If ${cluster.label(from)} is lost`, { kind: 'lose', args: [cluster.argument(from)] })
 }

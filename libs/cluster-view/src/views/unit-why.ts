@@ -19,7 +19,8 @@ import { renderAmount } from '@cluster/unit-file/internal'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import { machineStatus, type Tone } from '../status.ts'
+import { showProblem } from '../remedy.ts'
+import { machineStatus, type Notice, type Tone } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
@@ -243,16 +244,14 @@ function cordonNote(cluster: Cluster, machine: FleetKnownMachine | undefined): s
   )
 }
 
-type Note = { readonly tone: Tone; readonly lines: readonly string[] }
-
 /** What concerns no single machine: the brake, a step that waits, peers, and the unit's data. */
-function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanation): readonly Note[] {
+function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanation): readonly Notice[] {
   const { brake, steps, unconfirmedMachines } = cluster.details
   const [snapshot, planner] = [cluster.snapshot(), cluster.planner()]
   const { machineId = '' } = cluster.units.get(name) ?? {}
   const [planned, unit] = [planner.placeOf(name), planner.unitByName(name)]
   const down = cluster.upMachines().has(machineId) ? undefined : cluster.machines.get(machineId)
-  const notes: Note[] = []
+  const notes: Notice[] = []
   const note = (tone: Tone, ...lines: string[]): void => void notes.push({ tone, lines: lines.map(cluster.withLabels) })
   // The planner takes its own plan as done, so its place is only ever told as a forecast.
   if (brake?.kind === 'held' && brake.lostMachines.includes(machineId))
@@ -275,7 +274,7 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
   if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor.message)
   const found = unit && findUnitsWithData({ ...snapshot, state: { machines: [], units: [unit] } }).get(name)
   const advice = found && adviseOnData(found, cluster.machines)
-  if (advice !== undefined) note('waiting', advice.message, ...advice.reasons, advice.next)
+  if (advice !== undefined) notes.push(showProblem(cluster, advice, 'waiting'))
   else if (found?.kind === 'unprotected') note('idle', unprotectedText(found), stickyRemedy)
   const remarks = situation.kind === 'unknown' ? [] : summary.slice(advice && found?.kind === 'sticky' ? 2 : 1)
   if (remarks.length > 0) note(situation.kind === 'waiting' ? 'waiting' : 'idle', ...remarks)

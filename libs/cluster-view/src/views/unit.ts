@@ -1,8 +1,7 @@
 /** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
-import { type FleetUnit, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
 import {
   compareNames,
-  deriveUnitFailureReason,
   findSimilarUnitNames,
   groupBy,
   isActiveOrChanging,
@@ -21,7 +20,7 @@ import {
 } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import type { ShownUnit, Status } from '../status.ts'
+import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 import type { Fact } from './overview.ts'
@@ -46,7 +45,7 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
     const similar = findSimilarUnitNames({ name, typed: name }, [...cluster.units.keys()]).slice(0, rowsMax)
     return { ...common, kind: 'unknown' as const, similar }
   }
-  const statuses = cluster.unitStatuses(name).toSorted((one, other) => rankOf(one) - rankOf(other))
+  const statuses = cluster.unitStatuses(name).toSorted((one, other) => severityRank(one) - severityRank(other))
   const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
   const lines = unit === undefined ? [] : storedUnitSource(unit).text.trimEnd().split('\n')
   const isOwnGroup = (group: { readonly name: string }): boolean => group.name === name || group.name === template
@@ -96,7 +95,6 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   }
 })
 
-const rankOf = ({ kind }: ShownUnit): number => unitStatusKinds.indexOf(kind)
 const isHealthy = ({ tone }: Status): boolean => tone === 'ok'
 const machineRef = ({ label }: Cluster, id: string) => ({ id, label: label(id) })
 
@@ -153,7 +151,7 @@ function instancesOf(cluster: Cluster, template: string, current: string) {
     .flatMap((name) => cluster.unitStatus(name) ?? [])
   if (all.length === 0) return undefined
   const byName = (one: ShownUnit, other: ShownUnit): number => compareNames(one.name, other.name)
-  const worstFirst = all.sort((one, other) => rankOf(one) - rankOf(other) || byName(one, other))
+  const worstFirst = all.sort((one, other) => severityRank(one) - severityRank(other) || byName(one, other))
   const kept = new Set([...all.filter(({ name }) => name === current), ...worstFirst.slice(0, rowsMax)])
   return {
     total: all.length,
@@ -183,29 +181,19 @@ function statesOf(cluster: Cluster, statuses: readonly ShownUnit[]) {
       .map((group) => `${formatCount(group.length)} ${group[0].word.toLowerCase()}`)
       .join(', '),
     rows: placed
-      .sort((one, other) => rankOf(one) - rankOf(other) || compareNames(labelOf(one), labelOf(other)))
+      .sort((one, other) => severityRank(one) - severityRank(other) || compareNames(labelOf(one), labelOf(other)))
       .slice(0, rowsMax)
       .map((each) => rowOf(cluster, each)),
     omitted: Math.max(0, placed.length - rowsMax),
   }
 }
 
-const explainedStates: readonly UnitStatusKind[] = [
-  'failed',
-  'restarting',
-  'not-ready',
-  'stopped',
-  'waiting',
-  'skipped',
-]
-
 /** What the agents report as wrong. Machines with the same reason share an entry. */
 function failuresOf(cluster: Cluster, statuses: readonly ShownUnit[], lines: readonly string[]) {
-  const reported = statuses.flatMap(({ kind, tone, state, reason }) =>
-    state !== undefined && (explainedStates.includes(kind) || (reason !== undefined && tone !== 'ok'))
-      ? { tone, machineId: state.machineId, reason: deriveUnitFailureReason(state) }
-      : [],
-  )
+  const reported = statuses.flatMap((status) => {
+    const reason = reportedReason(status)
+    return reason === undefined ? [] : { tone: status.tone, machineId: status.machineId ?? '', reason }
+  })
   return groupBy(reported, ({ reason }) => JSON.stringify([reason.text, reason.line]))
     .slice(0, failuresMax)
     .map((group) => {

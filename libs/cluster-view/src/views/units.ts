@@ -1,6 +1,5 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
-import { unitStatusKinds } from '@cluster/fleet-api/browser'
 import { compareNames, createLoadOnlyCheck } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
@@ -9,7 +8,7 @@ import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import type { ShownUnit, Status } from '../status.ts'
+import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
@@ -122,8 +121,6 @@ export const unitSelectionView = computedView(
 
 const isNamed = (name: string) => (entry: Entry) => entry.name === name
 const withoutTemplates = (entries: readonly Entry[]): readonly Entry[] => entries.filter((each) => !each.isTemplate)
-const stateKey = ({ word }: Status): string => word.toLowerCase().replaceAll(' ', '-')
-const severity = ({ kind }: ShownUnit): number => unitStatusKinds.indexOf(kind)
 
 /** The last result of `sortedNames`. Sorting from it takes linear time, whichever cluster it came from. */
 let lastSorted: readonly string[] = []
@@ -157,7 +154,7 @@ function filterEntries(cluster: Cluster, entries: readonly Entry[], q: string): 
     compileFilter<Entry>(q, {
       names: ({ name }) => [shortUnitName(name), name],
       fields: {
-        state: ({ status, isTemplate }) => [isTemplate ? 'template' : stateKey(status)],
+        state: ({ status, isTemplate }) => [isTemplate ? 'template' : status.kind],
         app: ({ application }) => (application === undefined ? [] : [application]),
         machine: (entry) => machineIds(entry).flatMap((id) => [cluster.label(id), id]),
       },
@@ -178,7 +175,7 @@ function uptimeMsOf({ nowMs }: Cluster, statuses: readonly ShownUnit[]): number 
 }
 
 const sortValues = new Map<string, (cluster: Cluster, entry: Entry) => string | number | undefined>([
-  ['state', (_, { status }) => severity(status)],
+  ['state', (_, { status }) => severityRank(status)],
   ['machine', ({ label }, { status }) => (status.isGlobal ? undefined : status.machineId && label(status.machineId))],
   ['application', (_, { application }) => application],
   ['uptime', (cluster, { name }) => uptimeMsOf(cluster, cluster.unitStatuses(name))],
@@ -199,20 +196,19 @@ function sortEntries(cluster: Cluster, entries: readonly Entry[], sort: string):
 
 function toCells(cluster: Cluster, entries: readonly [Entry, ...Entry[]]) {
   const { status, application } = entries.reduce((one, other) =>
-    severity(other.status) < severity(one.status) ? other : one,
+    severityRank(other.status) < severityRank(one.status) ? other : one,
   )
   const statuses = entries.flatMap(({ name }) => cluster.unitStatuses(name))
   const parts = entries.length === 1 && status.isGlobal ? statuses : entries.map((entry) => entry.status)
-  const alike = parts.filter(({ word }) => word === status.word).length
+  const alike = parts.filter(({ kind }) => kind === status.kind).length
   const [id, ...otherIds] = new Set(statuses.flatMap(({ machineId }) => machineId ?? []))
   const uptimeMs = uptimeMsOf(cluster, statuses)
-  const isUnplaced = status.kind === 'waiting' && status.machineId === undefined
-  const { reason } = status
+  const reason = reportedReason(status) ?? status.reason
   return {
     status: { tone: status.tone, word: status.word },
     share: alike === parts.length ? undefined : `${formatCount(alike)} of ${formatCount(parts.length)}`,
     worst: status.name,
-    reason: isUnplaced ? 'no machine' : reason && cluster.withLabels(reason.text),
+    reason: reason && cluster.withLabels(reason.text),
     machine:
       id === undefined
         ? undefined
@@ -226,10 +222,10 @@ function toCells(cluster: Cluster, entries: readonly [Entry, ...Entry[]]) {
 }
 
 function summarize(all: readonly Entry[], matching: readonly Entry[] | undefined) {
-  const states = [...groupBy(all, ({ status }) => status.word).values()]
+  const states = [...groupBy(all, ({ status }) => status.kind).values()]
     .flatMap(([first, ...others]) => (first === undefined ? [] : { status: first.status, count: others.length + 1 }))
-    .sort((one, other) => severity(one.status) - severity(other.status))
-    .map(({ status: { tone, word }, count }) => ({ tone, word, count, term: `state:${stateKey({ tone, word })}` }))
+    .sort((one, other) => severityRank(one.status) - severityRank(other.status))
+    .map(({ status: { kind, tone, word }, count }) => ({ tone, word, count, term: `state:${kind}` }))
   const count = (...tones: readonly Status['tone'][]): number =>
     states.reduce((sum, each) => sum + (tones.includes(each.tone) ? each.count : 0), 0)
   const share = (part: number, singular: string, plural: string): string =>

@@ -1,9 +1,9 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
-import type { Question } from '@cluster/fleet-ops'
-import { type Prediction, predict } from '@cluster/fleet-ops'
+import { type Prediction, predict, type Question } from '@cluster/fleet-ops'
 import {
   compareNames,
   joinTruncated,
+  parseLabelChanges,
   parseQuestions,
   planQuestions,
   predictMoves,
@@ -17,8 +17,6 @@ import { createPlannerYielding } from '@cluster/scheduler/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
-import { toLabelAction } from '../label-action.ts'
-import { machineName } from '../machine-name.ts'
 import { explainedMax, type PredictionView, viewPrediction } from '../prediction.ts'
 import { shortUnitName, toSentence } from '../text.ts'
 import { slicedView } from '../view.ts'
@@ -39,8 +37,6 @@ type WhatIfAnswer = {
   | { readonly kind: 'invalid'; readonly problem: string; readonly examples: readonly Suggestion[] }
   | (PredictionView & {
       readonly kind: 'answer'
-      /** The IDs of the machines that are assumed lost. */
-      readonly lost: readonly string[]
       /** Tested changes that would place a unit. Each `q` is the stack with that change. */
       readonly remedies: readonly (Suggestion & { readonly unit: string })[]
       /** The action that does what the stack assumes, if there is one. */
@@ -83,7 +79,6 @@ export const whatIfView = slicedView(function* (
     kind: 'answer',
     headline: `${premiseOf(cluster, questions.value)}, ${shown.verdict}`,
     command: commandOf(questions.value),
-    lost: scenario.value.lost,
     map: drawMachineMap(cluster, { by, overlay: overlayOf(scenario.value, prediction) }),
     action: action && { action, title: describeAction(cluster, action).title },
     remedies: [],
@@ -107,8 +102,8 @@ function actionOf(
   if (kind === 'drain') return isNew ? { kind, machines: drained } : undefined
   if (kind === 'cordon' || kind === 'uncordon') return { kind, machines: ids }
   if (kind !== 'relabel' || others.length > 0 || ids[0] === undefined || ids.length > 1) return undefined
-  const action = toLabelAction(ids[0], args.slice(1))
-  return action.ok ? action.value : undefined
+  const labels = args.slice(1)
+  return parseLabelChanges(ids[0], labels).ok ? { kind: 'label', machine: ids[0], labels } : undefined
 }
 
 function examplesOf(cluster: Cluster): readonly Suggestion[] {
@@ -121,7 +116,7 @@ function examplesOf(cluster: Cluster): readonly Suggestion[] {
   })
   const added = example('Add a machine', 'add')
   if (machine === undefined) return [added]
-  const name = machineName(cluster, machine.id)
+  const name = cluster.argument(machine.id)
   const [key] = groupingKeys(cluster)
   const value = metadataValue(machine.metadata, key)
   const ofGroup = value === undefined ? [] : [example('Lose all of', 'lose', `${key}=${value}`)]
@@ -150,7 +145,6 @@ function* remediesFor(
   const shared = cluster.planner()
   const after = yield* createPlannerYielding(shared.state(), shared.policy)
   after.applyAll(changes)
-  const nameOf = (id: string): string => machineName(cluster, id)
   const found = []
   for (const unit of units) {
     yield undefined
@@ -164,7 +158,7 @@ function* remediesFor(
     for (const remedy of firstOfKind
       .filter((each) => each.kind !== 'add-machine' || each.machine === undefined)
       .slice(0, 2)) {
-      const question = questionOfRemedy(remedy, nameOf)
+      const question = questionOfRemedy(remedy, cluster.argument)
       found.push({ unit, text: tryText(cluster, unit, question), q: renderQuestions([...stack, question]) })
     }
   }

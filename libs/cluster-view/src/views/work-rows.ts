@@ -3,7 +3,7 @@ import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import { countReady, instancesOf, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
-import { rebootText } from '../reboot-text.ts'
+import { rebootStages, rebootText } from '../reboot-text.ts'
 import { progressOf } from '../rollout-progress.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { type AttentionRow, ageOf, namedMax, showReboots } from './attention-row.ts'
@@ -43,13 +43,6 @@ function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionR
   }
 }
 
-const rebootHeadlines = {
-  wanted: 'Queued for a reboot',
-  leaving: 'Draining for its reboot',
-  cleared: 'Rebooting',
-  settling: 'Back from its reboot',
-}
-
 /** One row for the reboot queue, with the reboot that is under way or else the oldest request. */
 function rebootRows(cluster: Cluster): readonly AttentionRow[] {
   const queue = [...cluster.machines.values()].flatMap(({ id, reboot }) => (reboot ? { id, ...reboot } : []))
@@ -63,7 +56,7 @@ function rebootRows(cluster: Cluster): readonly AttentionRow[] {
       key: 'reboots',
       tone: isQueued ? 'idle' : 'progress',
       subject: cluster.label(first.id),
-      text: `${rebootHeadlines[first.state]}${others}`,
+      text: `${rebootStages[first.state].headline}${others}`,
       details: [rebootText(cluster, first)],
       age: ageOf(cluster, [first.slotSinceMs ?? first.requestedAtMs]),
       next: showReboots,

@@ -43,9 +43,13 @@ export function machineIdAndAddress(id: string | undefined, machines: MachinesBy
 export const machineLabel = (id: string | undefined, machines: MachinesById, { full = false } = {}): string =>
   (full ? undefined : uniqueNames(machines).get(id ?? '')) ?? machineIdAndAddress(id, machines, { full })
 
-/** A machine as an argument in a command that a message proposes: its unique host name, or the start of its ID. */
-export const machineArgument = (id: string, machines: MachinesById): string =>
-  uniqueNames(machines).get(id) ?? id.slice(0, 8)
+/** A machine as an argument of a proposed command: its host name, the start of its ID, or else all of that. */
+export function machineArgument(id: string, machines: MachinesById): string {
+  // `findMachine` also takes a host name such as `db1` for the start of an ID.
+  const beginsOtherId = (word: string): boolean =>
+    /^[\da-f]+$/.test(word) && [...machines.keys()].some((other) => other !== id && other.startsWith(word))
+  return [uniqueNames(machines).get(id), id.slice(0, 8)].find((word) => word && !beginsOtherId(word)) ?? id
+}
 
 /** Replaces each full machine ID in a message by the machine's label. */
 export const withMachineLabels = (

@@ -1,14 +1,13 @@
-import { formatCount, guides } from '@cluster/cluster-view'
-import { useNavigate, useSearch } from '@tanstack/react-router'
+import { guides } from '@cluster/cluster-view'
+import { useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
-import { FilterField } from '../../ui/filter-field.tsx'
+import { FilteredList } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { ChangeCommands, PlainTable } from '../../ui/plain-table.tsx'
 
 export function AccessScreen() {
   const { q } = useSearch({ from: '/access' })
-  const navigate = useNavigate({ from: '/access' })
   const { value, error } = useView('access', { q })
   const aside = value && <ChangeCommands changes={value.changes} />
   return (
@@ -19,39 +18,33 @@ export function AccessScreen() {
           {value.total === 0 ? (
             <Empty {...guides.firstUser} />
           ) : (
-            <div className="list-tools">
-              <FilterField
-                label="Filter the users"
-                placeholder="Filter: ann role:admin"
-                value={q}
-                onChange={(next) => navigate({ search: { q: next }, replace: true })}
+            <FilteredList
+              noun="user"
+              placeholder="Filter: ann role:admin"
+              value={q}
+              shown={value.users.length}
+              omitted={value.omitted}
+            >
+              <PlainTable
+                label="Users"
+                widths={['24%', '22%', '10%', '15%', '17%']}
+                columns={['User', 'Roles', ...value.actions]}
+                rows={value.users.map(({ name, credentials, roles, isEnforced, rights }) => ({
+                  key: name,
+                  cells: [
+                    <div key="user">
+                      <b>{name}</b>
+                      <p className="faint">{credentials}</p>
+                    </div>,
+                    <div key="roles" className="soft">
+                      {roles.join(', ') || 'none'}
+                      {!isEnforced && <p data-tone="waiting">not enforced</p>}
+                    </div>,
+                    ...value.actions.map((action, index) => <Right key={action} right={rights[index] ?? false} />),
+                  ],
+                }))}
               />
-            </div>
-          )}
-          {value.total > 0 && value.users.length === 0 && <Empty title="No user matches the filter" />}
-          {value.users.length > 0 && (
-            <PlainTable
-              label="Users"
-              widths={['24%', '22%', '10%', '15%', '17%']}
-              columns={['User', 'Roles', ...value.actions]}
-              rows={value.users.map(({ name, credentials, roles, isEnforced, rights }) => ({
-                key: name,
-                cells: [
-                  <div key="user">
-                    <b>{name}</b>
-                    <p className="faint">{credentials}</p>
-                  </div>,
-                  <div key="roles" className="soft">
-                    {roles.join(', ') || 'none'}
-                    {!isEnforced && <p data-tone="waiting">not enforced</p>}
-                  </div>,
-                  ...value.actions.map((action, index) => <Right key={action} right={rights[index] ?? false} />),
-                ],
-              }))}
-            />
-          )}
-          {value.moreUsers > 0 && (
-            <p className="note">{formatCount(value.moreUsers)} more users are not shown. Narrow the filter.</p>
+            </FilteredList>
           )}
         </>
       )}

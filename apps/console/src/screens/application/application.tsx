@@ -57,11 +57,7 @@ function Application({ name }: { readonly name: string }) {
                   {log.length > 0 && <pre>{log.join('\n')}</pre>}
                 </Callout>
               ))}
-              {application.advice && (
-                <Callout tone="waiting">
-                  <p>{application.advice}</p>
-                </Callout>
-              )}
+              {application.advice && <Callout tone="waiting" lines={[application.advice]} />}
             </div>
             {application.groups.map((group) => (
               <Group key={group.name} application={name} group={group} />

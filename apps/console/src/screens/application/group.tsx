@@ -4,6 +4,7 @@ import { useState } from 'react'
 import { ActionButton, ActionForm } from '../../actions/action-button.tsx'
 import { SectionHead } from '../../ui/page.tsx'
 import { RolloutBar } from '../../ui/rollout-bar.tsx'
+import { MachineLink } from '../../ui/row-links.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 
 type GroupProps = {
@@ -45,13 +46,7 @@ export const Group = ({ application, group }: GroupProps) => (
             <span data-tone={status.tone}>{status.word}</span>
             {detail && <span className="faint"> · {detail}</span>}
           </span>
-          <span className="truncate soft">
-            {machine && (
-              <Link to="/machines/$id" params={{ id: machine.id }}>
-                {machine.label}
-              </Link>
-            )}
-          </span>
+          <span className="truncate soft">{machine && <MachineLink id={machine.id}>{machine.label}</MachineLink>}</span>
           <span className="instance-revision" data-tone={isCurrent && group.progress.isUnderWay ? 'progress' : 'idle'}>
             {revision !== undefined && `revision ${revision}`}
           </span>

@@ -4,7 +4,7 @@ import { Link } from '@tanstack/react-router'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { Command } from '../../ui/command.tsx'
 import { Icon } from '../../ui/icon.tsx'
-import { ToneIcon } from '../../ui/status.tsx'
+import { StatusText } from '../../ui/status.tsx'
 import { TextDiff } from '../../ui/text-diff.tsx'
 
 type HistoryProps = {
@@ -28,10 +28,7 @@ export const History = ({ application, history: { revisions, changes, command },
         >
           <Icon name={number === open ? 'down' : 'right'} />
           <b>Revision {number}</b>
-          <span className="row" data-tone={status.tone}>
-            <ToneIcon tone={status.tone} />
-            {status.word}
-          </span>
+          <StatusText {...status} />
           <span className="truncate soft">
             {summary}
             {files && <span className="faint"> · {files}</span>}

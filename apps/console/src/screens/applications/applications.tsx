@@ -4,7 +4,7 @@ import { useState } from 'react'
 import { useView } from '../../data/hooks.ts'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { RolloutBar } from '../../ui/rollout-bar.tsx'
-import { ToneIcon } from '../../ui/status.tsx'
+import { StatusText } from '../../ui/status.tsx'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
 
 type Row = NonNullable<ValueOf<'applications'>['list']['rows'][number]['row']>
@@ -24,12 +24,7 @@ const columns: readonly Column<Row>[] = [
     title: 'State',
     width: '130px',
     narrowWidth: '116px',
-    cell: ({ status }) => (
-      <>
-        <ToneIcon tone={status.tone} />
-        <span data-tone={status.tone}>{status.word}</span>
-      </>
-    ),
+    cell: ({ status }) => <StatusText {...status} />,
   },
   {
     title: 'Instances',

@@ -98,9 +98,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
       <Headline detail={value.detail}>{value.headline}</Headline>
       {conflict && (
         <div className="editor-conflict">
-          <Callout tone="waiting">
-            <p>It cannot be saved until you decide what becomes of their change.</p>
-          </Callout>
+          <Callout tone="waiting" lines={['It cannot be saved until you decide what becomes of their change.']} />
           {conflict.theirs && <TextDiff title="Their change" diff={conflict.theirs} />}
           <div className="row">
             {conflict.merged && (

@@ -1,17 +1,16 @@
 import './machine.css'
-import { formatCount, guides, type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
+import { formatCount, guides, shortUnitName, type ValueOf } from '@cluster/cluster-view'
 import { Link, useParams } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
-import { Command } from '../../ui/command.tsx'
 import { Facts } from '../../ui/facts.tsx'
 import { GaugeBar } from '../../ui/gauge.tsx'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
-import { Callout, ErrorLines, StatusTag, ToneIcon } from '../../ui/status.tsx'
+import { ErrorLines, Notices, StatusTag, ToneIcon } from '../../ui/status.tsx'
 import { MachineActionButtons } from '../machines/machine-actions.tsx'
 import { MetadataEditor } from './metadata-editor.tsx'
 
-type Found = Extract<MachineValue, { kind: 'found' }>
+type Found = Extract<ValueOf<'machine'>, { kind: 'found' }>
 
 const asideWidth = 330
 const parent = <Link to="/machines">Machines</Link>
@@ -58,14 +57,7 @@ function Machine({ machine }: { readonly machine: string }) {
         {value.headline}
       </Headline>
       <div className="machine-notices">
-        {[...notices, ...(drain ? [drain] : [])].map(({ tone, lines, command }) => (
-          <Callout key={lines[0]} tone={tone}>
-            {lines.map((line) => (
-              <p key={line}>{line}</p>
-            ))}
-            {command && <Command text={command} />}
-          </Callout>
-        ))}
+        <Notices notices={drain ? [...notices, drain] : notices} />
       </div>
       {units.length > 0 && <Units title="Units" units={units} />}
       {units.length === 0 && status.tone === 'ok' && <Empty {...guides.idleMachine} />}
@@ -81,7 +73,7 @@ function Machine({ machine }: { readonly machine: string }) {
   )
 }
 
-const Units = ({ title, units }: { readonly title: string; readonly units: readonly MachineUnit[] }) => (
+const Units = ({ title, units }: { readonly title: string; readonly units: Found['units'] }) => (
   <>
     <SectionHead title={title} detail={units.length} />
     <ul className="list machine-units">

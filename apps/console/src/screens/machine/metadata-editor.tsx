@@ -26,7 +26,7 @@ export function MetadataEditor({ machine, metadata }: MetadataEditorProps) {
             <code className="truncate" title={`${key}=${value}`}>
               {key}={value}
             </code>
-            <ActionButton action={{ kind: 'label', machine, set: [], remove: [key] }}>
+            <ActionButton action={{ kind: 'label', machine, labels: [`${key}-`] }}>
               Remove<span className="machine-metadata-key"> {key}</span>
             </ActionButton>
           </li>

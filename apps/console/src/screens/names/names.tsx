@@ -1,15 +1,14 @@
 import './names.css'
 import { formatCount, guides, type ValueOf } from '@cluster/cluster-view'
-import { Link, useNavigate, useSearch } from '@tanstack/react-router'
+import { Link, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
-import { FilterField } from '../../ui/filter-field.tsx'
+import { FilteredList } from '../../ui/filter-field.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { MachineLink, UnitLink } from '../../ui/row-links.tsx'
 import { Callout, StatusTag, ToneIcon } from '../../ui/status.tsx'
 
 export function NamesScreen() {
   const { q } = useSearch({ from: '/names' })
-  const navigate = useNavigate({ from: '/names' })
   const { value, error } = useView('names', { q })
   return (
     <Page title="Names" command={value?.command} error={error}>
@@ -19,21 +18,17 @@ export function NamesScreen() {
           {value.total === 0 ? (
             <Empty {...guides.firstName} />
           ) : (
-            <div className="list-tools">
-              <FilterField
-                label="Filter the names"
-                placeholder="Filter: web app:shop machine:fra-a1"
-                value={q}
-                onChange={(next) => navigate({ search: { q: next }, replace: true })}
-              />
-            </div>
-          )}
-          {value.total > 0 && value.names.length === 0 && <Empty title="No name matches the filter" />}
-          {value.names.map((name) => (
-            <Name key={name.name} {...name} />
-          ))}
-          {value.omitted > 0 && (
-            <p className="note">{formatCount(value.omitted)} more names are not shown. Narrow the filter.</p>
+            <FilteredList
+              noun="name"
+              placeholder="Filter: web app:shop machine:fra-a1"
+              value={q}
+              shown={value.names.length}
+              omitted={value.omitted}
+            >
+              {value.names.map((name) => (
+                <Name key={name.name} {...name} />
+              ))}
+            </FilteredList>
           )}
         </>
       )}
@@ -41,15 +36,9 @@ export function NamesScreen() {
   )
 }
 
-const Name = ({
-  name,
-  application,
-  status,
-  services,
-  conflicts,
-  instances,
-  omitted,
-}: ValueOf<'names'>['names'][number]) => (
+type NameProps = ValueOf<'names'>['names'][number]
+
+const Name = ({ name, application, status, services, conflicts, instances, omitted }: NameProps) => (
   <div className="name">
     <div className="head">
       <h2>{name}</h2>
@@ -64,9 +53,7 @@ const Name = ({
       </div>
     </div>
     {conflicts.map((text) => (
-      <Callout key={text} tone="waiting">
-        <p>{text}</p>
-      </Callout>
+      <Callout key={text} tone="waiting" lines={[text]} />
     ))}
     {instances.length > 0 && (
       <ul className="list name-instances" aria-label={`Instances of ${name}`}>

@@ -4,7 +4,7 @@ import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { lazy, Suspense, useState } from 'react'
 import { useHasPainted, useIsLive, useView } from '../../data/hooks.ts'
 import { GroupBy, MachineMap } from '../../map/machine-map.tsx'
-import { Facts } from '../../ui/facts.tsx'
+import { FactRow, Facts } from '../../ui/facts.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
@@ -88,14 +88,11 @@ function Losses() {
         {error ? 'unknown' : (losses?.verdict ?? 'checking…')}
       </dd>
       {worst && (
-        <>
-          <dt>Worst loss</dt>
-          <dd>
-            <Link to="/what-if" search={{ q: worst.q }} className="link">
-              {worst.brief}
-            </Link>
-          </dd>
-        </>
+        <FactRow term="Worst loss">
+          <Link to="/what-if" search={{ q: worst.q }} className="link">
+            {worst.brief}
+          </Link>
+        </FactRow>
       )}
     </>
   )

@@ -47,13 +47,7 @@ export function RebalanceScreen() {
               />
             </div>
           )}
-          {value.waits.length > 0 && (
-            <Callout tone="progress">
-              {value.waits.map((line) => (
-                <p key={line}>{line}</p>
-              ))}
-            </Callout>
-          )}
+          {value.waits.length > 0 && <Callout tone="progress" lines={value.waits} />}
           <div className="rebalance" aria-busy={isPending}>
             {value.moves.count > 0 && (
               <div>

@@ -2,7 +2,6 @@ import './reboots.css'
 import { formatCount, guides, type ValueOf } from '@cluster/cluster-view'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useView } from '../../data/hooks.ts'
-import { Command } from '../../ui/command.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { ChangeCommands } from '../../ui/plain-table.tsx'
 import { MachineLink } from '../../ui/row-links.tsx'
@@ -29,14 +28,9 @@ export function RebootsScreen() {
       {value && (
         <>
           <Headline detail={value.detail}>{value.headline}</Headline>
-          {value.problems.map(({ lines, command }) => (
-            <div key={lines[0]} className="reboot-problem">
-              <Callout tone="failed">
-                {lines.map((line) => (
-                  <p key={line}>{line}</p>
-                ))}
-                {command && <Command text={command} />}
-              </Callout>
+          {value.problems.map((problem) => (
+            <div key={problem.lines[0]} className="reboot-problem">
+              <Callout {...problem} />
             </div>
           ))}
           {value.rows.length === 0 ? (

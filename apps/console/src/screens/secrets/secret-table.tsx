@@ -2,7 +2,7 @@ import './secrets.css'
 import { formatCount, type ValueOf } from '@cluster/cluster-view'
 import { PlainTable } from '../../ui/plain-table.tsx'
 import { MachineLink, UnitLink } from '../../ui/row-links.tsx'
-import { ToneIcon } from '../../ui/status.tsx'
+import { StatusText } from '../../ui/status.tsx'
 
 type Secrets = ValueOf<'secrets'>['secrets']
 
@@ -19,12 +19,7 @@ export const SecretTable = ({ secrets }: { readonly secrets: Secrets }) => (
           <span className="faint">{application}/</span>
           <b>{name}</b>
           {only && <p className="faint">{only}</p>}
-          {problem && (
-            <p className="row" data-tone="failed">
-              <ToneIcon tone="failed" />
-              {problem}
-            </p>
-          )}
+          {problem && <StatusText tone="failed" word={problem} />}
         </div>,
         <div key="version">
           {version} <span className="faint">· {change}</span>

@@ -1,11 +1,11 @@
 import './store.css'
 import { formatCount, guides, type Status } from '@cluster/cluster-view'
-import { Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { ChangeCommands, PlainTable } from '../../ui/plain-table.tsx'
-import { Callout, ToneIcon } from '../../ui/status.tsx'
+import { MachineLink } from '../../ui/row-links.tsx'
+import { Notices, StatusText } from '../../ui/status.tsx'
 
 export function StoreScreen() {
   const { value, error } = useView('store', undefined)
@@ -17,23 +17,16 @@ export function StoreScreen() {
         <>
           <Headline detail={value.detail}>{value.headline}</Headline>
           <div className="store-problems">
-            {value.problems.map(({ tone, message, reasons, remedy }) => (
-              <Callout key={message} tone={tone}>
-                <p>{message}</p>
-                {reasons.map((reason) => (
-                  <p key={reason}>{reason}</p>
-                ))}
-                {remedy && <Remedy {...remedy} />}
-              </Callout>
-            ))}
+            <Notices notices={value.problems} />
             {value.moreProblems > 0 && (
               <p className="faint">
                 <code>fleetctl status</code> lists {formatCount(value.moreProblems)} more.
               </p>
             )}
-            {value.advice.map((remedy) => (
-              <div key={remedy.text}>
-                <Remedy {...remedy} />
+            {value.advice.map(({ text, command }) => (
+              <div key={text}>
+                <p className="soft">{text}</p>
+                {command && <Command text={command} />}
               </div>
             ))}
           </div>
@@ -80,36 +73,13 @@ export function StoreScreen() {
   )
 }
 
-const Remedy = ({ text, command }: { readonly text: string; readonly command: string | undefined }) => (
-  <>
-    {text && (
-      <p className="soft">
-        {text}
-        {command !== undefined && ':'}
-      </p>
-    )}
-    {command !== undefined && <Command text={command} />}
-  </>
-)
-
 type Subject = { readonly name: string; readonly machineId: string | undefined; readonly status: Status }
 
 const toRow = (key: string, { name, machineId: id, status }: Subject, detail: string) => ({
   key,
   cells: [
-    <b key="name">
-      {id === undefined ? (
-        name
-      ) : (
-        <Link to="/machines/$id" params={{ id }}>
-          {name}
-        </Link>
-      )}
-    </b>,
-    <span key="state" className="row" data-tone={status.tone}>
-      <ToneIcon tone={status.tone} />
-      {status.word}
-    </span>,
+    <b key="name">{id === undefined ? name : <MachineLink id={id}>{name}</MachineLink>}</b>,
+    <StatusText key="state" {...status} />,
     <span key="detail" className="soft">
       {detail}
     </span>,

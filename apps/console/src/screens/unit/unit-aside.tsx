@@ -1,9 +1,8 @@
 /** The side panel: the unit's numbered text with the lines that decide, its facts, and the other instances. */
 import { formatCount, type Tone, type ValueOf } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
-import { Fragment } from 'react'
 import { useView } from '../../data/hooks.ts'
-import { Facts } from '../../ui/facts.tsx'
+import { FactRow, Facts } from '../../ui/facts.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { SectionHead } from '../../ui/page.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
@@ -46,43 +45,37 @@ export function UnitAside({ unit, why }: { readonly unit: Unit; readonly why: Va
         <>
           <hr className="rule unit-rule" />
           <Facts facts={rows}>
-            {machine && <dt>Machine</dt>}
             {machine && (
-              <dd>
+              <FactRow term="Machine">
                 <Link className="link" to="/machines/$id" params={{ id: machine.id }}>
                   {machine.label}
                 </Link>
-              </dd>
+              </FactRow>
             )}
-            {application && <dt>Application</dt>}
             {application && (
-              <dd>
+              <FactRow term="Application">
                 <Link className="link" to="/applications/$name" params={{ name: application }}>
                   {application}
                 </Link>
-              </dd>
+              </FactRow>
             )}
-            {partner && <dt>{partner.term}</dt>}
             {partner && (
-              <dd>
+              <FactRow term={partner.term}>
                 <Link className="link" to="/units/$name" params={{ name: partner.name }}>
                   {partner.name}
                 </Link>
-              </dd>
+              </FactRow>
             )}
             {documentation.map(({ text, href }) => (
-              <Fragment key={text}>
-                <dt>Documentation</dt>
-                <dd>
-                  {href === undefined ? (
-                    text
-                  ) : (
-                    <a className="link" href={href} target="_blank" rel="noreferrer">
-                      {text}
-                    </a>
-                  )}
-                </dd>
-              </Fragment>
+              <FactRow key={text} term="Documentation">
+                {href === undefined ? (
+                  text
+                ) : (
+                  <a className="link" href={href} target="_blank" rel="noreferrer">
+                    {text}
+                  </a>
+                )}
+              </FactRow>
             ))}
           </Facts>
         </>

@@ -5,7 +5,7 @@ import { useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useIsLive, useView } from '../../data/hooks.ts'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
-import { Callout, ErrorLines, ToneIcon } from '../../ui/status.tsx'
+import { Callout, ErrorLines, Notices, ToneIcon } from '../../ui/status.tsx'
 import { InstanceRows, StateRows } from './unit-aside.tsx'
 import { CitedLine, MachineChip, type Unit } from './unit-links.tsx'
 import { useIsVisible } from './use-is-visible.ts'
@@ -37,13 +37,7 @@ export function WhyTab({ unit, why }: { readonly unit: Unit; readonly why: Retur
       {failures.map((failure) => (
         <Failure key={`${failure.text} ${failure.line?.text}`} failure={failure} />
       ))}
-      {why.value?.notes.map(({ tone, lines }) => (
-        <Callout key={lines[0]} tone={tone}>
-          {lines.map((line) => (
-            <p key={line}>{line}</p>
-          ))}
-        </Callout>
-      ))}
+      {why.value && <Notices notices={why.value.notes} />}
       {isVisible && isLive && unit.text && <DaemonWhy name={name} />}
       {states !== undefined && states.rows.length > 0 && <StateRows states={states} />}
       {why.error && <ErrorLines lines={why.error} />}
@@ -82,14 +76,7 @@ function Failure({ failure }: { readonly failure: Unit['failures'][number] }) {
 function DaemonWhy({ name }: { readonly name: string }) {
   const lines = useView('unitDaemonWhy', { name }).value?.lines
   return (
-    lines && (
-      <Callout tone="waiting">
-        <p>fleetd explains this differently, and its answer counts:</p>
-        {lines.map((line) => (
-          <p key={line}>{line}</p>
-        ))}
-      </Callout>
-    )
+    lines && <Callout tone="waiting" lines={['fleetd explains this differently, and its answer counts:', ...lines]} />
   )
 }
 
