@@ -1,6 +1,6 @@
 /** Whole folders as arguments of `start`: which of their units run, where, and what several folders share. */
 import { describe, expect, it } from 'vitest'
-import { fleetctlIn, loseMachine, second, third, unitsIn, type World, worldWith } from './world.ts'
+import { advance, fleetctlIn, loseMachine, second, third, unitsIn, type World, worldWith } from './world.ts'
 
 const box = '[Container]\nImage=docker.io/library/busybox:1\n'
 const job = '[Service]\nType=oneshot\n'
@@ -49,6 +49,73 @@ describe('data', () => {
   })
 })
 
+describe('a renamed container', () => {
+  const db = `${box}Volume=notesdata:/data\nPublishPort=5432:5432\n[X-Fleet]\nHealthCheck=none\n`
+
+  async function renamed(text = db) {
+    const world = await worldWith({ 'notes/db.container': text, 'notes/web.container': box, 'a.container': box })
+    await done(world, 'start a.container')
+    await done(world, 'start notes/')
+    await done(world, 'destroy a')
+    world.files.delete('notes/db.container')
+    world.files.set('notes/pg.container', text)
+    return { world, home: world.cluster.runsOn('db.service') }
+  }
+
+  /** Runs a command, and fails if both containers run at any moment. */
+  async function switchOver(world: World, line: string, finished: string): Promise<void> {
+    await done(world, line)
+    for (let round = 0; round < 200 && (await unitsIn(world)).includes(finished); round++) {
+      await advance(world, 500)
+      expect(['db.service', 'pg.service'].flatMap((unit) => world.cluster.runsOn(unit)).length).toBeLessThan(2)
+    }
+    expect(await unitsIn(world)).not.toContain(finished)
+  }
+
+  it('starts beside its volume after the old one has stopped, also on the way back', async () => {
+    const { world, home } = await renamed()
+    await switchOver(world, 'apply --yes --prune --no-block notes/', 'db.service')
+    for (const unit of ['pg.service', 'web.service']) expect(world.cluster.runsOn(unit)).toEqual(home)
+    await done(world, 'diff notes/')
+    await switchOver(world, 'rollback --yes --no-block notes/', 'pg.service')
+    expect(world.cluster.runsOn('db.service')).toEqual(home)
+  })
+
+  it('is not joined by the old one if another unit fails the update', async () => {
+    const { world, home } = await renamed()
+    world.files.set('notes/late.container', `${box}[Unit]\nAfter=pg.container\n`)
+    await done(world, 'apply --yes --prune --no-block notes/')
+    for (let round = 0; round < 60; round++) {
+      await advance(world, 1000)
+      for (const at of world.cluster.runsOn('late.service'))
+        world.cluster.machines[at]?.systemd.crash('late.service', { kind: 'exited', status: 1 })
+    }
+    expect(await world.cluster.client.getApplication('notes')).toMatchObject({ state: 'halted' })
+    expect(world.cluster.runsOn('db.service')).toEqual([])
+    expect(world.cluster.runsOn('pg.service')).toEqual(home)
+  })
+
+  it('finds its volume after a destroy', async () => {
+    const { world, home } = await renamed()
+    await done(world, 'destroy --yes notes/')
+    await done(world, 'start notes/')
+    expect(world.cluster.runsOn('pg.service')).toEqual(home)
+  })
+
+  it('is refused if it is placed by itself', async () => {
+    const { world } = await renamed(`${db}StartAfter=web.service\n`)
+    const { stderr } = await fleetctlIn(world, ['apply', '--yes', '--prune', 'notes/'])
+    expect(stderr).toContain('pg.service could start without the data that db.service has on')
+  })
+})
+
+it('start asks before a new folder displaces a unit', async () => {
+  const world = await worldWith({ 'a.container': box, 'app/b.container': `${box}[Unit]\nConflicts=a.service\n` })
+  await done(world, 'start a.container')
+  expect((await fleetctlIn(world, ['start', 'app/'])).stderr).toContain('--yes')
+  expect(await unitsIn(world)).toEqual(['a.service'])
+})
+
 describe('requirements', () => {
   const pinned = (id: string) => `${box}Volume=data.volume:/data\n[X-Fleet]\nMachineID=${id}\n`
   const app = { 'app/a.container': pinned(third), 'app/data.volume': '[Volume]\n' }
@@ -56,7 +123,7 @@ describe('requirements', () => {
   it.each(['app/', 'app/a.container'])('MachineID= in one file takes all of %s to that machine', async (arg) => {
     const world = await worldWith({
       ...app,
-      'app/b.container': `${box}Volume=data.volume:/data\n[X-Fleet]\nConflicts=other.service\n`,
+      'app/b.container': `${box}[X-Fleet]\nConflicts=other.service\n`,
     })
     await done(world, `start ${arg}`)
     expect(await machinesIn(world)).toEqual([third])
@@ -123,7 +190,7 @@ describe('shared networks', () => {
 
   it.each(ways)('keep two folders on one machine by %s', async (_how, files) => {
     const world = await worldWith({ ...proxy, ...files })
-    await done(world, 'start proxy/ app/')
+    await done(world, 'start app/ proxy/')
     expect(await machinesIn(world)).toHaveLength(1)
     expect(await valuesOf(world, 'app.service', 'ExecStart')).toEqual([
       expect.stringContaining('--network systemd-front '),

@@ -174,15 +174,18 @@ it.each([
   expect(stderr).toContain(remedy)
 })
 
-it('why quotes podman and cites the Quadlet file when its container has failed', async () => {
-  const world = await worldWith({ 'app/web.container': box('# the data\nVolume=/srv/absent:/data') })
-  await fleetctlIn(world, ['start', 'app/web.container'])
-  for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
-    systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
-    systemd.crash('web.service', { kind: 'exited', status: 125 })
-  }
-  await advance(world)
-  expect((await fleetctlIn(world, ['why', 'app/web.container'])).stdout).toMatch(
-    /podman: statfs \/srv\/absent: no such file or directory\n +app\/web.container:4: Volume=\/srv\/absent:\/data\n/,
-  )
-})
+it.each(['app/', 'app/web.container'])(
+  'why cites the Quadlet file of a failed container after start %s',
+  async (arg) => {
+    const world = await worldWith({ 'app/web.container': box('# the data\nVolume=/srv/absent:/data\n[X-Fleet]\nRecover=no') })
+    await fleetctlIn(world, ['start', arg])
+    for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
+      systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
+      systemd.crash('web.service', { kind: 'exited', status: 125 })
+    }
+    await advance(world)
+    expect((await fleetctlIn(world, ['why', 'app/web.container'])).stdout).toMatch(
+      /podman: statfs \/srv\/absent: no such file or directory\n +app\/web.container:4: Volume=\/srv\/absent:\/data\n/,
+    )
+  },
+)

@@ -60,7 +60,7 @@ export {
   groupBy,
   groupPlacementReasons,
 } from './explain/machine-reasons.ts'
-export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
+export { locateLine, renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { isRebooting, rebootingMachineIds, waitForRebootText } from './explain/rebooting.ts'
 export {
   adviseOnData,
@@ -72,6 +72,7 @@ export {
 export { leaveDataFix } from './explain/why.ts'
 export { quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
+export type { LineLocator } from './files/unit-argument.ts'
 export { isTemplate } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
 export { recordHealthMetrics } from './health/metrics.ts'

@@ -2,12 +2,14 @@
  * What an operator's command does to the stored state of an application. `apply`, `rollback` and `scale` first give a
  * proposal, which `planProposal` describes and `commitProposal` turns into the next stored value.
  */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'
 import type { RevisionCause } from './facts/cause.ts'
 import { describeInstanceFailure } from './facts/failure.ts'
+import { homeUnitOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
@@ -90,6 +92,7 @@ export function proposeApply(
     replicas !== undefined && before.get(name)?.replicas === replicas
   const kept = new Set(content.groups.filter(hasSameLine).map((group) => group.name))
   const scale = keptCounts(application, content, kept)
+  const isKnown = (group: RevisionGroup): boolean => before.has(group.name) && group.name !== homeUnitOf(name)
   const failed = failedRecord(stored, content)
   const refusals: Refusal[] = []
   if (content.groups.length === 0) {
@@ -98,7 +101,7 @@ export function proposeApply(
       text: 'there is no unit file',
       hint: `to remove all units: fleetctl destroy ${name}/`,
     })
-  } else if (wanted !== undefined && !isNamed && !content.groups.some((group) => before.has(group.name))) {
+  } else if (wanted !== undefined && !isNamed && !content.groups.some(isKnown)) {
     const text = `the application ${name} has none of these units: it has ${[...before.keys()].slice(0, 5).join(', ')}`
     const hint = `to replace its units, add --name ${name} --prune; for a second application, add --name with another name`
     refusals.push({ kind: 'other-directory', text, hint })

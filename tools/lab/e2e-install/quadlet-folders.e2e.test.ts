@@ -30,7 +30,7 @@ it('starts two folders that share a network, and runs no job', async () => {
     'app/more/www/index.html': 'app\n',
     'app/wipe.container': `${box}Volume=/srv:/srv\nExec=touch /srv/wiped\n[Service]\nType=oneshot\n`,
   })
-  await guideLab.sh('m1', 'fleetctl start proxy/ app/')
+  await guideLab.sh('m1', 'fleetctl start app/ proxy/')
   const fetch = '! podman container exists systemd-proxy || podman exec systemd-proxy wget -qO- http://systemd-app/'
   expect((await onBoth(`test ! -e /srv/wiped; ${fetch}`)).join('')).toBe('app\n')
   await guideLab.sh('m1', 'fleetctl destroy --yes app/ proxy/')

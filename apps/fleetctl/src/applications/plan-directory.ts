@@ -1,12 +1,21 @@
 /** The first half of `apply`, and all of `diff`: reads a directory, asks for its plan, and shows it. Writes nothing. */
+
 import { renderLines, stringFlag } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { CommitOptions, RevisionContent } from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone, readRevisionFacts } from '@cluster/fleet-ops/internal'
+import {
+  findUnitStates,
+  type LineLocator,
+  locateLine,
+  readKnownMachinesOrNone,
+  readRevisionFacts,
+} from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { SourceProblem } from '@cluster/rollout'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { listedUnits, matchGlob } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
-import { printSourceProblems } from '../print/messages.ts'
+import { printSourceProblems, printStderr } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { askAbout, forTerminal } from './application-command.ts'
 import { renderPlan } from './plan-text.ts'
@@ -19,6 +28,7 @@ export type PlannedDirectory = {
   readonly plan: ApplicationPlan
   /** The directory as it was typed, with a slash at its end; `''` for the working directory. */
   readonly directory: string
+  readonly locate: (source: string) => LineLocator
 }
 
 /** Builds the revision of a directory or a file, and prints its warnings and errors. */
@@ -38,9 +48,9 @@ export async function planDirectory(
   const { fleet, signal } = context
   const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined)
   if (!read.ok) return err(read.error)
-  const { name: application, revision, blobs, directory } = read.value
+  const { name: application, revision, blobs, directory, locate } = read.value
   const request = fleet.planApplication(application, { ...options, isNamed: name !== '', revision }, signal)
-  return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory })
+  return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory, locate })
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
@@ -57,27 +67,43 @@ export async function renderDirectoryPlan(
 /** Prints each refusal with its file and line, its reasons and its remedy. */
 export async function printRefusals(
   context: FleetContext,
-  { content, directory }: PlannedDirectory,
+  { directory, locate }: PlannedDirectory,
   refusals: ApplicationPlan['refusals'],
 ): Promise<void> {
+  const placeOf = (source: string, line: string | undefined): string => {
+    const found = line === undefined ? { file: `${directory}${source}`, line: 1 } : locate(source)(line)
+    return `${found.file}:${found.line}`
+  }
   const lines = refusals.flatMap(({ source, line, text, reasons = [], hint }) => [
-    `${source === undefined ? directory || '.' : `${directory}${locate(content, source, line)}`}: error: ${text}`,
+    `${source === undefined ? directory || '.' : placeOf(source, line)}: error: ${text}`,
     ...[line, ...reasons, hint].flatMap((detail) => (detail ? `  ${detail}` : [])),
   ])
   if (lines.length > 0) context.io.stderr.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
 }
 
-/** Finds a line of a stored text in the unit's file or in a drop-in. fleetd knows only the stored text. */
-function locate({ revision, blobs }: RevisionContent, source: string, line: string | undefined): string {
-  const candidates = [
-    ...revision.sources.filter(({ path }) => path === source),
-    ...revision.sources.filter(({ path }) => path.startsWith(`${source}.d/`)),
-    ...revision.sources.filter(({ path }) => /\.d\/[^/]+\.conf$/.test(path)),
-  ]
-  for (const { path, sha256 = '' } of candidates) {
-    const lines = new TextDecoder().decode(blobs.get(sha256)).split('\n')
-    const at = lines.findIndex((each) => each.trim().replace(/\s*=\s*/, '=') === line)
-    if (at >= 0) return `${path}:${at + 1}`
-  }
-  return `${source}:1`
+/** Cites the lines of the user's files at which instances have failed. fleetd knows only the stored texts. */
+export async function printFailedLines(context: FleetContext, { plan, locate }: PlannedDirectory): Promise<void> {
+  const sources = new Map(plan.groups.flatMap(({ instances, source }) => instances.map(({ unit }) => [unit, source])))
+  const states = await findUnitStates(context.fleet, [...sources.keys()], context.signal).catch(() => [])
+  const lines = states.flatMap(({ name, report }) => {
+    const file = sources.get(name)
+    const line = report?.reason?.line
+    return file && line ? `  ${locateLine(line, { file, text: '', locate: locate(file) })}` : []
+  })
+  printStderr(context, ...new Set(forTerminal(lines, new Map())))
+}
+
+/** Whether a plan creates an application that takes over, replaces and displaces no stored unit. */
+export async function onlyAddsUnits({ fleet, signal }: FleetContext, { plan, content }: PlannedDirectory) {
+  if (plan.basedOn !== 0) return false
+  const patterns = content.revision.groups.flatMap(({ name, text }) => {
+    const everyInstance = name.replace('@.', '@*.')
+    const options = readOptionsOrEmpty(text.replaceAll('%i', '*'))
+    const keys = ['Conflicts', 'X-Conflicts', 'Replaces']
+    return [
+      everyInstance.replaceAll('\\', '\\\\'),
+      ...['Unit', 'X-Fleet'].flatMap((section) => listedUnits(name, options, section, keys)),
+    ]
+  })
+  return !(await fleet.listUnits(signal)).some(({ name }) => patterns.some((pattern) => matchGlob(pattern, name)))
 }

@@ -1,4 +1,5 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
+
 import { booleanFlag, confirm, confirmationFlags, exitCodes, type FlagValues, isInterruption } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { commitRevision } from '@cluster/fleet-ops'
@@ -12,7 +13,14 @@ import {
   printResultJson,
   watchFlags,
 } from '../applications/application-command.ts'
-import { nameFlag, planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
+import {
+  nameFlag,
+  onlyAddsUnits,
+  planDirectory,
+  printFailedLines,
+  printRefusals,
+  renderDirectoryPlan,
+} from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -80,9 +88,7 @@ export async function applyDirectory(
     return printErrorLines(context, 'Nothing done')
   }
   const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`
-  const isCreation =
-    plan.basedOn === 0 && plan.groups.every(({ instances }) => instances.every(({ change }) => change === 'add'))
-  const yes = flags.yes || (isCreation && flags.isCreationConfirmed === true)
+  const yes = flags.yes || (flags.isCreationConfirmed === true && (await onlyAddsUnits(context, planned.value)))
   const ended = await confirm(
     context,
     { ...flags, yes },
@@ -106,12 +112,10 @@ export async function applyDirectory(
   )
   if (typeof committed === 'number') return committed
   if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
-  return await followApplication(
-    context,
-    name,
-    { kind: 'revision', revision: committed.revision, plan: committed },
-    flags,
-  )
+  const goal = { kind: 'revision', revision: committed.revision, plan: committed } as const
+  const exitCode = await followApplication(context, name, goal, flags)
+  if (exitCode === exitCodes.failed) await printFailedLines(context, planned.value)
+  return exitCode
 }
 
 const pruneRefusals = ({ pruned }: ApplicationPlan): ApplicationPlan['refusals'] =>

@@ -23,7 +23,10 @@ async function findDirectoriesToApply(context: FleetContext, args: readonly stri
     if (isReplacing || !(await resolveName(context, path)).exists) directories.push(path)
     else printStderr(context, `${path} starts as it is deployed; to deploy a change: fleetctl apply ${path}`)
   }
-  return directories
+  // A network must be in the cluster before another directory can join it.
+  const withNetwork: string[] = []
+  for (const path of directories) if ((await context.files.glob(`${path}*.network`)).length > 0) withNetwork.push(path)
+  return [...new Set([...withNetwork, ...directories])]
 }
 
 /** The templates and patterns among the arguments that stand for stored units. */

@@ -45,7 +45,7 @@ export function renderFailureDetails(
 }
 
 /** Maps an agent's `line 4: ExecStart=…` to the local file. Agents number the stored text, which has no comments. */
-function locateLine(line: string, source: UnitSource | undefined): string {
+export function locateLine(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line
   if (source.locate !== undefined) return formatFileLine(source.locate(text))

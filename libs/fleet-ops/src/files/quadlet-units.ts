@@ -11,10 +11,11 @@ import {
 import { createSourceLineFinder, directoryOf, fileNameOf } from '@cluster/quadlet/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import { readUnitSources } from '@cluster/rollout/internal'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
+import type { LineLocator } from './unit-argument.ts'
 import { type FileReadResult, isTemplate } from './unit-argument.ts'
 
 export type QuadletArguments = {
@@ -63,10 +64,11 @@ export async function expandQuadletArguments(
     const { names, units = [], sources = [], ...found } = await expandFile(arg, files, use, { ...stored, cluster })
     args.push(...names.map((name) => `${folder}${name}`))
     problems.push(...found.problems.map((problem) => ({ ...problem, path: `${folder}${problem.path}` })))
-    for (const unit of units) {
-      generated.set(`${folder}${unit.name}`, toGeneratedFile(unit, folder, sources))
+    for (const { name, path, text } of units) {
+      const locate = path === undefined ? undefined : createLineLocator(folder, sources, name, path)
+      generated.set(`${folder}${name}`, { kind: 'text', text, locate })
       // A later file that uses the same network or volume must go to the same machine.
-      if (isSubmitting(use) && !cluster.has(unit.name)) cluster.set(unit.name, readOptionsOrEmpty(unit.text))
+      if (isSubmitting(use) && !cluster.has(name)) cluster.set(name, readOptionsOrEmpty(text))
     }
   }
   // A generated text already includes the Quadlet file's drop-ins.
@@ -80,17 +82,17 @@ export async function expandQuadletArguments(
 
 const isSubmitting = (use: QuadletCommandKind): boolean => use !== 'act' && use !== 'inspect'
 
-function toGeneratedFile(
-  { name, path, text }: QuadletUnit,
+/** Maps the lines of the unit `name` to the file `path` in `folder` that it is made from, or to a drop-in. */
+export function createLineLocator(
   folder: string,
   sources: readonly QuadletFile[],
-): FileReadResult {
-  if (path === undefined) return { kind: 'text', text }
-  const locate = (line: string) => {
+  name: string,
+  path: string,
+): LineLocator {
+  return (line) => {
     const found = createSourceLineFinder(sources, name, path)(line)
     return { file: `${folder}${found.path}`, line: found.line, text: found.text }
   }
-  return { kind: 'text', text, locate }
 }
 
 async function expandFile(
@@ -132,7 +134,10 @@ async function expandFile(
     if (isSubmitting(use)) return !isTemplate(nameOf(unit))
     return use === 'act' && (unit.path === undefined ? cluster.has(nameOf(unit)) : isInPod(draft, unit.path))
   }
-  return { names: units.filter(isMeant).map(nameOf), units, sources, problems }
+  // `apply` makes another text from the same file. With that one, a failure can be cited at its line.
+  const asDeployed = (unit: QuadletUnit): QuadletUnit =>
+    !isSubmitting(use) && owners.has(unit.name) ? { ...unit, text: renderOptions(cluster.get(unit.name) ?? []) } : unit
+  return { names: units.filter(isMeant).map(nameOf), units: units.map(asDeployed), sources, problems }
 }
 
 /** Whether the argument names a pod, and this container belongs to it. */

@@ -1,13 +1,19 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { directoryOf, fileNameOf } from '@cluster/quadlet/internal'
 import { type BuiltRevision, buildRevision, type RevisionSource, type SourceProblem } from '@cluster/rollout'
+import { homeUnitOf, readUnitSources } from '@cluster/rollout/internal'
+import { createLineLocator } from './quadlet-units.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
+import type { LineLocator } from './unit-argument.ts'
 
 type LocalApplication = BuiltRevision & {
   readonly name: string
   /** The directory as it was typed, with a slash at its end; `''` for a file in the working directory. */
   readonly directory: string
+  /** Finds the lines of the stored text that is made from a file, by the `source` of its group. */
+  readonly locate: (source: string) => LineLocator
 }
 
 /**
@@ -33,7 +39,10 @@ export async function readApplication(
     ...problem,
     path: problem.path === '' ? path : `${directory.replace(/^\.\//, '')}${problem.path}`,
   })
-  return built.ok
-    ? ok({ ...built.value, name, directory, warnings: built.value.warnings.map(asTyped) })
-    : err(built.error.map(asTyped))
+  if (!built.ok) return err(built.error.map(asTyped))
+  const locate = (source: string): LineLocator => {
+    const unit = built.value.revision.groups.find((group) => group.source === source && group.name !== homeUnitOf(name))
+    return createLineLocator(directory, readUnitSources(opened.tree, only).sources, unit?.name ?? '', source)
+  }
+  return ok({ ...built.value, name, directory, locate, warnings: built.value.warnings.map(asTyped) })
 }

@@ -12,16 +12,18 @@ import {
   type StoredApplication,
 } from '@cluster/rollout'
 import {
+  createPredecessorFinder,
   groupOf,
   instanceName,
   isInstanceAffected,
+  type Predecessor,
   replicaCount,
   revisionInstances,
   tiedGroups,
 } from '@cluster/rollout/internal'
 import { type ExplainOptions, explain, type Planner, type Unit } from '@cluster/scheduler'
 import { createPlannerYielding, matchesMetadata, verdictText } from '@cluster/scheduler/internal'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
 import {
@@ -84,10 +86,12 @@ export async function planInCluster(
       text: group.text,
     }))
     .filter(({ name }) => !view.units.has(name))
-  // Units that leave are still there, because they are removed only after all others have passed.
+  const predecessors = findPredecessors(plan, proposal, view)
+  const unloaded = new Set([...predecessors.values()].flat().flatMap(({ unit }) => view.units.get(unit) ?? []))
+  // The other units that leave are still there, because they are removed only after all others have passed.
   const after = await context.registry.readViewWith(
     [
-      ...spares.map((spare) => ({ ...spare, targetState: 'inactive' as const })),
+      ...[...spares, ...unloaded].map(({ name, text }) => ({ name, text, targetState: 'inactive' as const })),
       ...Array.from(instances.values(), ({ name, text, group }) => ({ name, text, targetState: group.targetState })),
     ],
     signal,
@@ -124,11 +128,40 @@ export async function planInCluster(
   const findRefusals = forEachYielding(groups, 16, (group) => {
     if (refusals.length >= refusedGroupsMax) return
     const refusal =
-      noMachineRefusal(group, planner, mustFit, options) ?? oversizedGlobalRefusal(group, planner, needsMore)
+      noMachineRefusal(group, planner, mustFit, options) ??
+      oversizedGlobalRefusal(group, planner, needsMore) ??
+      emptyDataRefusal(group, predecessors.get(group.name) ?? [], planner, view)
     if (refusal !== undefined) refusals.push(refusal)
   })
   await runYielding(findRefusals, signal)
   return { ...plan, groups, refusals }
+}
+
+/** For each group that a proposal starts, the removed units that the leader unloads first. */
+function findPredecessors({ pruned }: Plan, { revision }: Proposal, { units }: ClusterView) {
+  const predecessorsOf = createPredecessorFinder(pruned.flatMap((unit) => units.get(unit) ?? []))
+  const toStart = (pruned.length === 0 ? [] : revision.groups).filter(
+    ({ name, targetState }) => targetState === 'launched' && units.get(name)?.targetState !== 'launched',
+  )
+  return new Map(toStart.map(({ name, text }) => [name, predecessorsOf({ name, options: readOptionsOrEmpty(text) })]))
+}
+
+/** Refuses a renamed container that nothing ties to the machine with its data. */
+function emptyDataRefusal(
+  { name, source }: GroupPlan,
+  predecessors: readonly Predecessor[],
+  planner: Planner,
+  { records }: ClusterView,
+): Refusal | undefined {
+  for (const { unit, data } of predecessors) {
+    const home = records.home.get(unit)
+    if (data === undefined || home === undefined) continue
+    if (planner.ableToRun(name).every(({ machine, verdict }) => machine === home || verdict.kind !== 'fits')) continue
+    const text = `${name} could start without the data that ${unit} has on ${home} (${data})`
+    const hint = 'keep the old name with ServiceName=, name that machine in MachineID=, or add --force to start empty'
+    return { kind: 'not-possible', source, text, hint }
+  }
+  return undefined
 }
 
 /** Whether a unit needs more than before. A need that its old limits implied is not new, but only written down. */

@@ -191,23 +191,35 @@ describe('groups', () => {
 describe('placement', () => {
   const keys = 'MachineOf|MachineMetadata|MachineID|Global|Sticky'
 
-  it('places each file by itself with what it needs, and makes the network of a template global', () => {
+  it('keeps Quadlet files together unless they ask for more, and makes the network of a template global', () => {
     const built = build({
       'web@.container': container('Network=n.network\n[X-Fleet]\nReplicas=2\nMachineMetadata=podman=yes'),
       'db.container': container('Network=n.network\nVolume=data.volume:/data\n[X-Fleet]\nMachineMetadata=podman=yes'),
       'cache.container': container('Network=n.network\n[X-Fleet]\nMachineMetadata=podman=yes'),
-      'alone.container': container(),
+      'alone.container': container('[X-Fleet]\nStartAfter=db.service'),
+      'untied.container': container(),
       'data.volume': '[Volume]\n',
       'n.network': '[Network]\n',
     })
     expect(linesOf(built, keys)).toEqual({
       'alone.service': '',
+      'untied.service': 'MachineOf=data-volume.service',
+      'shop-data-home.service': 'Sticky=true MachineOf=data-volume.service',
       'cache.service': 'MachineMetadata=podman=yes MachineOf=data-volume.service',
       'data-volume.service': 'MachineMetadata=podman=yes Sticky=true',
       'db.service': 'MachineMetadata=podman=yes MachineOf=data-volume.service Sticky=true',
       'n-network.service': 'Global=true MachineMetadata=podman=yes',
       'web@.service': 'MachineMetadata=podman=yes',
     })
+  })
+
+  it.each(['MachineMetadata=disk=hdd', 'Conflicts=a.service'])('splits a directory for %s, and says so', (line) => {
+    const built = build({
+      'a.container': container('[X-Fleet]\nMachineMetadata=disk=ssd'),
+      'b.container': container(`[X-Fleet]\n${line}`),
+    })
+    expect(linesOf(built, 'MachineOf')).toEqual({ 'a.service': '', 'b.service': '' })
+    expect(built.warnings).toMatchObject([{ path: 'b.container' }])
   })
 
   it('keeps a subdirectory of Quadlet files on one machine, and no other', () => {
@@ -249,6 +261,7 @@ describe('placement', () => {
     })
     expect(linesOf(built, keys)).toEqual({
       'app.service': 'Sticky=true',
+      'shop-data-home.service': 'Sticky=true MachineOf=app.service',
       'backup.service': 'MachineOf=app.service',
       'web.service': 'MachineOf=app.service',
     })
@@ -559,7 +572,7 @@ it.each([
   ['a.yaml', 'kind: Pod', ''],
 ])('a .kube file with Yaml=%s and the YAML %j gets %j', (path, yaml, line) => {
   const built = build({ 'a.kube': `[Kube]\nYaml=${path}\n`, 'a.yaml': yaml })
-  expect(linesOf(built, 'Sticky')).toEqual({ 'a.service': line })
+  expect(linesOf(built, 'Sticky')['a.service']).toBe(line)
   expect(built.warnings).toEqual([])
   // The YAML belongs to the revision, and is not seeded as data.
   expect(textOf(built, 'a.service')).not.toContain('/var/lib/fleet/files/shop')

@@ -1,4 +1,5 @@
 /** Turns a directory of unit files, Quadlet files and plain files into a revision. See docs/deploying.md. */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude/internal'
 import type { ClusterUnits } from '@cluster/quadlet'
@@ -12,6 +13,7 @@ import {
 } from '@cluster/quadlet/internal'
 import { checkUnit, hashOptions, readFleetSettings, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
+import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
@@ -79,7 +81,10 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
     .map((draft) => (isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft))
   const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
-  const placed = placeDrafts(withFiles, { cluster, sources: read.sources, lineOf, problems })
+  const homeUnit = only === undefined ? homeUnitOf(usableName) : undefined
+  for (const { path } of read.drafts.filter((draft) => draft.name === homeUnit))
+    problems.push(errorAt({ path, line: 1 }, `the name ${homeUnit} is reserved`, 'rename the file'))
+  const placed = placeDrafts(withFiles, { homeUnit, cluster, sources: read.sources, lineOf, problems })
   const sized = withNeeds(placed, source.outdatedMachine, problems)
   const groups = toGroups(withWeakResourceDependencies(sized), only, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))

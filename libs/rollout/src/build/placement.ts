@@ -1,7 +1,8 @@
 /**
- * Decides which units of an application share a machine, and which run on all. Each unit is placed by itself with what
- * it needs; a subdirectory with Quadlet files stays on one machine.
+ * Decides which units of an application share a machine, and which run on all. A plain unit is placed by itself with
+ * what it needs. Quadlet files were written for one machine, so they share one unless they ask for more.
  */
+
 import { groupBy, SetMultimap } from '@cluster/prelude/internal'
 import { type ClusterUnits, isQuadletFile, type QuadletFile } from '@cluster/quadlet'
 import {
@@ -13,10 +14,11 @@ import {
   stickyLines,
   unitsNamedBy,
 } from '@cluster/quadlet/internal'
-import { readFleetSettings, renderOptions } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import {
   findLocalData,
   findPublishedPorts,
+  matchGlob,
   parseFleetName,
   readRequirements,
   triggeredUnitName,
@@ -36,6 +38,8 @@ export type PlacedDraft = Draft & {
 }
 
 type PlacementContext = {
+  /** The name of the directory's home unit; absent for a single file. */
+  readonly homeUnit: string | undefined
   readonly cluster: ClusterUnits
   readonly sources: readonly QuadletFile[]
   readonly lineOf: LineFinder
@@ -56,12 +60,13 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
   )
   const global = findGlobalGroups(groups, context)
   const withData = findStickyUnits([...groups.values()])
+  const sets = joinQuadletDirectory(findCompanions(groups, global), groups, context)
   const placed = [
     ...Array.from(global, (name): GroupPlacement => ({ ...unplaced, name, lines: globalLines(name, groups) })),
-    ...findCompanions(groups, global).flatMap((tied) => placeTogether(tied, groups, withData, context)),
+    ...sets.flatMap((tied) => placeTogether(tied, groups, withData, context)),
   ]
   return placed.flatMap(({ name, lines, sticky, ...facts }) =>
-    (instances.get(name) ?? []).map((draft): PlacedDraft => {
+    (instances.get(name) ?? sets.flat().filter((added) => added.name === name)).map((draft): PlacedDraft => {
       // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
       const isOwn = draft.name !== name && !global.has(name) && (sticky.length === 0 || hasFleetKey(draft, 'Sticky'))
       if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
@@ -90,11 +95,12 @@ function placeTogether(
   tied: readonly Draft[],
   groups: Groups,
   withData: ReadonlySet<string>,
-  { cluster, sources, problems }: PlacementContext,
+  context: PlacementContext,
 ): readonly GroupPlacement[] {
+  const { sources, problems } = context
   const units = tied.map((unit) => withLines(unit, 'X-Fleet', instancePeerLines(unit, groups)))
   const companions = units.map(({ name }) => name)
-  const leader = chooseLeader(units, withData, cluster)
+  const leader = chooseLeader(units, withData, context)
   const [placement, sticky] = [colocationLines(units, leader), stickyLines(units, leader)]
   // Plain units that the user has tied keep their text, so that taking them over restarts nothing.
   const isTiedByUser = units.every(
@@ -249,6 +255,51 @@ function findCompanions(groups: Groups, global: ReadonlySet<string>): readonly (
   })
 }
 
+/**
+ * Joins the sets of a directory with Quadlet files, because containers also depend on each other in ways that no line
+ * shows, such as by `Network=host`. Templates, their followers and units with `StartAfter=` stay apart.
+ */
+function joinQuadletDirectory(sets: readonly (readonly Draft[])[], groups: Groups, context: PlacementContext) {
+  const isForOneMachine = (unit: Draft): boolean =>
+    ![unit.name, ...requiredBy(unit), ...unitsNamedBy(unit, /MachineOf$/)].some(isInstantiated) &&
+    !hasFleetKey(unit, 'StartAfter') &&
+    (!unit.path.includes('/') || quadletDirectoryOf(unit, groups) !== undefined)
+  const parts = sets.filter((set) => set.some(isForOneMachine))
+  const joined = parts.flat()
+  const path = joined.find((unit) => isQuadletFile(unit.path))?.path
+  if (path === undefined) return sets
+  const avoidsAnother = (unit: Draft): boolean =>
+    readRequirements(unit.name, unit.options).conflicts.some((pattern) =>
+      joined.some((other) => other !== unit && matchGlob(pattern, other.name)),
+    )
+  const apart = checkColocation(joined, context.sources)[0] ?? joined.find(avoidsAnother)
+  if (apart === undefined || parts.length === 1)
+    return [[...joined, ...homeDrafts(joined, path, context)], ...sets.filter((set) => !parts.includes(set))]
+  const message = 'this unit cannot share a machine with all the others, so each file is placed by itself'
+  const remedy = 'tie the containers that need each other with MachineOf='
+  context.problems.push(warningAt({ line: 1, ...apart }, message, remedy))
+  return sets
+}
+
+/** The home unit, for a directory that has data or had some. */
+function homeDrafts(units: readonly Draft[], path: string, { homeUnit, cluster }: PlacementContext): readonly Draft[] {
+  const hasData = findStickyUnits(units).size > 0
+  if (homeUnit === undefined || !(hasData || cluster.has(homeUnit))) return []
+  const draft = { name: homeUnit, path, needs: [], options: readOptionsOrEmpty(homeUnitText) }
+  return [withLines(draft, 'X-Fleet', hasData ? ['Sticky=true'] : [])]
+}
+
+const homeUnitText = `[Unit]
+Description=Keeps the containers of an application on the machine that has their data
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/true
+[X-Fleet]
+MinReadySec=0
+AutoRollback=no
+`
+
 /** The named volumes and paths that another container writes and this one mounts, as keys of that container. */
 function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
   if (!isQuadletFile(unit.path)) return []
@@ -274,7 +325,11 @@ const instancePeerLines = (unit: Draft, groups: Groups): readonly string[] =>
  * The unit that the others follow. One that leads in the cluster stays the leader: a new one could be placed away from
  * their data. Otherwise it is one that starts first, because its followers are not placed before it exists.
  */
-function chooseLeader(units: readonly Draft[], withData: ReadonlySet<string>, cluster: ClusterUnits): string {
+function chooseLeader(
+  units: readonly Draft[],
+  withData: ReadonlySet<string>,
+  { cluster, homeUnit }: PlacementContext,
+): string {
   const names = new Set(units.flatMap(({ name }) => [name, asPeer(name)]))
   const follows = (options: Draft['options']) => readRequirements('', options).machineOf.some((peer) => names.has(peer))
   const rankOf = (unit: Draft): string => {
@@ -283,6 +338,8 @@ function chooseLeader(units: readonly Draft[], withData: ReadonlySet<string>, cl
       isInstantiated(unit.name),
       follows(unit.options),
       stored === undefined || follows(stored),
+      // The home unit takes over from a leader that is removed. A new one follows, because it has no needs to be placed by.
+      cluster.has(homeUnit ?? '') ? unit.name !== homeUnit : unit.name === homeUnit,
       triggeredUnitName(unit.name, unit.options) !== undefined,
       unitsNamedBy(unit, /^(?:After|StartAfter)$/).some((name) => names.has(name)),
       !withData.has(unit.name),

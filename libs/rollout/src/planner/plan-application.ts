@@ -4,12 +4,14 @@
  *     rolling ⇄ paused      rolling → done      rolling, paused → rolling-back → rolled-back
  *                                               rolling, paused, rolling-back → halted
  */
+
 import type { Application, RevisionRecord, UpdateFailure } from '../application.ts'
+import { createPredecessorFinder, homeUnitOf } from '../renames.ts'
 import type { Revision } from '../revision.ts'
 import { type ApplicationContext, type GroupProgress, type GroupSpecs, observeGroup } from './group-progress.ts'
 import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
-import { planRemoval } from './removal.ts'
+import { planRemoval, setTargetState } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import { heldCompanions } from './spares.ts'
 import { isJob, settingsOf } from './unit-text.ts'
@@ -49,7 +51,9 @@ export function planApplication(
   if (contents === undefined) return merge(round, planPlainly(owned))
 
   const context = contextOf(name, application)
-  const specs = groupSpecs(application, contents)
+  // The home unit is created first, so that the engine knows its home when it places the unit that it follows.
+  const rankOf = (group: GroupSpecs): number => (group.name === homeUnitOf(name) ? 0 : 1)
+  const specs = groupSpecs(application, contents).toSorted((one, other) => rankOf(one) - rankOf(other))
   const foreign = new Map(
     specs.flatMap((group) => foreignUnit(round, name, group).map((failure) => [group.name, failure])),
   )
@@ -66,11 +70,19 @@ export function planApplication(
   const unfinished = new Set(
     context.isUpdating ? groups.filter(({ isUpdated }) => !isUpdated).map((group) => group.name) : [],
   )
-  const blockerOf = ({ name: group, goal }: GroupProgress): string | undefined => {
+  const earlierGroupOf = ({ name: group, goal }: GroupProgress): string | undefined => {
     // A job does not run in a rollback, and the groups after it cannot start again while it has failed.
     if (context.isRollback && goal !== undefined && isJob(goal.text)) return undefined
     return [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
   }
+  const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
+  const predecessors = findActivePredecessors(round, context.isUpdating ? groups : [], leaving)
+  const blockerOf = (group: GroupProgress) => earlierGroupOf(group) ?? predecessors.get(group)?.[0]?.name
+  // A predecessor is only unloaded here: a halted update would create a missing one again, beside its successor.
+  const toUnload = [...predecessors]
+    .flatMap(([group, units]) => (earlierGroupOf(group) === undefined ? units : []))
+    .find(({ targetState }) => targetState !== 'inactive')
+  if (toUnload !== undefined) return only(setTargetState(toUnload, 'inactive'))
   // These writes change which instances count, so budgets are spent only after them.
   const preparations = groups.flatMap((group) => prepareGroup(round, context, group, blockerOf(group)))
   if (preparations.length > 0) return only(...preparations)
@@ -84,7 +96,6 @@ export function planApplication(
   )
   const held = heldCompanions(updates)
   const isDue = (write: Write): boolean => write.kind !== 'destroy' || !held.has(write.unit)
-  const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
   const decision = merge(round, [
     ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
     ...planPlainly(leaving),
@@ -107,6 +118,32 @@ export function planApplication(
   const open = groups.filter((group) => unfinished.has(group.name) && blockerOf(group) === undefined)
   const isPaused = application.state === 'rolling' && open.length > 0 && open.every(({ isAtCanary }) => isAtCanary)
   return isPaused ? only(change({ ...application, state: 'paused' })) : decision
+}
+
+/** For each group that has yet to start, the leaving units that still hold its data or its port. */
+function findActivePredecessors({ cluster }: Round, groups: readonly GroupProgress[], leaving: readonly string[]) {
+  const active = leaving
+    .flatMap((name) => cluster.unit(name) ?? [])
+    .filter(({ name, targetState }) => targetState !== 'inactive' || cluster.isLoaded(name))
+  const predecessorsOf = createPredecessorFinder(active)
+  return new Map(
+    groups.map((group) => {
+      const { name, goal } = group
+      const isToStart = goal?.targetState === 'launched' && cluster.unit(name)?.targetState !== 'launched'
+      const found = isToStart ? predecessorsOf({ name, ...goal.text }) : []
+      return [group, found.flatMap(({ unit }) => cluster.unit(unit) ?? [])]
+    }),
+  )
+}
+
+/** Whether a rollback would start a renamed container again, while its successor stays. */
+function wouldRunTwice(application: Application, contents: Contents): boolean {
+  const onlyIn = (one?: ParsedRevision, other?: ParsedRevision) =>
+    [...(one?.groups ?? [])].flatMap(([name, { text }]) => (other?.groups.has(name) ? [] : { name, ...text }))
+  const predecessorsOf = createPredecessorFinder(onlyIn(contents.good, contents.last))
+  return onlyIn(contents.last, contents.good).some(
+    (unit) => predecessorsOf(unit).length > 0 && !mayRollBack(application, contents, unit.name),
+  )
 }
 
 const only = (...writes: readonly Write[]): Decision => ({ writes, wakeAtMs: Number.POSITIVE_INFINITY })
@@ -224,7 +261,7 @@ function fail(application: Application, contents: Contents, group: string, failu
   if (application.state === 'rolling-back') {
     return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
   }
-  if (good === undefined || !mayRollBack(application, contents, group)) {
+  if (good === undefined || !mayRollBack(application, contents, group) || wouldRunTwice(application, contents)) {
     return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
   }
   // The failed revision may have changed the target states of these groups, or begun to remove them.
