@@ -94,6 +94,12 @@ const proxied = { 'proxy/front.network': '[Network]\n', 'app/a.container': box('
 
 it.each<[string, Files, string]>([
   ['a timer of a container', { 'app/a.container': job, 'app/data.volume': '[Volume]\n', 'app/a.timer': timer }, 'app'],
+  [
+    'a timer of a plain service, which apply ties',
+    { 'app/a.service': '[Service]\nExecStart=/bin/true\n', 'app/a.timer': timer },
+    'app',
+  ],
+  ['the contents of a mount', { 'app/a.container': box('Volume=./etc:/etc:ro'), 'app/etc/x.service': 'junk' }, 'app'],
   ['that timer alone', { 'app/a.container': box(), 'app/a.timer': timer }, 'app/a.timer'],
   [
     'a drop-in for all containers',
@@ -177,7 +183,9 @@ it.each([
 it.each(['app/', 'app/web.container'])(
   'why cites the Quadlet file of a failed container after start %s',
   async (arg) => {
-    const world = await worldWith({ 'app/web.container': box('# the data\nVolume=/srv/absent:/data\n[X-Fleet]\nRecover=no') })
+    const world = await worldWith({
+      'app/web.container': box('# the data\nVolume=/srv/absent:/data\n[X-Fleet]\nRecover=no'),
+    })
     await fleetctlIn(world, ['start', arg])
     for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
       systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
@@ -189,3 +197,15 @@ it.each(['app/', 'app/web.container'])(
     )
   },
 )
+
+it('start of a directory cites the Quadlet file of a container that fails', async () => {
+  const world = await worldWith({ 'app/web.container': box('Volume=/srv/absent:/data') })
+  await fleetctlIn(world, ['start', '--no-block', 'app/'])
+  await advance(world, 3000)
+  for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
+    systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
+    systemd.crash('web.service', { kind: 'exited', status: 125 })
+  }
+  const { stderr } = await fleetctlIn(world, ['start', '--replace', '--yes', 'app/'])
+  expect(stderr).toContain('app/web.container:3: Volume=/srv/absent:/data')
+})

@@ -70,7 +70,7 @@ export {
   unprotectedText,
 } from './explain/unit-data.ts'
 export { leaveDataFix } from './explain/why.ts'
-export { quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
+export { quadletSuffix } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
 export type { LineLocator } from './files/unit-argument.ts'
 export { isTemplate } from './files/unit-argument.ts'

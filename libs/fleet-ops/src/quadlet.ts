@@ -3,7 +3,7 @@
  * @packageDocumentation
  */
 
-export { readDirectoriesForLint } from './files/directory-lint.ts'
+export { listFilesToLint, readDirectoriesForLint } from './files/directory-lint.ts'
 export { readFileWriterWarnings } from './files/file-writer-log.ts'
 export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from './files/quadlet-units.ts'
 export { readApplication } from './files/read-application.ts'

@@ -9,7 +9,7 @@ import { type ClusterUnits, checkRecreation, ownerOfUnit, unitOptionValue } from
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
 import { type FolderUnit, valuesOfKey } from './folder-unit.ts'
 import { dependsOnImpliedSettings, impliedSettingLines } from './implied-settings.ts'
-import { fileError, type QuadletProblem } from './problem.ts'
+import { fileError, isError, type QuadletProblem } from './problem.ts'
 import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
 import { isQuadletFile, type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 import { fileNameOf, isDropInPath, selectUnitSources, systemdDropInsOf } from './unit-sources.ts'
@@ -65,10 +65,7 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
     const texts = [service, ...systemdDropInsOf(sources, service.name, service.path)].map(({ text }) => text)
     const whole = { ...service, text: texts.join('\n\n') }
     const unit = toFolderUnit(whole)
-    return {
-      ...whole,
-      text: withLines(whole, 'X-Fleet', dependsOnImpliedSettings(unit) ? impliedSettingLines(unit) : []).text,
-    }
+    return dependsOnImpliedSettings(unit) ? withLines(whole, 'X-Fleet', impliedSettingLines(unit)) : whole
   })
   const linked = linkSharedResources(merged, foreign, { cluster, owner: set.name, files: sources })
   const services = inDependencyOrder(linked.services, set.only)
@@ -207,8 +204,6 @@ export function buildClusterUnits(
   return { units: colocate(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
 }
 
-const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
-
 /** Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. */
 function withFiles(
   set: QuadletFileSet,
@@ -265,11 +260,7 @@ function colocate(
 }
 
 /** Parses the text of a unit. */
-const toFolderUnit = ({ name, path, text }: QuadletUnit): FolderUnit => ({
-  name,
-  path,
-  options: readOptionsOrEmpty(text),
-})
+const toFolderUnit = (unit: QuadletUnit): FolderUnit => ({ ...unit, options: readOptionsOrEmpty(unit.text) })
 
 /** A problem with a referenced path, located at the first line that mentions it. */
 function problemOf({ files }: QuadletFileSet, named: string, message: string, remedy: string): QuadletProblem {
@@ -279,8 +270,5 @@ function problemOf({ files }: QuadletFileSet, named: string, message: string, re
   return fileError('missing-file', file?.path ?? named, Math.max(1, line), message, remedy)
 }
 
-const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: readonly string[]): QuadletUnit => ({
-  name,
-  path,
-  text: lines.length === 0 ? text : `${text.trimEnd()}\n\n[${section}]\n${lines.join('\n')}\n`,
-})
+const withLines = <Unit extends QuadletUnit>(unit: Unit, section: string, lines: readonly string[]): Unit =>
+  lines.length === 0 ? unit : { ...unit, text: `${unit.text.trimEnd()}\n\n[${section}]\n${lines.join('\n')}\n` }

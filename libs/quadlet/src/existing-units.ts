@@ -18,10 +18,8 @@ export const ownerOfUnit = (cluster: ClusterUnits, unit: string): string | undef
   unitOptionValue(cluster.get(unit), applicationKey)
 
 /** Warns if the service of a volume or network has changed: podman does not change one that exists. */
-export function checkRecreation(
-  cluster: ClusterUnits,
-  { name, path, text }: Pick<QuadletService, 'name' | 'path' | 'text'>,
-): readonly QuadletProblem[] {
+export function checkRecreation(cluster: ClusterUnits, service: QuadletService): readonly QuadletProblem[] {
+  const { name, path, text } = service
   const [before, now = ''] = [cluster.get(name), readOptionsOrEmpty(text)].map((options) =>
     unitOptionValue(options, 'ExecStart'),
   )

@@ -41,3 +41,6 @@ const startCommandOf = (options: readonly UnitOption[]): string =>
 
 export const isOneshot = (options: readonly UnitOption[]): boolean =>
   valuesOfKey(options, 'Service', 'Type').at(-1) === 'oneshot'
+
+export const hasFleetKey = ({ options }: FolderUnit, key: string): boolean =>
+  options.some(({ section, name }) => section === 'X-Fleet' && name === key)

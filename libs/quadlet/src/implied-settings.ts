@@ -6,10 +6,7 @@ import {
   fleetSettingKeys,
   portVariable,
 } from '@cluster/unit-file/internal'
-import { type FolderUnit, isOneshot, valuesOfKey } from './folder-unit.ts'
-
-const hasFleetKey = ({ options }: FolderUnit, key: string): boolean =>
-  options.some(({ section, name }) => section === 'X-Fleet' && name === key)
+import { type FolderUnit, hasFleetKey, isOneshot, valuesOfKey } from './folder-unit.ts'
 
 const publishedValues = ({ options }: FolderUnit): readonly string[] =>
   ['X-Container', 'X-Pod', 'X-Kube'].flatMap((section) => valuesOfKey(options, section, 'PublishPort'))

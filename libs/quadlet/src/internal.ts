@@ -14,16 +14,18 @@ export { fileWriterWarnings, renderSeedScript } from './files-unit.ts'
 export {
   createsResource,
   type FolderUnit,
-  isOneshot,
+  hasFleetKey,
   isResourceUnit,
   unitsNamedBy,
 } from './folder-unit.ts'
 export { impliedSettingLines, needsApply } from './implied-settings.ts'
-export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
+export { findLoadOnlyUnits } from './load-only.ts'
+export { isError } from './problem.ts'
 export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
 export { checkGeneratedUnits, createSourceLineFinder, type SourceLineFinder } from './source-lines.ts'
 export {
   directoryOf,
+  dropInsOf,
   fileNameOf,
   findIgnoredUnitFiles,
   findSourceLine,
@@ -31,5 +33,4 @@ export {
   isSkippedName,
   isUnitSourcePath,
   selectUnitSources,
-  systemdDropInsOf,
 } from './unit-sources.ts'

@@ -40,12 +40,6 @@ export function findLoadOnlyUnits(units: readonly FolderUnit[], asked?: string):
   }
 }
 
-/** The message and the remedy for a unit that is only loaded because nothing asks for it. */
-export const describeManualUnit = (name: string): readonly [message: string, remedy: string] => [
-  `${name} is only loaded: it has no [Install] section, and no unit or timer starts it`,
-  `to run it: fleetctl start ${name}`,
-]
-
 const isInstalled = ({ options }: FolderUnit): boolean =>
   ['WantedBy', 'RequiredBy', 'UpheldBy'].some((key) => valuesOfKey(options, 'Install', key).length > 0)
 

@@ -18,13 +18,8 @@ export function warnOfNewerKeys(unit: Quadlet): void {
     if (line === undefined) continue
     const message = `${key}= in [${unit.type.section}] fails on podman 4.3, which Debian 12 has`
     const other = key === 'PublishPort' ? 'write hostPort in the YAML file' : 'remove the line'
-    addWarning(
-      unit,
-      'newer-podman',
-      line,
-      message,
-      `${other}, or choose machines with a newer podman by MachineMetadata=`,
-    )
+    const remedy = `${other}, or choose machines with a newer podman by MachineMetadata=`
+    addWarning(unit, 'newer-podman', line, message, remedy)
   }
 }
 
@@ -50,13 +45,8 @@ export function warnOfRootlessLines(unit: Quadlet): void {
     if (line.key === undefined || /^(?:Description|Documentation)$/.test(line.key)) continue
     for (const [pattern, effect, remedy] of rootlessLines) {
       if (!pattern.test(`${line.key}=${line.value}`)) continue
-      addWarning(
-        unit,
-        'rootless',
-        line,
-        `this line is for rootless podman, but a cluster runs it as root: ${effect}`,
-        remedy,
-      )
+      const message = `this line is for rootless podman, but a cluster runs it as root: ${effect}`
+      addWarning(unit, 'rootless', line, message, remedy)
     }
   }
 }

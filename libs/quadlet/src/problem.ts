@@ -59,3 +59,5 @@ export type QuadletProblem = {
 export function fileError(kind: QuadletErrorKind, path: string, line: number, message: string, remedy: string) {
   return { severity: 'error', kind, path, line, message, remedy } as const
 }
+
+export const isError = ({ severity }: { readonly severity: string }): boolean => severity === 'error'

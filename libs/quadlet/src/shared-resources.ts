@@ -8,7 +8,7 @@ import { type ClusterUnits, ownerOfUnit } from './existing-units.ts'
 import { createdResourceName, createsResource, valuesOfKey } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { quadletTypesByExtension } from './quadlet-types.ts'
-import type { QuadletFile, QuadletService } from './translate.ts'
+import type { QuadletFile, QuadletService, TranslationResult } from './translate.ts'
 import { fileNameOf, findSourceLine } from './unit-sources.ts'
 
 /** The keys that a file of each type needs in order to be translated. */
@@ -54,6 +54,8 @@ export function isCopyOfSharedNetwork({ name, text }: QuadletService, cluster: C
   return isForeign && createdResourceName(options, 'network') !== undefined && command(options) === command(stored)
 }
 
+type Directory = { readonly cluster: ClusterUnits; readonly owner: string; readonly files: readonly QuadletFile[] }
+
 /**
  * Ties each service to the networks that it names by podman's name, and to the units of other directories that it uses.
  *
@@ -62,12 +64,8 @@ export function isCopyOfSharedNetwork({ name, text }: QuadletService, cluster: C
 export function linkSharedResources(
   services: readonly QuadletService[],
   foreign: ReadonlySet<string>,
-  {
-    cluster,
-    owner,
-    files,
-  }: { readonly cluster: ClusterUnits; readonly owner: string; readonly files: readonly QuadletFile[] },
-): { readonly services: readonly QuadletService[]; readonly problems: readonly QuadletProblem[] } {
+  { cluster, owner, files }: Directory,
+): TranslationResult {
   const own = new Map(services.map(({ name, text }) => [name, readOptionsOrEmpty(text)]))
   const networks = new Map(
     [...cluster, ...own].map(([name, options]) => [createdResourceName(options, 'network'), name]),
@@ -90,11 +88,8 @@ export function linkSharedResources(
     const shared = needs.filter((name) => !own.has(name))
     const peers = shared.filter((name) => !readRequirements(name, cluster.get(name) ?? []).global && !followsOwn(name))
     for (const name of shared.filter((each) => createdResourceName(cluster.get(each) ?? [], 'network') === undefined)) {
-      const at = findSourceLine(
-        files,
-        service.path,
-        `${name.replace(/(?:-(?:volume|pod|image|build))?\.service$/, '')}.`,
-      )
+      const base = name.replace(/(?:-(?:volume|pod|image|build))?\.service$/, '')
+      const at = findSourceLine(files, service.path, `${base}.`)
       const message = `this uses ${name} of ${ownerOfUnit(cluster, name)?.concat('/') ?? 'the cluster'}, and runs on its machine`
       const remedy = 'if it is not meant to be shared, add a file with another name to this directory'
       problems.push({ ...at, severity: 'warning', kind: 'shared-resource', message, remedy })

@@ -3,8 +3,8 @@ import { checkStandaloneUnit } from '@cluster/unit-file/internal'
 import type { QuadletUnit } from './cluster-units.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletLine, readSections, type Section } from './sections.ts'
-import { dropInsFor, type QuadletFile } from './translate.ts'
-import { fileNameOf, systemdDropInsOf } from './unit-sources.ts'
+import { type QuadletFile } from './translate.ts'
+import { dropInsOf } from './unit-sources.ts'
 
 /** A line of one of the user's files. `isVerbatim`: the generated unit has the same line. */
 export type SourceLine = {
@@ -31,8 +31,7 @@ const textOf = ({ key, value }: QuadletLine): string => `${key}=${value}`
 
 /** Creates the finder for the unit `name` that is made from the file `path`. A line without a source maps to `Image=`. */
 export function createSourceLineFinder(files: readonly QuadletFile[], name: string, path: string): SourceLineFinder {
-  const dropIns = [...dropInsFor(fileNameOf(path), files), ...systemdDropInsOf(files, name, path)]
-  const own = [...files.filter((file) => file.path === path), ...dropIns]
+  const own = [...files.filter((file) => file.path === path), ...dropInsOf(files, name, path)]
   return (generated, part = '') => {
     const sections: Section[] = []
     for (const file of own) readSections(file.path, file.text, sections)

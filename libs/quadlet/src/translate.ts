@@ -1,9 +1,11 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
+
 import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude/internal'
 import { parseUnitName } from '@cluster/unit-file'
 import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
 import { serviceName } from './names.ts'
 import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
+import { isError } from './problem.ts'
 import {
   addError,
   addProblem,
@@ -91,8 +93,7 @@ export function translateQuadlet(files: readonly QuadletFile[], options: Transla
   }
 }
 
-const isRefused = ({ problems }: Quadlet): boolean =>
-  [...problems.values()].some(({ severity }) => severity === 'error')
+const isRefused = ({ problems }: Quadlet): boolean => [...problems.values()].some(isError)
 
 function readUnit(
   { path, text }: QuadletFile,

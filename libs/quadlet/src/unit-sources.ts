@@ -1,7 +1,7 @@
 /** Decides which files of a directory define units. */
 import { fleetUnitTypes, hasFleetUnitType, selectDropIns } from '@cluster/unit-file/internal'
 import type { QuadletProblem } from './problem.ts'
-import { isQuadletFile, type QuadletFile } from './translate.ts'
+import { dropInsFor, isQuadletFile, type QuadletFile } from './translate.ts'
 
 /** The directory of a relative path, with a trailing slash; empty at the top. */
 export const directoryOf = (path: string): string => path.slice(0, path.lastIndexOf('/') + 1)
@@ -71,6 +71,10 @@ export function systemdDropInsOf(files: readonly QuadletFile[], name: string, pa
   const byPath = new Map(visible.map(({ file, base }) => [file.path.slice(base.length), file]))
   return byPath.size === 0 ? [] : selectDropIns([...byPath.keys()], name).flatMap((each) => byPath.get(each.path) ?? [])
 }
+
+/** podman's and systemd's drop-ins for the unit `name` that is made from the file `path`. */
+export const dropInsOf = (files: readonly QuadletFile[], name: string, path: string): readonly QuadletFile[] =>
+  dropInsFor(fileNameOf(path), files).concat(systemdDropInsOf(files, name, path))
 
 /** The first line that contains `text`, in a unit's file or else in a drop-in. Line 1 of the file if there is none. */
 export function findSourceLine(

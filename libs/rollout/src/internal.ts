@@ -7,6 +7,7 @@ export { fitsBudget } from './budget.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.ts'
 export { isResolvedByApply } from './build/lint-units.ts'
+export { errorAt, warningAt } from './build/problem.ts'
 export { readUnitSources } from './build/read-units.ts'
 export {
   historyLength,

@@ -2,11 +2,12 @@
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
-import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops/internal'
+import { basename, dirname, join, resolve } from 'node:path'
+import { listFilesToLint } from '@cluster/fleet-ops/internal/quadlet'
 import { encodeText, type LintFile, type LintTargetFacts } from '@cluster/unit-file'
 import { systemSearchPath, unitTypes } from '@cluster/unit-file/internal'
-import { classifyFileError, unitFileBytesMax } from './local-files.ts'
+import { classifyFileError, tooLarge, unitFileBytesMax } from './local-files.ts'
+import { openDirectory } from './source-tree.ts'
 
 /** A path that cannot be linted, with the reason and the remedy. */
 type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
@@ -18,29 +19,25 @@ export type FoundLintFiles = {
   readonly unreadable: readonly UnreadableFile[]
 }
 
-/** Give up on a folder with more unit files than this; it is probably the wrong folder. */
-const filesMax = 100_000
-
-const unitSuffix = new RegExp(`\\.(?:${unitTypes.join('|')})$|${quadletSuffix.source}`)
-const dropInFolder = new RegExp(`(?:^|\\.)(?:${[...unitTypes, ...quadletTypes].join('|')})\\.d$`)
-
-/** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
+/** Reads the given files, and the unit files and drop-ins of the given directories. */
 export async function findLintFiles(paths: readonly string[]): Promise<FoundLintFiles> {
   const files: LintFile[] = []
   const directories: string[] = []
   const unreadable: UnreadableFile[] = []
   for (const path of paths) {
-    try {
-      const isDirectory = (await stat(path)).isDirectory()
-      const found = isDirectory ? await unitsBelow(path) : [path]
-      if (isDirectory && !dropInFolder.test(basename(path))) directories.push(join(path, '_').slice(0, -1))
-      if (found.length === 0) {
-        const remedy = `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
-        unreadable.push({ path, why: 'there is no unit file in this folder or below it', remedy })
-      }
-      for (const file of found) files.push(await readUnit(file))
-    } catch (error) {
-      unreadable.push(unreadableOf(path, error))
+    const directory = openDirectory(resolve(path))
+    const listed = directory && listFilesToLint(directory)
+    if (listed?.isDropInDirectory === false) directories.push(join(path, '_').slice(0, -1))
+    if (listed?.paths.length === 0) {
+      const remedy = `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
+      unreadable.push({ path, why: 'there is no unit file in this folder or below it', remedy })
+    }
+    for (const { message: why, remedy, ...at } of listed?.unusable ?? [])
+      unreadable.push({ path: join(path, at.path), why, remedy })
+    for (const file of listed?.paths.map((each) => join(path, each)) ?? [path]) {
+      const read = await readUnit(file)
+      if ('text' in read) files.push(read)
+      else unreadable.push(read)
     }
   }
   return { files, directories, unreadable }
@@ -78,46 +75,15 @@ export async function writeLintFile({ path, text }: LintFile): Promise<void> {
   }
 }
 
-class TooLarge extends Error {}
-
-/** Lists units and drop-ins recursively, skipping hidden folders. */
-async function unitsBelow(folder: string): Promise<readonly string[]> {
-  const found: string[] = []
-  const open = [folder]
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    const isDropInFolder = dropInFolder.test(basename(next))
-    for (const entry of await readdir(next, { withFileTypes: true })) {
-      const path = join(next, entry.name)
-      if (entry.isDirectory()) {
-        if (!entry.name.startsWith('.') && entry.name !== 'node_modules') open.push(path)
-      } else if (isDropInFolder || unitSuffix.test(entry.name)) {
-        // Skip masked units and the symlinks that `systemctl enable` creates.
-        if (entry.isFile() || (entry.isSymbolicLink() && isFileAt(path))) found.push(path)
-      }
-      if (found.length > filesMax) throw new TooLarge(`it has more than ${filesMax} unit files`)
-    }
+async function readUnit(path: string): Promise<LintFile | UnreadableFile> {
+  try {
+    const { size, mode } = await stat(path)
+    if (size > unitFileBytesMax) return { path, ...tooLarge(size) }
+    return { path, text: await readFile(path), mode: mode & 0o7777 }
+  } catch (error) {
+    const missing = { why: 'there is no such file', remedy: 'check the name, or the folder you are in' }
+    return { path, ...missing, ...classifyFileError(error) }
   }
-  return found.sort()
-}
-
-function isFileAt(path: string): boolean {
-  const isLinkOfEnable = /\.(?:wants|requires)$/.test(dirname(path))
-  return !isLinkOfEnable && statSync(path, { throwIfNoEntry: false })?.isFile() === true
-}
-
-async function readUnit(path: string): Promise<LintFile> {
-  const { size, mode } = await stat(path)
-  if (size > unitFileBytesMax) throw new TooLarge(`it has ${size} bytes, and a unit has at most ${unitFileBytesMax}`)
-  return { path, text: await readFile(path), mode: mode & 0o7777 }
-}
-
-function unreadableOf(path: string, error: unknown): UnreadableFile {
-  if (error instanceof TooLarge)
-    return { path, why: error.message, remedy: 'check that it is the right file or folder' }
-  const found = classifyFileError(error)
-  return found.kind === 'unreadable'
-    ? { path, why: found.why, remedy: found.remedy }
-    : { path, why: 'there is no such file', remedy: 'check the name, or the folder you are in' }
 }
 
 async function namesIn(folders: readonly string[]): Promise<ReadonlySet<string>> {

@@ -91,7 +91,7 @@ export function classifyFileError(error: unknown): Exclude<FileReadResult, { rea
 
 const unreadable = (why: string, remedy: string) => ({ kind: 'unreadable', why, remedy }) as const
 
-const tooLarge = (bytes: number) =>
+export const tooLarge = (bytes: number) =>
   unreadable(
     `it has ${bytes} bytes, and a unit has at most ${unitFileBytesMax}`,
     'check that it is the right file; keep data out of unit files',

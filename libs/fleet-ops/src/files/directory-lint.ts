@@ -14,7 +14,9 @@ import {
   createSourceLineFinder,
   directoryOf,
   fileNameOf,
+  findIgnoredUnitFiles,
   isDropInPath,
+  isError,
   needsApply,
   type SourceLineFinder,
 } from '@cluster/quadlet/internal'
@@ -23,7 +25,7 @@ import { isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
 import { type LintFile, type LintFinding, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { readApplication } from './read-application.ts'
-import type { UnitFileReader } from './read-unit-files.ts'
+import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
 
 type DirectoryLintInput = {
@@ -64,6 +66,17 @@ const ownerOf = (path: string): string => (isDropInPath(path) ? directoryOf(path
 const isBelow = (path: string, folder: string): boolean =>
   path.startsWith(folder) && !/^(?:\.\.)?\//.test(path.slice(folder.length))
 
+/** The files that `apply` takes from a directory, and the unit files and drop-ins that it leaves out for their suffix. */
+export function listFilesToLint({ name, tree }: LocalDirectory) {
+  const { sources, unusable, paths } = readUnitSources(tree, undefined)
+  const isForDropIns = (directory: string): boolean =>
+    isDropInPath(`${directory}a.conf`) || /[./](?:target|slice|swap|scope)\.d\/$/.test(directory)
+  const taken = new Set([...sources, ...findIgnoredUnitFiles(paths)].map(({ path }) => path))
+  const isLinted = (path: string): boolean => taken.has(path) || isForDropIns(`/${name}/${directoryOf(path)}`)
+  const files = paths.filter((path) => tree.get(path)?.kind === 'file' && isLinted(path))
+  return { paths: files.sort(), unusable, isDropInDirectory: isForDropIns(`/${name}/`) }
+}
+
 export async function readDirectoriesForLint(input: DirectoryLintInput): Promise<DirectoryLint> {
   const asked = input.asked.map(({ path, text }) => ({
     path,
@@ -98,7 +111,9 @@ export async function readDirectoriesForLint(input: DirectoryLintInput): Promise
       const keyOf = ({ path, range, message }: LintFinding): string =>
         `${path}:${range.start.line}:${range.start.column}:${message}`
       const said = new Set(moved.map(({ path, message }) => `${path}:${message}`))
-      const fresh = added.filter(({ path, message }) => !said.has(`${path}:${message}`))
+      const lineOf = ({ path, range }: LintFinding): string => `${path}:${range.start.line}`
+      const refused = new Set(moved.filter(isError).map(lineOf))
+      const fresh = added.filter((each) => !said.has(`${each.path}:${each.message}`) && !refused.has(lineOf(each)))
       const order = new Map(asked.map(({ path }, index) => [path, index]))
       // A drop-in for a whole type is part of several units.
       return [...new Map([...moved, ...fresh].map((each) => [keyOf(each), each])).values()].sort(
@@ -113,8 +128,8 @@ export async function readDirectoriesForLint(input: DirectoryLintInput): Promise
 const resolvedByStart: ReadonlySet<string> = new Set(['UF070', 'UF119', 'UF131'])
 
 /**
- * A directory with Quadlet files, or with a key that only `apply` accepts, is an application. A directory without unit files
- * of its own may be a collection, so its subdirectories are tried.
+ * A directory is an application, and so is a file with a key that only `apply` accepts. A directory without unit files of
+ * its own may be a collection, so its subdirectories are tried.
  */
 async function findScopes(asked: readonly QuadletFile[], input: DirectoryLintInput): Promise<readonly Scope[]> {
   const { directories, files } = input
@@ -122,7 +137,7 @@ async function findScopes(asked: readonly QuadletFile[], input: DirectoryLintInp
     text.includes('[X-Fleet]') && needsApply({ options: readOptionsOrEmpty(text) })
   const checkApplication = async (folder: string, only = ''): Promise<readonly SourceProblem[]> => {
     const cluster = await findForeignUnits(folder, asked, files)
-    const read = await readApplication(files, folder + only || './', { name: 'app', cluster })
+    const read = await readApplication(files, folder + only || './', { name: 'app', cluster, skipsLint: true })
     return read.ok ? read.value.warnings : read.error
   }
   const scopes: Scope[] = []
@@ -132,7 +147,7 @@ async function findScopes(asked: readonly QuadletFile[], input: DirectoryLintInp
     const inside = asked.filter(({ path }) => isBelow(path, folder))
     const isOwn = ({ path }: QuadletFile): boolean => directoryOf(ownerOf(path)) === folder
     const own = inside.filter(isOwn)
-    const isApplication = inside.some(isForApply) || own.some(({ path }) => isQuadletSource(path))
+    const isApplication = own.length > 0 || inside.some(isForApply)
     const applyProblems = isApplication ? await checkApplication(folder) : undefined
     const below = inside
       .filter((file) => !isOwn(file))
@@ -197,8 +212,6 @@ async function findForeignUnits(
   const { services } = translateQuadlet(foreign.map((path) => ({ path, text: '' })))
   return new Map(services.map(({ name, text }) => [name, readOptionsOrEmpty(text)]))
 }
-
-const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
 
 function moveToSource(
   finding: LintFinding,

@@ -1,4 +1,2 @@
 /** The extensions of podman's Quadlet files. Declared here so that recognising one does not load the translator. */
-export const quadletTypes = ['container', 'pod', 'volume', 'network', 'image', 'build', 'kube', 'artifact']
-
-export const quadletSuffix = new RegExp(`\\.(?:${quadletTypes.join('|')})$`)
+export const quadletSuffix = /\.(?:container|pod|volume|network|image|build|kube|artifact)$/

@@ -10,7 +10,7 @@ import {
 } from '@cluster/quadlet'
 import { createSourceLineFinder, directoryOf, fileNameOf } from '@cluster/quadlet/internal'
 import type { SourceProblem } from '@cluster/rollout'
-import { readUnitSources } from '@cluster/rollout/internal'
+import { errorAt, readUnitSources, warningAt } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
@@ -111,10 +111,7 @@ async function expandFile(
   if (unusable.length > 0) return { names: [], problems: unusable }
   if (!sources.some(({ path }) => path === only)) {
     const remedy = 'check the name, or the folder you are in'
-    return {
-      names: [],
-      problems: [{ severity: 'error', path: only, line: 1, message: 'there is no such file', remedy }],
-    }
+    return { names: [], problems: [errorAt({ path: only, line: 1 }, 'there is no such file', remedy)] }
   }
   const name = only.replace(/@?\.[a-z]+$/, '').replaceAll(/[^\w.-]+/g, '-')
   const draft = translateQuadletSet({ name, files: sources, only, cluster })
@@ -123,7 +120,7 @@ async function expandFile(
   if ((use === 'submit' || use === 'start') && own !== undefined && owner !== undefined) {
     const message = `${own.name} belongs to the application ${owner}/, so this file is not sent`
     const remedy = 'to deploy a change: fleetctl apply DIRECTORY; for another unit, rename the file'
-    return { names: [nameOf(own)], problems: [{ severity: 'warning', path: only, line: 1, message, remedy }] }
+    return { names: [nameOf(own)], problems: [warningAt({ path: only, line: 1 }, message, remedy)] }
   }
   // Commands such as `stop` need only unit names, so the files that the units refer to are not read.
   const { units, problems } = isSubmitting(use)

@@ -23,7 +23,7 @@ type LocalApplication = BuiltRevision & {
 export async function readApplication(
   files: UnitFileReader,
   path: string,
-  source: Pick<RevisionSource, 'cluster' | 'outdatedMachine'> & { readonly name?: string | undefined } = {},
+  source: Omit<RevisionSource, 'name' | 'files' | 'only'> & { readonly name?: string | undefined } = {},
 ): Promise<Result<LocalApplication, readonly SourceProblem[]>> {
   const whole = path === '' ? undefined : await files.openDirectory(path)
   const only = whole === undefined ? fileNameOf(path) : undefined

@@ -136,14 +136,12 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
   return { notices: input.verb === 'submit' ? notices : [...notices, ...dataNotices(steps)], outcome: ok(steps) }
 }
 
+const unitAfter = (step: SubmissionStep): FleetUnit =>
+  step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }
+
 /** Warns of the units that would move away from their data. `MachineID=` on a unit or `Sticky=yes` on a companion prevents that. */
 function dataNotices(steps: readonly SubmissionStep[]): readonly SubmissionNotice[] {
-  const named = steps.map(
-    (step): FleetUnit => ({
-      ...(step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }),
-      targetState: 'launched',
-    }),
-  )
+  const named = steps.map((step): FleetUnit => ({ ...unitAfter(step), targetState: 'launched' }))
   if (!named.some(({ options }) => findLocalData(options).length > 0)) return []
   const units = new Map(toSchedulerUnits(named).map((unit) => [unit.name, unit]))
   const groupOf = indexCompanions(units)
@@ -177,7 +175,7 @@ function choosePath(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, 
 /** Finds a cycle among the named units that includes a unit being sent (docs/rules/fleet.md trap 40). */
 function newCycle(steps: readonly SubmissionStep[]): SubmissionError | undefined {
   const sent = new Set(steps.flatMap((step) => (step.kind === 'keep' ? [] : [step.unit])))
-  const units = steps.map((step) => (step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }))
+  const units = steps.map(unitAfter)
   const cycles = findMachineOfCycles(
     units.map(({ name, options }) => ({ name, requirements: readRequirements(name, options) })),
   )

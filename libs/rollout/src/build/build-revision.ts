@@ -5,9 +5,10 @@ import { groupBy } from '@cluster/prelude/internal'
 import type { ClusterUnits } from '@cluster/quadlet'
 import {
   applicationKey,
-  describeManualUnit,
   findLoadOnlyUnits,
   findSourceLine,
+  hasFleetKey,
+  isError,
   isResourceUnit,
   placeOf,
 } from '@cluster/quadlet/internal'
@@ -17,7 +18,7 @@ import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
-import { type Draft, hasFleetKey, isFleetKey, isInstantiated, withLines } from './draft.ts'
+import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
 import { encodeRevision, sortedBy } from './encoding.ts'
 import { attachFiles, createBlobCollector } from './file-sets.ts'
 import { type PlacedDraft, placeDrafts } from './placement.ts'
@@ -43,6 +44,8 @@ export type RevisionSource = {
    * restart its units for the new lines, and could take over none.
    */
   readonly outdatedMachine?: string | undefined
+  /** Leaves out the findings of lint, for a caller that lints the units with its own options. */
+  readonly skipsLint?: boolean | undefined
 }
 
 /** The result of `buildRevision`: a revision, and the content that must be uploaded with it. */
@@ -64,7 +67,7 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const { name, files: tree, only, cluster = new Map() } = source
   const nameProblems = checkName(name)
   const usableName = nameProblems.length === 0 ? name : 'app'
-  const read = readUnits({ name: usableName, files: tree, only, cluster })
+  const read = readUnits({ name: usableName, files: tree, only, cluster, skipsLint: source.skipsLint })
   const problems = [...nameProblems, ...read.problems]
   const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
   const collector = createBlobCollector(problems)
@@ -100,12 +103,10 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   return sorted.some(isError) ? err(sorted) : ok({ revision, blobs: collector.blobs, warnings: sorted })
 }
 
-const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
-
 function withNeeds(drafts: readonly PlacedDraft[], outdatedMachine: string | undefined, problems: SourceProblem[]) {
   return drafts.map((draft): PlacedDraft => {
-    const { options } = withNeedDefaults(draft)
-    if (outdatedMachine === undefined || options.length === draft.options.length) return { ...draft, options }
+    const sized = withNeedDefaults(draft)
+    if (outdatedMachine === undefined || sized.options.length === draft.options.length) return sized
     const message = `placement ignores its limits, because the fleetd of ${outdatedMachine} publishes no capacity`
     problems.push(warningAt({ path: draft.path, line: 1 }, message, 'upgrade that machine, and apply again'))
     return draft
@@ -154,18 +155,15 @@ function withWeakResourceDependencies(drafts: readonly PlacedDraft[]): readonly 
       .filter(({ path }) => path.endsWith('.build'))
       .map(({ options }) => `X-Build=${hashOptions(options.filter(({ section }) => section === 'Service'))}`)
     const options = draft.options.map((option) => (resourceOf(option) ? { ...option, name: 'Wants' } : option))
-    const first = options.findIndex(({ section }) => section === 'Service')
-    return { ...draft, ...withLines({ ...draft, options: options.toSpliced(first, 0, ...checks) }, 'Unit', builds) }
+    return withLines(withFirstCommands({ ...draft, options }, checks), 'Unit', builds)
   })
 }
 
 /** The command that fails if a unit has not created its volume: podman would create a missing one without its options. */
-function volumeCheckOf({ options }: Draft): readonly UnitOption[] {
+function volumeCheckOf({ options }: Draft): readonly string[] {
   const start = options.findLast(({ name }) => name === 'ExecStart')?.value ?? ''
   const [, podman, volume] = /^-?(.*?) volume create (?:.* )?(\S+)$/.exec(start) ?? []
-  return volume === undefined
-    ? []
-    : [{ section: 'Service', name: 'ExecStartPre', value: `${podman} volume exists ${volume}` }]
+  return volume === undefined ? [] : [`${podman} volume exists ${volume}`]
 }
 
 type Instances = { readonly replicas: number | undefined; readonly named: readonly string[] }
@@ -176,12 +174,12 @@ function toGroups(
   problems: SourceProblem[],
 ): readonly RevisionGroup[] {
   const loadOnly = findLoadOnlyUnits(drafts, drafts.find(({ path }) => path === only)?.name)
-  const instances = groupBy(
+  const byGroup = groupBy(
     sortedBy(drafts, ({ name }) => name),
     ({ name }) => groupOf(name),
   )
   const ownInstancesOf = (group: string): Instances => {
-    const all = instances.get(group) ?? []
+    const all = byGroup.get(group) ?? []
     const template = all.find(({ name }) => name === group)
     return {
       replicas: template && readFleetSettings(group, template.options).replicas,
@@ -189,7 +187,7 @@ function toGroups(
     }
   }
   const hasAny = ({ replicas, named }: Instances): boolean => replicas !== undefined || named.length > 0
-  return sortedBy(instances, ([name]) => name).flatMap(([name, all]) => {
+  return sortedBy(byGroup, ([name]) => name).flatMap(([name, all]) => {
     const main = all.find((draft) => draft.name === name) ?? all[0]
     if (main === undefined) return []
     // A template without instances of its own, such as a sidekick or the service of a timer, gets those of its peer.
@@ -206,18 +204,12 @@ function toGroups(
     const at = { path: main.path, line: 1 }
     if (isInstantiated(name) && !hasAny({ replicas, named }) && !isResourceUnit(main))
       problems.push(warningAt(at, `${name} has no instances, so it does not run`, 'add Replicas=1 to [X-Fleet]'))
-    else if (reason === 'manual') problems.push(warningAt(at, ...describeManualUnit(name)))
+    else if (reason === 'manual') {
+      const message = `${name} is only loaded: it has no [Install] section, and no unit or timer starts it`
+      problems.push(warningAt(at, message, `to run it: fleetctl start ${name}`))
+    }
     const targetState = reason === undefined ? 'launched' : 'loaded'
-    return [
-      {
-        name,
-        text,
-        targetState,
-        replicas,
-        instances: instances.length > 0 ? instances : undefined,
-        source: main.path,
-      } as const,
-    ]
+    return { name, text, targetState, replicas, instances: named.length > 0 ? instances : undefined, source: main.path }
   })
 }
 

@@ -1,7 +1,8 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
+import { hasFleetKey } from '@cluster/quadlet/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { findImpliedNeeds, readAtMostOne, readRequirements } from '@cluster/unit-file/internal'
-import { type Draft, hasFleetKey, withLines } from './draft.ts'
+import { type Draft, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
 /** Adds the settings for updates and recovery that the unit does not have itself. */
@@ -27,13 +28,10 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
 }
 
 /** Adds the `Memory=` and `CPU=` that the unit's limits imply, unless it has them. Neither restarts a process. */
-export const withNeedDefaults = (draft: Draft): Draft => withMissingKeys(draft, findImpliedNeeds(draft.options))
+export const withNeedDefaults = (draft: PlacedDraft) => withMissingKeys(draft, findImpliedNeeds(draft.options))
 
-function withMissingKeys(draft: Draft, defaults: Readonly<Record<string, string | undefined>>): Draft {
+function withMissingKeys(draft: PlacedDraft, defaults: Readonly<Record<string, string | undefined>>): PlacedDraft {
   const missing = Object.entries(defaults).filter(([key, value]) => value !== undefined && !hasFleetKey(draft, key))
-  return withLines(
-    draft,
-    'X-Fleet',
-    missing.map(([key, value]) => `${key}=${value}`),
-  )
+  const lines = missing.map(([key, value]) => `${key}=${value}`)
+  return withLines(draft, 'X-Fleet', lines)
 }

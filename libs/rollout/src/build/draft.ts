@@ -10,21 +10,22 @@ export type Draft = FolderUnit & {
 }
 
 /** Appends `Key=value` lines to a section. */
-export const withLines = (draft: Draft, section: string, lines: readonly string[]): Draft => ({
-  ...draft,
-  options: [
-    ...draft.options,
-    ...lines.map((line) => {
-      const equals = line.indexOf('=')
-      return { section, name: line.slice(0, equals), value: line.slice(equals + 1) }
-    }),
-  ],
-})
+export function withLines<Unit extends Draft>(draft: Unit, section: string, lines: readonly string[]): Unit {
+  const added = lines.map((line) => {
+    const equals = line.indexOf('=')
+    return { section, name: line.slice(0, equals), value: line.slice(equals + 1) }
+  })
+  return { ...draft, options: [...draft.options, ...added] }
+}
+
+/** Adds `ExecStartPre=` commands that run before the unit's own. */
+export function withFirstCommands<Unit extends Draft>(draft: Unit, commands: readonly string[]): Unit {
+  const first = draft.options.findIndex(({ section }) => section === 'Service')
+  const added = commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value }))
+  return { ...draft, options: draft.options.toSpliced(first, 0, ...added) }
+}
 
 export const isFleetKey = ({ section, name }: UnitOption, key: string): boolean => section === 'X-Fleet' && name === key
-
-export const hasFleetKey = ({ options }: FolderUnit, key: string): boolean =>
-  options.some((option) => isFleetKey(option, key))
 
 /** Whether a name is that of a template or of an instance. */
 export const isInstantiated = (name: string): boolean => name.includes('@')

@@ -1,11 +1,12 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
+
 import { err } from '@cluster/prelude'
 import { isQuadletFile, type LocalFile } from '@cluster/quadlet'
 import { holdsPrivateKey, localPathsOf, renderSeedScript, shippedOwner } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { filesPlaceholder, findLocalData } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
-import { type Draft, withLines } from './draft.ts'
+import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet, sha256Hex } from './encoding.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
 import { type FileContent, type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
@@ -41,8 +42,6 @@ export function createBlobCollector(problems: SourceProblem[]) {
   }
   return { blobs, sources, refused, add, addSource }
 }
-
-type BlobCollector = ReturnType<typeof createBlobCollector>
 
 const largeFilesRemedy = 'put large files into an image or a package'
 
@@ -80,7 +79,7 @@ type FileContext = {
   readonly tree: SourceTree
   /** The directory on the machines at which the relative paths of Quadlet files start. It holds what is writable. */
   readonly place: string
-  readonly collector: BlobCollector
+  readonly collector: ReturnType<typeof createBlobCollector>
   readonly lineOf: LineFinder
   readonly problems: SourceProblem[]
 }
@@ -139,12 +138,8 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: F
     return `${path === undefined || isData(path) ? place : directory}${tail}`
   })
   const options = readOptionsOrEmpty([head, ...moved].join('').replaceAll(pendingFileSetDirectory, directory))
-  if (seeds.length > 0) {
-    const seed = { section: 'Service', name: 'ExecStartPre', value: `/bin/sh -e ${directory}/${seedScriptPath}` }
-    const first = options.findIndex(({ section }) => section === 'Service')
-    return withLines({ ...draft, options: options.toSpliced(first, 0, seed) }, 'X-Fleet', [`FileSet=${fileSet}`])
-  }
-  return withLines({ ...draft, options }, 'X-Fleet', [`FileSet=${fileSet}`])
+  const seeding = seeds.length === 0 ? [] : [`/bin/sh -e ${directory}/${seedScriptPath}`]
+  return withLines(withFirstCommands({ ...draft, options }, seeding), 'X-Fleet', [`FileSet=${fileSet}`])
 }
 
 const isUnshipped = (name: string, parent: string): boolean => name === '.git' || (parent === '' && name[0] === '.')

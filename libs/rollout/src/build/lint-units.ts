@@ -1,10 +1,10 @@
 /** Lints the units of an application, and reports each finding at the line of the user's own file. */
 import { isQuadletFile, type QuadletFile } from '@cluster/quadlet'
-import { fileNameOf } from '@cluster/quadlet/internal'
+import { fileNameOf, findSourceLine } from '@cluster/quadlet/internal'
 import { type LintFinding, lintUnits, renderOptions } from '@cluster/unit-file'
 import { groupOf } from '../steps.ts'
 import type { Draft } from './draft.ts'
-import type { LineFinder, SourceProblem } from './problem.ts'
+import type { SourceProblem } from './problem.ts'
 
 /** The warnings about what `apply` does by itself: it ties units to those they need, and makes data sticky. */
 const resolvedByApply: ReadonlySet<string> = new Set(['UF113', 'UF118', 'UF119', 'UF131'])
@@ -13,7 +13,7 @@ const resolvedByApply: ReadonlySet<string> = new Set(['UF113', 'UF118', 'UF119',
 export function lintDrafts(
   drafts: readonly Draft[],
   sources: readonly QuadletFile[],
-  { lineOf, exists }: { readonly lineOf: LineFinder; readonly exists: (unit: string) => boolean },
+  exists: (unit: string) => boolean,
 ): readonly SourceProblem[] {
   const textOf = (name: string) => sources.find(({ path }) => fileNameOf(path) === name)?.text
   // A link to a template would repeat the template's findings.
@@ -43,7 +43,7 @@ export function lintDrafts(
       const from = generated.get(path)
       if (from === undefined) return [{ ...problem, path, line: range.start.line }]
       const line = from.text.split('\n')[range.start.line - 1] ?? ''
-      return [{ ...problem, ...lineOf(from.draft, line.slice(0, line.indexOf('=') + 1)) }]
+      return [{ ...problem, ...findSourceLine(sources, from.draft.path, line.slice(0, line.indexOf('=') + 1)) }]
     })
 }
 

@@ -10,6 +10,7 @@ import {
   checkColocation,
   colocationLines,
   findStickyUnits,
+  hasFleetKey,
   isResourceUnit,
   stickyLines,
   unitsNamedBy,
@@ -24,7 +25,7 @@ import {
   triggeredUnitName,
 } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
-import { type Draft, hasFleetKey, isInstantiated, withLines } from './draft.ts'
+import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
 
 /** A draft with its placement and `Sticky=` lines. */
@@ -72,12 +73,8 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
       if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
       const keepsData = findStickyUnits([draft]).size > 0
       const own = stickyLines([draft], draft.name).get(draft.name) ?? []
-      return {
-        ...withLines(draft, 'X-Fleet', [...lines, ...own]),
-        ...facts,
-        keepsData,
-        isAnchored: keepsData || facts.isAnchored,
-      }
+      const isAnchored = keepsData || facts.isAnchored
+      return { ...withLines(draft, 'X-Fleet', [...lines, ...own]), ...facts, keepsData, isAnchored }
     }),
   )
 }
@@ -137,14 +134,9 @@ function inlineInstanceResources(drafts: readonly Draft[]): readonly Draft[] {
       const isOwn = (unit: string): boolean => own.some(({ name }) => name === unit)
       const commands = own
         .flatMap(({ options }) => options.filter(({ name }) => /^ExecStart(?:Post)?$/.test(name)))
-        .map((option) => ({ ...option, name: 'ExecStartPre' }))
+        .map(({ value }) => value)
       const options = draft.options.filter(({ section, value }) => section !== 'Unit' || !isOwn(value))
-      const first = options.findIndex(({ section }) => section === 'Service')
-      return {
-        ...draft,
-        options: options.toSpliced(first, 0, ...commands),
-        needs: draft.needs.filter((name) => !isOwn(name)),
-      }
+      return withFirstCommands({ ...draft, options, needs: draft.needs.filter((name) => !isOwn(name)) }, commands)
     })
 }
 

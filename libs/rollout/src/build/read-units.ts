@@ -1,12 +1,12 @@
 /** Finds the unit files of a directory, checks them, and translates them into drafts. */
 import { ok } from '@cluster/prelude'
-import { type ClusterUnits, isQuadletFile, type QuadletFile, translateQuadletSet } from '@cluster/quadlet'
+import { type ClusterUnits, type QuadletFile, translateQuadletSet } from '@cluster/quadlet'
 import {
   checkRecreation,
   directoryOf,
+  dropInsOf,
   fileNameOf,
   findIgnoredUnitFiles,
-  findSourceLine,
   impliedSettingLines,
   isDropInPath,
   isSkippedName,
@@ -14,7 +14,6 @@ import {
   kubeVolumeLines,
   placeOf,
   selectUnitSources,
-  systemdDropInsOf,
 } from '@cluster/quadlet/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeBytes, filesPlaceholder, parseFleetName, triggeredUnitName } from '@cluster/unit-file/internal'
@@ -31,6 +30,7 @@ export type UnitSource = {
   readonly files: SourceTree
   readonly only?: string | undefined
   readonly cluster: ClusterUnits
+  readonly skipsLint: boolean | undefined
 }
 
 export type ReadUnits = {
@@ -64,7 +64,7 @@ export function readUnitSources(tree: SourceTree, only: string | undefined) {
   return { sources, unusable, paths: found.flatMap(({ path, entry }) => (entry.kind === 'masked' ? [] : path)) }
 }
 
-export function readUnits({ name, files: tree, only, cluster }: UnitSource): ReadUnits {
+export function readUnits({ name, files: tree, only, cluster, skipsLint }: UnitSource): ReadUnits {
   const { sources: all, unusable, paths } = readUnitSources(tree, only)
   const instances = impliedInstances(all)
   const files = [...all, ...instances].map(({ path, text }) => ({
@@ -92,7 +92,9 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     }))
     .map((draft) => withLines(draft, 'X-Fleet', impliedSettingLines(draft)))
     .map((draft) => withLines(draft, 'Service', kubeVolumeLines(draft.options, placeOf({ name }), read)))
-  const used = new Set(drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path)]))
+  const used = new Set(
+    drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path).map((file) => file.path)]),
+  )
   const sources = all.filter(({ path }) => only === undefined || used.has(path))
   const known = new Set(
     paths.filter(isUnitSourcePath).map((path) => fileNameOf(path).replace(/\.(?:container|kube)$/, '.service')),
@@ -103,10 +105,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
       .flatMap(({ problems }) => problems)
       .map((problem) => ({ ...problem, path: templatePathOf(problem.path) })),
     ...services.flatMap((service) => checkRecreation(cluster, service)),
-    ...lintDrafts(drafts, sources, {
-      lineOf: ({ path }, text) => findSourceLine(sources, path, text),
-      exists: (unit) => known.has(unit) || cluster.has(unit),
-    }),
+    ...(skipsLint ? [] : lintDrafts(drafts, sources, (unit) => known.has(unit) || cluster.has(unit))),
   ].map(({ path, line, severity, message, remedy }) => ({
     path,
     line,
@@ -116,17 +115,6 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
   }))
   return { drafts, sources, problems, unusable }
 }
-
-/** The drop-ins that may apply to a unit: systemd's, and for a Quadlet file all of its type. */
-const dropInsOf = (files: readonly QuadletFile[], name: string, path: string): readonly string[] =>
-  [
-    ...systemdDropInsOf(files, name, path),
-    ...files.filter(
-      (file) =>
-        isQuadletFile(path) &&
-        [fileNameOf(path), path.replace(/.*\./, '')].includes(file.path.split('/').at(-2)?.slice(0, -2) ?? ''),
-    ),
-  ].map((file) => file.path)
 
 /** A timer, socket or path cannot run without its service. */
 function withTriggeredFile(only: string, files: readonly QuadletFile[]): readonly string[] {
