@@ -198,14 +198,15 @@ it.each(['app/', 'app/web.container'])(
   },
 )
 
-it('start of a directory cites the Quadlet file of a container that fails', async () => {
+it('start of a directory cites the Quadlet file of a container that fails, and can be repeated', async () => {
   const world = await worldWith({ 'app/web.container': box('Volume=/srv/absent:/data') })
-  await fleetctlIn(world, ['start', '--no-block', 'app/'])
-  await advance(world, 3000)
-  for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
+  const starting = fleetctlIn(world, ['start', 'app/'])
+  while (world.cluster.runsOn('web.service').length === 0) await world.cluster.clock.sleep(1000)
+  for (const { systemd } of world.cluster.runsOn('web.service').map(world.cluster.machine)) {
     systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
     systemd.crash('web.service', { kind: 'exited', status: 125 })
   }
-  const { stderr } = await fleetctlIn(world, ['start', '--replace', '--yes', 'app/'])
-  expect(stderr).toContain('app/web.container:3: Volume=/srv/absent:/data')
+  expect((await starting).stderr).toContain('app/web.container:3: Volume=/srv/absent:/data')
+  await fleetctlIn(world, ['start', '--yes', 'app/'])
+  expect(await world.cluster.client.getApplication('app')).toMatchObject({ state: 'done' })
 })

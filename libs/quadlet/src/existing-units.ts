@@ -1,7 +1,7 @@
 /** Compares new Quadlet services with the units that the cluster already has. */
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import { createsResource, valuesOfKey } from './folder-unit.ts'
-import { type QuadletProblem } from './problem.ts'
+import type { QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'
 
 /** The options of the units of a cluster, by name. */

@@ -3,7 +3,7 @@ import { checkStandaloneUnit } from '@cluster/unit-file/internal'
 import type { QuadletUnit } from './cluster-units.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletLine, readSections, type Section } from './sections.ts'
-import { type QuadletFile } from './translate.ts'
+import type { QuadletFile } from './translate.ts'
 import { dropInsOf } from './unit-sources.ts'
 
 /** A line of one of the user's files. `isVerbatim`: the generated unit has the same line. */

@@ -38,5 +38,7 @@ const isSingleQuadlet = ({ name, options }: NamedOptions): boolean =>
 /** Leaves out the places that depend on the unit's name, and files of the machine such as /etc/localtime. */
 function dataOf({ name, options }: NamedOptions): readonly string[] {
   if (readFleetSettings(name, options).sticky !== true) return []
-  return findLocalData(options).flatMap(({ text }) => (/%[nNpP]|^\/etc\//.test(text) ? [] : text))
+  return findLocalData(options).flatMap(({ option, source = option.value }) =>
+    /%[nNpP]|^\/etc\//.test(source) ? [] : source,
+  )
 }

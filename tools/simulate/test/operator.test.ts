@@ -166,3 +166,12 @@ it('a restart that overtakes a stop leaves the unit running', async () => {
   `)
   expect(succeeded).toEqual(['apply', 'stop', 'restart', 'status'])
 })
+
+it('a renamed container stays with its volume', () =>
+  expectNoFailure(`
+    write notes/app@.container
+    write notes/pg.container Volume=notes:/data
+    fleetctl apply --yes notes/
+    mv notes/pg.container notes/pg2.container
+    fleetctl apply --yes --prune notes/
+  `))

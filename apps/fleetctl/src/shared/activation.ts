@@ -13,14 +13,21 @@ import { createStartEventPrinter } from '../print/start-events.ts'
 import { previewSubmission, submitAndPrint } from '../print/submit-events.ts'
 import { confirmUnits } from './confirm-units.ts'
 
-const applyDefaults = { name: '', prune: false, restart: false, retry: false }
+const applyDefaults = { name: '', prune: false, restart: false, retry: true }
+
+/** A first deployment that has halted does not count, because it may not have created all units. */
+async function isDeployed(context: FleetContext, path: string): Promise<boolean> {
+  const { exists, name } = await resolveName(context, path)
+  const status = exists ? await context.fleet.getApplication(name, context.signal) : undefined
+  return typeof status === 'object' && (status.state !== 'halted' || status.good !== undefined)
+}
 
 /** As with a unit file, a directory is sent only if the cluster does not have its application, or with `--replace`. */
 async function findDirectoriesToApply(context: FleetContext, args: readonly string[], isReplacing: boolean) {
   const directories: string[] = []
   for (const path of args.filter((arg) => parseName(arg).kind === 'application')) {
     if ((await context.files.openDirectory(path)) === undefined) continue
-    if (isReplacing || !(await resolveName(context, path)).exists) directories.push(path)
+    if (isReplacing || !(await isDeployed(context, path))) directories.push(path)
     else printStderr(context, `${path} starts as it is deployed; to deploy a change: fleetctl apply ${path}`)
   }
   // A network must be in the cluster before another directory can join it.

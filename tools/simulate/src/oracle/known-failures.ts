@@ -4,7 +4,7 @@
  * its row. A test refuses new rows.
  */
 export const knownFailures: Readonly<Record<string, string>> = {
-  'data/renamed-unit': 'a home belongs to the name of a unit, so a renamed unit starts without its data',
+  'data/renamed-unit': 'a home belongs to the name of a unit, so a renamed plain unit starts without its data',
   'data/two-units-one-directory': 'nothing compares the data of two units, so both run on one directory',
   'data/downgrade-by-remedy': 'the rollback that `status` advises also takes a database back',
   'data/downgrade-by-rollback': '`rollback` takes a database back without asking',
