@@ -4,13 +4,14 @@ import { renderLines, stringFlag } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { CommitOptions, RevisionContent } from '@cluster/fleet-ops'
 import {
-  findUnitStates,
   type LineLocator,
   locateLine,
+  quadletSuffix,
   readKnownMachinesOrNone,
   readRevisionFacts,
 } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { listedUnits, matchGlob } from '@cluster/unit-file/internal'
@@ -81,16 +82,14 @@ export async function printRefusals(
   if (lines.length > 0) context.io.stderr.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
 }
 
-/** Cites the lines of the user's files at which instances have failed. fleetd knows only the stored texts. */
-export async function printFailedLines(context: FleetContext, { plan, locate }: PlannedDirectory): Promise<void> {
-  const sources = new Map(plan.groups.flatMap(({ instances, source }) => instances.map(({ unit }) => [unit, source])))
-  const states = await findUnitStates(context.fleet, [...sources.keys()], context.signal).catch(() => [])
-  const lines = states.flatMap(({ name, report }) => {
-    const file = sources.get(name)
-    const line = report?.reason?.line
-    return file && line ? `  ${locateLine(line, { file, text: '', locate: locate(file) })}` : []
-  })
-  printStderr(context, ...new Set(forTerminal(lines, new Map())))
+/** Cites the line of the Quadlet file at which the update has failed. fleetd knows only the stored text. */
+export async function printFailedLine(context: FleetContext, { plan, locate }: PlannedDirectory): Promise<void> {
+  const status = await context.fleet.getApplication(plan.application, context.signal).catch(() => undefined)
+  const { unit = '', reason } = (typeof status === 'object' && status.newest.failure) || {}
+  const file = plan.groups.find(({ name }) => name === unit.replace(/@.*\./, '@.'))?.source
+  const line = reason !== undefined && 'line' in reason ? reason.line : undefined
+  if (file === undefined || line === undefined || !quadletSuffix.test(file)) return
+  printStderr(context, `  ${escapeControlCharacters(locateLine(line, { file, text: '', locate: locate(file) }))}`)
 }
 
 /** Whether a plan creates an application that takes over, replaces and displaces no stored unit. */

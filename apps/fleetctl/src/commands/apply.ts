@@ -17,7 +17,7 @@ import {
   nameFlag,
   onlyAddsUnits,
   planDirectory,
-  printFailedLines,
+  printFailedLine,
   printRefusals,
   renderDirectoryPlan,
 } from '../applications/plan-directory.ts'
@@ -114,7 +114,7 @@ export async function applyDirectory(
   if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
   const goal = { kind: 'revision', revision: committed.revision, plan: committed } as const
   const exitCode = await followApplication(context, name, goal, flags)
-  if (exitCode === exitCodes.failed) await printFailedLines(context, planned.value)
+  if (exitCode === exitCodes.failed) await printFailedLine(context, planned.value)
   return exitCode
 }
 

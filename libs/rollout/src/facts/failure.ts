@@ -2,20 +2,20 @@
 import * as v from 'valibot'
 import { fact, factUnion, unknownFactText } from './fact.ts'
 
-const detail = v.optional(v.string())
+const quote = { detail: v.optional(v.string()), line: v.optional(v.string()) }
 
 export const instanceFailureSchema = factUnion(
-  fact(['failed', 'not-prepared'], { detail }),
-  fact(['ready-timeout', 'unplaced'], { timeoutMs: v.number(), detail }),
-  fact(['exits'], { count: v.number(), detail }),
-  fact(['unstable'], { minReadyMs: v.number(), detail }),
+  fact(['failed', 'not-prepared'], quote),
+  fact(['ready-timeout', 'unplaced'], { timeoutMs: v.number(), ...quote }),
+  fact(['exits'], { count: v.number(), ...quote }),
+  fact(['unstable'], { minReadyMs: v.number(), ...quote }),
   fact(['fetch-timeout', 'quit', 'no-machine'], {}),
   fact(['foreign-unit'], { application: v.string() }),
 )
 
 /**
  * Why an instance fails an update, or is recovered. `failed`: systemd has given it up. `not-prepared`: its agent could
- * not fetch or reload what the text needs. `detail` quotes the agent's report, and is only for display.
+ * not fetch or reload what the text needs. `detail` and `line` quote the agent's report, and are only for display.
  */
 export type InstanceFailure = v.InferOutput<typeof instanceFailureSchema>
 
@@ -50,6 +50,6 @@ export function describeInstanceFailure(failure: InstanceFailure): string {
 /** Limit on an agent's text in a step or a wait, of which one stored value holds many. */
 export const quoteLengthMax = 200
 
-/** The failure with its `detail` cut to `quoteLengthMax`. */
+/** The failure with its `detail` cut to `quoteLengthMax`, and without its `line`. */
 export const briefFailure = (failure: InstanceFailure): InstanceFailure =>
-  'detail' in failure ? { ...failure, detail: failure.detail?.slice(0, quoteLengthMax) } : failure
+  'detail' in failure ? { ...failure, detail: failure.detail?.slice(0, quoteLengthMax), line: undefined } : failure

@@ -209,7 +209,7 @@ const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.P
 
 /** A failure with what the agent has reported about it. */
 export const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
-  reason: { ...reason, ...(problem && { detail: problem.text }) },
+  reason: { ...reason, ...(problem && { detail: problem.text, line: problem.line }) },
   log: problem?.log,
 })
 

@@ -11,8 +11,12 @@ export type UnitText = { readonly hash: string; readonly text: string; readonly 
 /** A unit as the registry has it. `ended` is the record of a run that has ended by itself. */
 export type StoredUnit = Unit & UnitText & { readonly ended?: { readonly machine: string } | undefined }
 
-/** Why a unit is not ready: one sentence, and its last log lines. */
-export type Problem = { readonly text: string; readonly log?: readonly string[] | undefined }
+/** Why a unit is not ready: one sentence, the line of its text that is the cause, and its last log lines. */
+export type Problem = {
+  readonly text: string
+  readonly line?: string | undefined
+  readonly log?: readonly string[] | undefined
+}
 
 /** What an agent reports about one unit. */
 export type Run = {
