@@ -78,6 +78,13 @@ it('prints for every action a command that makes the same requests', async () =>
   twin.files.set('./db.service', edited)
   for (const listed of Object.values(actions)) {
     const action = listed.kind === 'rebalance' ? ((await read('rebalance', listed)).action ?? listed) : listed
+    if (action.kind === 'promote') {
+      expect((await read('actionPreview', action)).problem).toContain('no canary')
+      for (const each of [world, twin]) {
+        each.files.set('shop/web@.service', service('Nice=1', '[X-Fleet]', 'Replicas=2', 'Canary=1'))
+        await fleetctlIn(each, ['apply', '--yes', 'shop/'])
+      }
+    }
     for (const each of [world, twin]) takeWrites(each)
     const { command } = await read('actionPreview', action)
     await world.cluster.wait(session.act(action))

@@ -70,7 +70,9 @@ export function predictAction(
 
 /** The changes that an action makes, for `predict`. */
 export function scenarioOf(cluster: Cluster, action: Action): Result<Partial<QuestionScenario>, string> | undefined {
-  const { brake } = cluster.details
+  const { brake, applications } = cluster.details
+  if (action.kind === 'promote' && applications.find(({ name }) => name === action.application)?.state !== 'paused')
+    return err(`${action.application} has no canary that waits for its promotion`)
   if (action.kind === 'release-brake')
     return brake?.kind === 'held'
       ? ok({ changes: machineLossChanges(brake.lostMachines) })
