@@ -104,7 +104,12 @@ function checkStatus(observation: Observation, { status, files, listed }: Report
     const places = machines.filter(({ systemd }) => systemd.textOf(unit) !== undefined)
     const isDown = (machine: ObservedMachine): boolean =>
       servesOn(observation, unit, machine) === false && !(global && machine.systemd.runtimeOf(unit)?.unmetCondition)
-    if (places.some(isDown))
+    // A machine that returns stops its old copy of a unit, which serves elsewhere meanwhile.
+    const isReplaced = (machine: ObservedMachine): boolean =>
+      !global &&
+      machine.systemd.runtimeOf(unit)?.activeState === 'deactivating' &&
+      places.some((other) => servesOn(observation, unit, other))
+    if (places.some((machine) => isDown(machine) && !isReplaced(machine)))
       report(
         'agreement',
         isSkipped(observation, unit) ? 'skipped-service' : 'status-misses-outage',
