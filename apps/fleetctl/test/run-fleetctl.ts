@@ -3,7 +3,7 @@
 import { basename } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
-import { type Clock } from '@cluster/prelude'
+import type { Clock } from '@cluster/prelude'
 import { createSourceTree } from '@cluster/rollout'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'

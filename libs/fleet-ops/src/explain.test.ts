@@ -2,7 +2,7 @@
 import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { describe, expect, it } from 'vitest'
 import { mirrorOf } from '../test/mirror-of.ts'
-import { toFleetSnapshot } from './cluster/cluster-snapshot.ts'
+import type { toFleetSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './effects/drain.ts'
 import { explainStoredUnit, predictUnitPlacement } from './explain/why.ts'
 import type { FileReadResult } from './files/unit-argument.ts'

@@ -1,7 +1,7 @@
 /** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { type MachinesById } from '@cluster/fleet-ops'
+import type { MachinesById } from '@cluster/fleet-ops'
 import {
   findUpMachine,
   isMachineUp,

@@ -10,7 +10,7 @@ import {
   renderLines,
   renderTable,
 } from '@cluster/cli'
-import { type FleetRebalancePlan } from '@cluster/fleet-api'
+import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import { type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
   defaultRebalanceMoves,

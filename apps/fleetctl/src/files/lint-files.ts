@@ -6,7 +6,8 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { listFilesToLint } from '@cluster/fleet-ops/internal/quadlet'
 import { encodeText, type LintFile, type LintTargetFacts } from '@cluster/unit-file'
 import { systemSearchPath, unitTypes } from '@cluster/unit-file/internal'
-import { classifyFileError, tooLarge, unitFileBytesMax } from './local-files.ts'
+import { classifyFileError } from './file-error.ts'
+import { tooLarge, unitFileBytesMax } from './local-files.ts'
 import { openDirectory } from './source-tree.ts'
 
 /** A path that cannot be linted, with the reason and the remedy. */

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expandFileGlobs } from '@cluster/fleet-ops/internal'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { classifyFileError, createFileReader, unitFileBytesMax } from './local-files.ts'
+import { classifyFileError } from './file-error.ts'
+import { createFileReader, unitFileBytesMax } from './local-files.ts'
 
 let folder = ''
 beforeEach(() => {

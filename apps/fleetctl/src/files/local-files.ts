@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
 import { tryOrUndefined } from '@cluster/prelude/internal'
+import { classifyFileError, unreadable } from './file-error.ts'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
@@ -70,26 +71,6 @@ function decode(bytes: Uint8Array): FileReadResult {
     return unreadable('it is not text in UTF-8', 'save it as plain UTF-8 text')
   }
 }
-
-/** Maps a file system error to `absent` or `unreadable`. Never throws. */
-export function classifyFileError(error: unknown): Exclude<FileReadResult, { readonly kind: 'text' }> {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined
-  switch (code) {
-    case 'ENOENT':
-    case 'ENOTDIR':
-    case 'ENAMETOOLONG':
-      return { kind: 'absent' }
-    case 'EACCES':
-    case 'EPERM':
-      return unreadable('permission denied', 'make it readable (chmod u+r), or run as a user who can read it')
-    case 'ELOOP':
-      return unreadable('its symbolic links form a loop', 'let the link point to a file')
-    default:
-      return unreadable(error instanceof Error ? error.message : String(error), 'check the file and its disk')
-  }
-}
-
-const unreadable = (why: string, remedy: string) => ({ kind: 'unreadable', why, remedy }) as const
 
 export const tooLarge = (bytes: number) =>
   unreadable(

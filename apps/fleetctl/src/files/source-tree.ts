@@ -5,7 +5,7 @@ import type { LocalDirectory } from '@cluster/fleet-ops'
 import { err, ok } from '@cluster/prelude'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
 import type { FileContent, SourceEntry } from '@cluster/rollout'
-import { classifyFileError } from './local-files.ts'
+import { classifyFileError } from './file-error.ts'
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
 

@@ -16,7 +16,7 @@ import {
 import type { FleetContext } from '../context.ts'
 import { blockAttemptMs } from '../flags.ts'
 import { printHint, printStderr } from './messages.ts'
-import { type MachineLabelCache } from './progress.ts'
+import type { MachineLabelCache } from './progress.ts'
 import { printUnitState, type UnitResultCollector } from './results.ts'
 import { detectTextStyle } from './text-style.ts'
 import { renderUnitExplanation } from './why-report.ts'

@@ -1,6 +1,6 @@
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import { type RolloutProgress } from '../rollout-progress.ts'
+import type { RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'
 
 /** The screen that a row's button opens. */

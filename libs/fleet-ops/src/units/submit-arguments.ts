@@ -1,7 +1,7 @@
 /** Resolves the arguments of submit, load and start, which may also name files that the cluster does not have yet. */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
-import { expandFileGlobs } from '../files/read-unit-files.ts'
+import { expandFileGlobs, type UnitFileReader } from '../files/read-unit-files.ts'
 import {
   isTemplate,
   parseUnitArguments,
@@ -11,8 +11,7 @@ import {
 } from '../files/unit-argument.ts'
 import { selectUnitsToRun } from './load-only.ts'
 import { isBareName, parseName, resolveName, toUnitSelection } from './resolve-names.ts'
-import type { SubmissionError } from './submission.ts'
-import type { SubmitOptions } from './submit.ts'
+import type { SubmissionError, SubmitCommandName } from './submission.ts'
 
 export type SubmitArguments = {
   readonly units: readonly UnitArgument[]
@@ -21,12 +20,21 @@ export type SubmitArguments = {
   readonly loadOnly: ReadonlySet<string>
 }
 
-type Options = Pick<SubmitOptions, 'verb' | 'args' | 'files' | 'replace'>
+/** A command with its arguments. */
+export type SubmitInput = {
+  /** Decides the target state: `inactive`, `loaded` or `launched`. */
+  readonly verb: SubmitCommandName
+  /** Paths of unit files, or names as `resolveNames` takes them. */
+  readonly args: readonly string[]
+  readonly files: UnitFileReader
+  /** Replace a stored unit whose file differs. Default: false. */
+  readonly replace?: boolean | undefined
+}
 
 /** Expands templates, applications and patterns to their stored units. A pattern adds the files that it matches. */
 export async function resolveSubmitArguments(
   context: OpsContext,
-  options: Options,
+  options: SubmitInput,
 ): Promise<Result<SubmitArguments, SubmissionError>> {
   const { verb, args, files, replace } = options
   const paths: string[] = []
@@ -62,7 +70,7 @@ export async function resolveSubmitArguments(
 }
 
 /** Whether an argument can only mean unit files or single units, so that it needs no lookup. */
-async function namesFiles(typed: string, { verb, files }: Options): Promise<boolean> {
+async function namesFiles(typed: string, { verb, files }: SubmitInput): Promise<boolean> {
   const { kind, name } = parseName(typed)
   if (kind === 'application') return false
   if (kind === 'unit') return !isBareName(typed) || (await files.exists(name))

@@ -10,14 +10,14 @@ import { readRequirements } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { ifSupported, type OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
-import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
-import { type UnitFiles } from '../files/unit-argument.ts'
+import { readUnitFiles } from '../files/read-unit-files.ts'
+import type { UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits } from './lookup.ts'
 import { parseName } from './resolve-names.ts'
 import { planSubmission, type SubmissionStep, type SubmitCommandName, templatesToFetch } from './submission.ts'
-import { resolveSubmitArguments, type SubmitArguments } from './submit-arguments.ts'
+import { resolveSubmitArguments, type SubmitArguments, type SubmitInput } from './submit-arguments.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
 export type SubmittedUnit = StartingUnit & {
@@ -34,14 +34,7 @@ export type SubmittedUnit = StartingUnit & {
 }
 
 /** The options of `submitUnits`: which units to send, and where their files are. */
-export type SubmitOptions = {
-  /** Decides the target state: `inactive`, `loaded` or `launched`. */
-  readonly verb: SubmitCommandName
-  /** Paths of unit files, or names as `resolveNames` takes them. */
-  readonly args: readonly string[]
-  readonly files: UnitFileReader
-  /** Replace a stored unit whose file differs. Default: false. */
-  readonly replace?: boolean | undefined
+export type SubmitOptions = SubmitInput & {
   /** With `start` and `replace`: several instances of a group go one at a time, even without `MaxUnavailable=`. */
   readonly isRolling?: boolean | undefined
   /** Check everything, yield a `planned` event for each unit, and send nothing. The result is then empty. */

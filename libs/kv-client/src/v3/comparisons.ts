@@ -1,6 +1,6 @@
 /** Builds the `Compare` messages of an etcd transaction. */
 
-import { type CompareInit } from '@cluster/etcd-api'
+import type { CompareInit } from '@cluster/etcd-api'
 import type { Precondition, Revision } from '@cluster/kv'
 import { encodeUtf8 } from './utf8.ts'
 

@@ -5,7 +5,7 @@
 
 import { etcdMethods } from '@cluster/etcd-api'
 import { type Key, type Revision, toRevision } from '@cluster/kv'
-import { type Clock, type Random } from '@cluster/prelude'
+import type { Clock, Random } from '@cluster/prelude'
 import { coalesceCalls } from '@cluster/prelude/internal'
 import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'

@@ -7,7 +7,7 @@
 import { factKey } from '../facts/fact.ts'
 import { quoteLengthMax } from '../facts/failure.ts'
 import type { RebootEvent } from '../facts/reboot-event.ts'
-import { type Wait } from '../facts/wait.ts'
+import type { Wait } from '../facts/wait.ts'
 import type { Round } from '../planner/round.ts'
 import { createUnitChecks, type UnitsByMachine } from './machine-units.ts'
 import {
