@@ -5,7 +5,7 @@ import {
   type TestCluster,
   type TestClusterOptions,
 } from '@cluster/testing/support/api-cluster'
-import { afterEach, expect, it } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {
@@ -165,4 +165,27 @@ it('the first machine back from a long power cut does not get the units of all, 
   expect([await placesOf(cluster), running(cluster)]).toEqual([before, 20])
   expect(await brake(cluster)).toEqual({ held: false, released: [] })
   expect(said(cluster, /^a machine is lost/)).toHaveLength(5)
+})
+
+it('machines that return while the engine writes a home keep their units', async () => {
+  const cluster = await start()
+  await lose(cluster, half)
+  await cluster.clock.advance(15_000)
+  const before = await placesOf(cluster)
+  const put = cluster.store.put
+  let isWriting = false
+  vi.spyOn(cluster.store, 'put').mockImplementation(async (key, value, options) => {
+    if (key.includes('/homes/') && !isWriting) {
+      isWriting = true
+      await cluster.clock.sleep(1500)
+    }
+    return await put(key, value, options)
+  })
+  const live = units[before.indexOf(machineIdAt(0))] ?? ''
+  await cluster.put(live, `${sleepServiceText()}[X-Fleet]\nSticky=yes\n`)
+  await cluster.clock.advance(100)
+  expect(isWriting).toBe(true)
+  for (const index of half) await cluster.machine(index).start()
+  await cluster.clock.advance(3000)
+  expect(await placesOf(cluster)).toEqual(before)
 })

@@ -1,6 +1,8 @@
 /** Every planned way of taking an instance down passes the leader's steps, also if it comes straight through the API. */
 
+import { whatIf } from '@cluster/scheduler'
 import { describe, expect, it, vi } from 'vitest'
+import { toSchedulerState } from '../src/registry/cluster-view.ts'
 import { createWorld, service, type World, web } from './rollout-world.ts'
 
 const instances = ['web@1.service', 'web@2.service', 'web@3.service']
@@ -16,6 +18,8 @@ async function put(world: World, names: readonly string[], text: string, more = 
   for (const name of names) results.push(await world.client.putUnit(name, { text, targetState: 'launched', ...more }))
   return results.map(({ kind }) => kind)
 }
+
+const useUpBudget = (world: World) => put(world, ['web@9.service'], textOf('v1', 'MachineMetadata=pool=none'))
 
 const label = ({ client, machine }: World, index: number, kind: 'set' | 'remove') =>
   client.changeMetadata([{ kind, machineId: machine(index).id, key: 'pool', value: 'x' }])
@@ -85,7 +89,7 @@ describe('a new text for units with a budget', () => {
     await using world = await createWithInstances()
     const { client, clock } = world
     await put(world, ['web@4.service'], textOf('v1'))
-    await put(world, ['web@9.service'], textOf('v1', 'MachineMetadata=pool=none'))
+    await useUpBudget(world)
     await clock.advance(5000)
     await put(world, [...instances, 'web@4.service'], textOf('v2'))
     await clock.advance(3000)
@@ -106,6 +110,34 @@ describe('a new text for units with a budget', () => {
     expect((await client.listSteps()).requests).toEqual([])
   })
 
+  it('is not overwritten by an edit of the text before it', async () => {
+    await using world = await createWithInstances()
+    await useUpBudget(world)
+    const hash = (await world.registry.readView()).units.get('web@1.service')?.hash ?? ''
+    const edit = (version: string) => world.client.putUnit('web@1.service', { text: textOf(version), onlyIf: { hash } })
+    const outcomes = await Promise.allSettled([edit('v2'), edit('v3')])
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected'])
+    await expect(edit('v3')).rejects.toThrow('waits for a text from someone else')
+    expect(await edit('v2')).toMatchObject({ kind: 'requested' })
+  })
+
+  it('reaches one machine at a time although another agent reports like an original fleetd', async () => {
+    await using world = await createSlowWorld()
+    const { registry } = world
+    await put(world, ['edge.service'], textOf('v1', 'Global=true'))
+    await world.clock.advance(5000)
+    const hash = (await registry.readView()).units.get('edge.service')?.hash ?? ''
+    const { keys } = registry.agent
+    await keys.machine('old').put({ id: 'old', publicIp: '', metadata: {}, engineDisabled: true, version: '1.0.0' })
+    await keys
+      .unitState('edge.service', 'old')
+      .put({ loadState: 'loaded', activeState: 'active', subState: 'running', machine: 'old', hash })
+    expect(await put(world, ['edge.service'], textOf('v2', 'Global=true'))).toEqual(['requested'])
+    expect(await leastReady(world, 14, 'edge.service')).toBe(3)
+    expect(await world.client.listSteps()).toEqual({ groups: [], requests: [] })
+    expect((await registry.readView()).units.get('edge.service')?.text).toContain('v2')
+  })
+
   it('with a new Conflicts= moves the updated instance, and evicts no other', async () => {
     await using world = await createWithInstances(inPool)
     await put(world, instances, textOf('v2', 'Conflicts=web@*'))
@@ -119,11 +151,17 @@ describe('a machine that loses a label', () => {
     await using world = await createSlowWorld()
     await world.apply([web('v1', [inPool, 'MinReadySec=1'], 2), service('db.service', 'v1', [inPool, 'Sticky=yes'])])
     await label(world, 1, 'set')
+    const unlabelled = { kind: 'put-machine', machine: { id: world.machine(0).id, metadata: {} } } as const
+    const { moves, newlyUnplaced } = whatIf(toSchedulerState(await world.registry.readView()), [unlabelled])
+    expect(moves.map(({ unit }) => unit)).toEqual(['web@1.service', 'web@2.service'])
+    expect(newlyUnplaced).toEqual([])
     await label(world, 0, 'remove')
     expect(await leastReady(world, 18)).toBe(2)
     expect(instances.map(world.runsOn)).toEqual([[1], [1], []])
     expect(world.runsOn('db.service')).toEqual([0])
     expect(JSON.stringify(await world.client.why('db.service', {}))).toContain('lacks a label that it requires')
+    const { events } = await world.client.listEvents({ unit: 'db.service' })
+    expect(events.map(({ fact }) => fact.kind)).toEqual(['placed', 'ready'])
     await world.machine(0).powerOff()
     await world.clock.advance(30_000)
     await world.machine(0).start()
@@ -154,6 +192,18 @@ describe('a machine that loses a label', () => {
     configure(1)
     expect(await leastReady(world, 14)).toBe(2)
     expect(instances.flatMap(world.runsOn)).toEqual([2, 2, 2])
+  })
+
+  it('lets an operator choose the destination of an instance that waits for its step', async () => {
+    await using world = await createWithInstances(inPool)
+    await useUpBudget(world)
+    await label(world, 1, 'set')
+    await label(world, 2, 'set')
+    await label(world, 0, 'remove')
+    for (const { id: to } of world.machines.slice(1))
+      expect(await world.client.requestStep('web@1.service', { kind: 'move', to, isDryRun: true })).toMatchObject({
+        to,
+      })
   })
 
   it('and then dies has all its instances replaced at once', async () => {

@@ -4,6 +4,7 @@ import type { PutUnitResult } from '@cluster/fleet-api'
 import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import { getHeader, readText } from '@cluster/http/internal/portable'
 import { err, ok, type Result } from '@cluster/prelude'
+import type { StepRequest } from '@cluster/rollout'
 import { findMachineOfCycles } from '@cluster/scheduler/internal'
 import { checkUnit, type UnitOption } from '@cluster/unit-file'
 import { findApplyOnlySettings, renderUnitProblem } from '@cluster/unit-file/internal'
@@ -106,13 +107,23 @@ async function writeUnit(
   const ownTexts = stored === undefined || stored.records.owner.has(name) ? [] : [...stored.records.machineText.keys()]
   const requestKey = registry.api.keys.stepRequest(name)
   const pending = stored && (await requestKey.get(signal))
-  const isUpdatePending = pending?.kind === 'update' && pending.failure === undefined
+  const isUpdatePending = pendingHash(pending) !== undefined
+  // An editor has seen only the stored text, and would undo a change that still waits for its step.
+  const refuseLostEdit = (before: StepRequest | undefined): ErrorReply | undefined => {
+    const isKnown = [undefined, storedHash, content.hash].includes(pendingHash(before))
+    if (isKnown || asked !== undefined) return undefined
+    return errorReply(
+      412,
+      `${name} waits for a text from someone else, so nothing was written; try again when it has that text`,
+    )
+  }
   if (storedHash === content.hash && ownTexts.length === 0 && !isUpdatePending) return retarget()
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
   const refusal =
     (await refuseOwnedUnit(registry, name, stored, signal)) ??
+    refuseLostEdit(pending) ??
     refuseApplyOnlyKey(options) ??
     (await refuseTakenName(context, { name, options }, signal))
   if (refusal !== undefined) return err(refusal)
@@ -129,11 +140,8 @@ async function writeUnit(
   const isStepped = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
   if (isStepped && !(await isLedByOriginal(registry, signal))) {
     await registry.api.keepText(content)
-    const conflict = await storeRequest(registry, name, {
-      kind: 'update',
-      hash: content.hash,
-      isForced: isForced || undefined,
-    })
+    const update: StepRequest = { kind: 'update', hash: content.hash, isForced: isForced || undefined }
+    const conflict = await storeRequest(registry, name, update, refuseLostEdit)
     return conflict === undefined ? ok(resultOf('requested')) : err(conflict)
   }
   if (pending?.kind === 'update') await requestKey.delete()
@@ -149,6 +157,8 @@ async function writeUnit(
   )
   return ok(resultOf(stored === undefined ? 'created' : 'replaced', await cycleWarnings(context, call, content.text)))
 }
+
+const pendingHash = (request: StepRequest | undefined) => (request?.failure === undefined ? request?.hash : undefined)
 
 function refuseApplyOnlyKey(options: readonly UnitOption[]): ErrorReply | undefined {
   const [found] = findApplyOnlySettings(options.map((option) => ({ ...option, name: option.name.trim() })))

@@ -31,8 +31,8 @@ export function needsUpdateSteps(
     ({ machine }) => global || machine === unit.machine,
   )
   if (global !== readRequirements(unit.name, options).global) return false
-  // An original agent reports no readiness, and knows no text for one machine.
-  if (states.some(({ report }) => report === undefined)) return false
+  // An original agent reports no readiness. Any agent can pose as one, so beside others it only loses its own step.
+  if (states.length > 0 && states.every(({ report }) => report === undefined)) return false
   const change = classifyUnitChange(unit.options, options)
   // The leader may be about to write the text of the earlier request, so the way back is a request, too.
   if (isUpdatePending && change !== 'settings') return true
@@ -60,16 +60,19 @@ export async function cancelPendingStop({ api }: Registry, view: ClusterView, un
 /** The leader changes a request at most twice before it deletes it. */
 const attemptsMax = 4
 
-/** Stores a unit's request, unless another one is in its way. */
+/** Stores a unit's request, unless another one is in its way, or `refuse` objects to replacing it. */
 export async function storeRequest(
   { api }: Registry,
   name: string,
   request: StepRequest,
+  refuse?: (before: StepRequest | undefined) => ErrorReply | undefined,
 ): Promise<ErrorReply | undefined> {
   const key = api.keys.stepRequest(name)
   let before: StepRequest | undefined
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     before = await key.get()
+    const refusal = refuse?.(before)
+    if (refusal !== undefined) return refusal
     if (before !== undefined && !supersedes(request, before)) break
     if ((await key.put(request, { onlyIf: key.holds(before) })).ok) return undefined
   }

@@ -37,6 +37,8 @@ export type Run = {
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
   readonly isHeld?: boolean | undefined
+  /** Its agent is an original fleetd, which knows no text for one machine. */
+  readonly isOriginal?: boolean | undefined
   readonly invocation?: string | undefined
   /** systemd's count of automatic restarts. */
   readonly restarts: number

@@ -106,6 +106,10 @@ function changesForMoves(view: ClusterView, planner: Planner, moves: readonly Na
   const derived = deriveConstraints(view.units, placementFactsOf(view, moves))
   return [...new Set(moves.flatMap(({ unit }) => [unit, ...companionsOf(view, unit)]))].flatMap((name) => {
     const unit = planner.unitByName(name)
-    return unit === undefined ? [] : { kind: 'put-unit' as const, unit: { ...unit, constraints: derived.get(name) } }
+    if (unit === undefined) return []
+    const constraints = derived.get(name)
+    // The planner has made the moves that still wait for their steps. A named destination overrides its choice.
+    const machine = constraints?.move?.to === undefined ? unit.machine : view.units.get(name)?.machine
+    return { kind: 'put-unit' as const, unit: { ...unit, machine, constraints } }
   })
 }

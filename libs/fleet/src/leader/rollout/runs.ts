@@ -38,6 +38,7 @@ function readRun(state: UnitState): Run {
         (job.kind === 'restart' || job.kind === 'stop') &&
         (status.isServing || status.isReady)),
     isActivating: state.activeState === 'activating' || undefined,
+    isOriginal: state.report === undefined || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
     restarts,

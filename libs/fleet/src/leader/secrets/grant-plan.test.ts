@@ -49,6 +49,7 @@ describe('the secret of a scheduled unit', () => {
 
   it.each<[string, Keys]>([
     ['is inactive', { 'job/db.service/target-state': 'inactive' }],
+    ['stays on a machine without its MachineLabel=', unitKeys('db.service', boundText(1, 'MachineLabel=role=db'))],
     ['belongs to no application', { 'job/db.service/app': undefined }],
     ['has copied its text from another application', { 'job/db.service/app': 'blog' }],
     ['names a secret that is not in its set', unitKeys('db.service', `${boundText(1)}Secret=other@1\n`)],

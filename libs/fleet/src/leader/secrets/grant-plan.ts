@@ -53,6 +53,8 @@ export function wantedGrants(view: ClusterView, policy: Policy): ReadonlyMap<str
   const want = (machine: string, unit: RegistryUnit | undefined): void => {
     const set = unit && setOf(view, unit.name, unit)
     if (set === undefined || missingApiMetadata(set.only, dynamicMetadata.get(machine)).length > 0) return
+    // A unit with a budget may stay on a machine that has lost its `MachineLabel=`, but the trust has ended.
+    if (missingApiMetadata(unit?.settings?.machineLabels ?? [], dynamicMetadata.get(machine)).length > 0) return
     wanted.set(grantId(machine, set.sha256), { machine, set, recipient: machines.get(machine)?.recipient })
   }
 
