@@ -7,7 +7,6 @@
 export {
   fileEntries as fileEntriesSchema,
   revision as revisionSchema,
-  sha256 as sha256Schema,
 } from './application-schema.ts'
 export { createFleetClient } from './client.ts'
 export {

@@ -4,10 +4,8 @@ import { describeEvent } from '@cluster/fleet-api/internal'
 import { createStoreOutageLog } from '@cluster/kv/internal'
 import { type Clock, describeError, isClusterError, type LogFields, type Logger, type Meter } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
-import type { RebootEvent, Step } from '@cluster/rollout'
-import { describeStepCause } from '@cluster/rollout'
-import type { EngineTask, MachineTask } from '@cluster/scheduler'
-import { describeTaskReason } from '@cluster/scheduler'
+import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
+import { describeTaskReason, type EngineTask, type MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 /** The audit record of a request that made a change or was denied, or of a grant of secrets. */

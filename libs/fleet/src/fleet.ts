@@ -26,7 +26,6 @@ import type { ApiContext } from './api/context.ts'
 import { createUsageRecorder } from './api/credentials.ts'
 import { createDetailFeed } from './api/detail-feed.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
-import { missingMachines } from './api/scheduling.ts'
 import { createWorkerPool, type WorkerPool } from './api/worker-pool.ts'
 import type { ApiWorker } from './api/worker-port.ts'
 import {
@@ -43,7 +42,7 @@ import { leaderControllers } from './leader/controllers.ts'
 import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
 import { createObservedCluster } from './observed-cluster.ts'
-import type { ClusterView } from './registry/cluster-view.ts'
+import { type ClusterView, missingMachines } from './registry/cluster-view.ts'
 import type { AccessRules } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
@@ -52,6 +51,7 @@ import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
 import type { AgePort } from './secrets/age-port.ts'
 import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
+import { withTimeLimit } from './time-limit.ts'
 
 /** The identity of the machine that fleetd runs on, and what it publishes to the cluster. */
 export type FleetMachine = {
@@ -182,11 +182,9 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         signal,
       )
       workers?.close()
-      const deadline = new AbortController()
-      const timer = clock.sleep(shutdownTimeoutMs, deadline.signal).then(() => deadline.abort())
-      await Promise.allSettled(controllers.map((controller) => controller.close?.(deadline.signal, { isRestarting })))
-      deadline.abort()
-      await timer
+      await withTimeLimit(clock, shutdownTimeoutMs, (deadline) =>
+        Promise.allSettled(controllers.map((controller) => controller.close?.(deadline, { isRestarting }))),
+      )
       await checkpointer.flushed()
       if (failures.length > 0) throw failures[0]
     },
@@ -318,31 +316,21 @@ function createApis(
     brakePolicy: config.brake,
     unconfirmedMachines: (view = observed.view()) => missingMachines(view).filter((id) => !isLost(id)),
   }
-  const createDetails = () =>
-    createDetailFeed({
-      ...options,
-      ...context,
-      ...role,
-      machine: here.machine,
-      clusterName,
-      ...scheduling,
-    })
+  const feedOptions = { ...options, ...context, ...role, ...scheduling, machine: here.machine, clusterName }
   const apiOptions: ApiContext = {
-    ...options,
-    ...context,
-    ...scheduling,
+    ...feedOptions,
     readView,
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,
-    feeds: config.seesSlice ? undefined : { changes: createChangeFeed(observed, clock), details: createDetails() },
-    logs: context.logs,
+    feeds: config.seesSlice
+      ? undefined
+      : { changes: createChangeFeed(observed, clock), details: createDetailFeed(feedOptions) },
     describeServer: () => ({ cluster: clusterName(), hostName: context.machine().hostName }),
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
     usageRecorder,
     lastSeenAccess: () => lastSeenAccess,
-    ...role,
     trouble: registration.lastError,
   }
   const answer = createApi(apiOptions, workers)

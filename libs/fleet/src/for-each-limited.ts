@@ -2,7 +2,7 @@
 export async function forEachLimited<Item>(
   items: readonly Item[],
   limit: number,
-  work: (item: Item) => Promise<void>,
+  work: (item: Item) => Promise<unknown>,
 ): Promise<void> {
   const rest = items.values()
   let failure: { readonly error: unknown } | undefined

@@ -7,6 +7,7 @@
 import { type FollowUpdate, follow, type Key, type Kv, type KvEntry, type PrefixView, type Revision } from '@cluster/kv'
 import type { Clock, LogFields, Logger, Random } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
+import { runSync } from '@cluster/scheduler/internal'
 import type { FleetEvents } from './events.ts'
 import { createListeners } from './listeners.ts'
 import { createMachineLossDetector } from './machine-losses.ts'
@@ -16,7 +17,7 @@ import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
 import { registryRangeOptions } from './registry/stored-value.ts'
 import { type ChangedUnitsAndMachines, createClusterViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
-import { runSync, runYielding } from './yielding.ts'
+import { runYielding } from './yielding.ts'
 
 export type RegistryChange = ChangedUnitsAndMachines & {
   /** The keys that were created, deleted or changed, in no particular order. */

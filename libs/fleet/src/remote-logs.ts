@@ -6,8 +6,7 @@
 
 import type { FleetLogLine } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
-import type { Clock, Random } from '@cluster/prelude'
-import { describeError, isClusterError } from '@cluster/prelude'
+import { type Clock, describeError, isClusterError, type Random } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'

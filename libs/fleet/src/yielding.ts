@@ -4,14 +4,6 @@ import { yieldToEventLoop } from '@cluster/prelude/system'
 /** A computation that yields every few milliseconds, and returns its result at the end. */
 export type YieldingComputation<T> = Generator<undefined, T, undefined>
 
-/** Runs the computation to its end without yielding. */
-export function runSync<T>(work: YieldingComputation<T>): T {
-  for (;;) {
-    const { done, value } = work.next()
-    if (done) return value
-  }
-}
-
 /** Runs the computation, and lets the event loop run at each yield. It is abandoned when the signal fires. */
 export async function runYielding<T>(work: YieldingComputation<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {

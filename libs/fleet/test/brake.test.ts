@@ -172,9 +172,10 @@ it('machines that return while the engine writes a home keep their units', async
   await lose(cluster, half)
   await cluster.clock.advance(15_000)
   const before = await placesOf(cluster)
-  const put = cluster.store.put
+  const { kv } = cluster.machine(0)
+  const { put } = kv
   let isWriting = false
-  vi.spyOn(cluster.store, 'put').mockImplementation(async (key, value, options) => {
+  vi.spyOn(kv, 'put').mockImplementation(async (key, value, options) => {
     if (key.includes('/homes/') && !isWriting) {
       isWriting = true
       await cluster.clock.sleep(1500)

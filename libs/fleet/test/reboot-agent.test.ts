@@ -119,7 +119,7 @@ it('a write from an old view does not bring a cancelled request back', async () 
   await world.request([0])
   const seen = await world.stored.get()
   await world.client.cancelReboot(world.id)
-  await world.registry.reboots.swapRequest(world.id, seen, seen, new AbortController().signal)
+  await world.registry.agent.keys.rebootRequest(world.id).swap(seen, seen, new AbortController().signal)
   expect(await world.stored.get()).toBeUndefined()
 })
 

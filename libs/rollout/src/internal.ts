@@ -2,7 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { applicationStates, isUpdating } from './application.ts'
+export { applicationSchema, isUpdating } from './application.ts'
 export { fitsBudget } from './budget.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.ts'
@@ -17,8 +17,17 @@ export {
   proposeSecretChange,
   wantedRevision,
 } from './commit.ts'
-export { factKey } from './facts/fact.ts'
-export { declaredPorts, findNameConflict, hasName, hostLabel, joinName, nameOfUnit, splitName } from './names.ts'
+export { factKey, type Stored } from './facts/fact.ts'
+export {
+  declaredPorts,
+  findNameConflict,
+  hasName,
+  hostLabel,
+  joinName,
+  nameOfUnit,
+  nameRecordSchema,
+  splitName,
+} from './names.ts'
 export {
   changedSources,
   foreignUnitRefusals,
@@ -33,4 +42,4 @@ export { createPredecessorFinder, homeUnitOf, type Predecessor } from './renames
 export { type FileSet, fileSetDirectory, revisionLimits } from './revision.ts'
 export { instanceName, replicaCount, revisionInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
 export { bindSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'
-export { groupOf, rebalanceCause } from './steps.ts'
+export { groupOf, groupStepsSchema, rebalanceCause, stepRequestSchema } from './steps.ts'

@@ -5,31 +5,43 @@
 import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
 import { isInAutomaticPortRange, parseFleetName } from '@cluster/unit-file/internal'
+import * as v from 'valibot'
 import { sha256Hex } from './build/encoding.ts'
+import type { Stored } from './facts/fact.ts'
 import { groupOf } from './steps.ts'
 
-/** One unit on one machine behind a DNS name, with its addresses and ports. */
-export type NameInstance = {
+const portSchema = v.object({
+  name: v.pipe(v.string(), v.regex(/^[a-z\d-]{1,62}$/)),
+  protocol: v.picklist(['tcp', 'udp']),
+  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
+})
+
+const nameInstanceSchema = v.object({
   /** Unique in the name: the `2` of `2.web.cluster.internal`. */
-  readonly label: string
-  readonly unit: string
-  readonly machine: string
+  label: v.pipe(v.string(), v.regex(/^[a-z\d-]{1,63}$/)),
+  unit: v.string(),
+  machine: v.string(),
   /** Empty if the machine has no valid address. */
-  readonly addresses: readonly string[]
-  readonly ports: readonly { readonly name: string; readonly protocol: 'tcp' | 'udp'; readonly port: number }[]
+  addresses: v.array(v.pipe(v.string(), v.regex(/^[\da-f.:]{2,45}$/i))),
+  ports: v.array(portSchema),
   /** `draining`: it was ready, and still serves while it is being stopped. */
-  readonly status: 'ready' | 'draining' | 'unready'
-}
+  status: v.picklist(['ready', 'draining', 'unready']),
+})
+
+/** One unit on one machine behind a DNS name, with its addresses and ports. */
+export type NameInstance = Stored<typeof nameInstanceSchema>
+
+export const nameRecordSchema = v.object({
+  /** The groups that have the name. Several only while an application replaces one group by another. */
+  groups: v.array(v.string()),
+  application: v.optional(v.string()),
+  /** Groups that would have the same name, and have none. The API refuses them, but two requests can race. */
+  conflicts: v.optional(v.array(v.string())),
+  instances: v.array(nameInstanceSchema),
+})
 
 /** A name, or one page of a large one. */
-export type NameRecord = {
-  /** The groups that have the name. Several only while an application replaces one group by another. */
-  readonly groups: readonly string[]
-  readonly application?: string | undefined
-  /** Groups that would have the same name, and have none. The API refuses them, but two requests can race. */
-  readonly conflicts?: readonly string[] | undefined
-  readonly instances: readonly NameInstance[]
-}
+export type NameRecord = Stored<typeof nameRecordSchema>
 
 /** What a machine says about a unit. Nothing in it is trusted beyond that machine's own instance. */
 export type InstanceReport = {

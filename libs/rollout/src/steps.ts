@@ -1,81 +1,91 @@
 /** A step makes one instance of a group unavailable on purpose, and lasts until that instance has passed. */
 import { parseFleetName } from '@cluster/unit-file/internal'
-import type { UpdateFailure } from './application.ts'
-import type { StepCause } from './facts/cause.ts'
-import type { StepWait } from './facts/wait.ts'
+import * as v from 'valibot'
+import { countSchema, updateFailureSchema } from './application.ts'
+import { stepCauseSchema } from './facts/cause.ts'
+import type { Stored } from './facts/fact.ts'
+import { stepWaitSchema } from './facts/wait.ts'
+
+const stepSchema = v.object({
+  kind: v.picklist(['update', 'move', 'restart']),
+  unit: v.string(),
+  /** The instance's machine when the step was written; a moving unit leaves it. */
+  machine: v.optional(v.string()),
+  /** `update`: the hash of the text that the instance gets. */
+  hash: v.optional(v.string()),
+  /** `restart`: the ID of the order. */
+  order: v.optional(v.string()),
+  /** Other units that go down with the instance. The step counts in their groups, too. */
+  interrupts: v.optional(v.array(v.string())),
+  /** `move`: the machine that the operator has named. */
+  to: v.optional(v.string()),
+  /** `move`: further machines that the unit must not go to, because it has failed there. */
+  avoid: v.optional(v.array(v.string())),
+  cause: stepCauseSchema,
+  /** When the step took a ready instance away, in milliseconds since the Unix epoch. Absent if it was not ready, or gets a revision. */
+  interruptedAtMs: v.optional(v.number()),
+})
 
 /** One step. The leader stores it before it acts, so the next leader can finish it. */
-export type Step = {
-  readonly kind: 'update' | 'move' | 'restart'
-  readonly unit: string
-  /** The instance's machine when the step was written; a moving unit leaves it. */
-  readonly machine?: string | undefined
-  /** `update`: the hash of the text that the instance gets. */
-  readonly hash?: string | undefined
-  /** `restart`: the ID of the order. */
-  readonly order?: string | undefined
-  /** Other units that go down with the instance. The step counts in their groups, too. */
-  readonly interrupts?: readonly string[] | undefined
-  /** `move`: the machine that the operator has named. */
-  readonly to?: string | undefined
-  /** `move`: further machines that the unit must not go to, because it has failed there. */
-  readonly avoid?: readonly string[] | undefined
-  readonly cause: StepCause
-  /** When the step took a ready instance away, in milliseconds since the Unix epoch. Absent if it was not ready, or gets a revision. */
-  readonly interruptedAtMs?: number | undefined
-}
+export type Step = Stored<typeof stepSchema>
+
+const recoverySchema = v.object({
+  /** The unit's name, followed by `/MACHINE` for a global unit. */
+  instance: v.string(),
+  /** The text that has failed. A new text begins a new record. */
+  hash: v.string(),
+  /** The pause before the next attempt doubles with each one. */
+  attempts: countSchema,
+  /** The machine on which the last attempt has restarted it. */
+  restartedOn: v.optional(v.string()),
+  /** The machines that it has been moved off within the last hour. `atMs`: milliseconds since 1970. */
+  failedOn: v.array(v.object({ machine: v.string(), atMs: v.number() })),
+})
 
 /** What `Recover=` has tried for one instance. */
-export type Recovery = {
-  /** The unit's name, followed by `/MACHINE` for a global unit. */
-  readonly instance: string
-  /** The text that has failed. A new text begins a new record. */
-  readonly hash: string
-  /** The pause before the next attempt doubles with each one. */
-  readonly attempts: number
-  /** The machine on which the last attempt has restarted it. */
-  readonly restartedOn?: string | undefined
-  /** The machines that it has been moved off within the last hour. `atMs`: milliseconds since 1970. */
-  readonly failedOn: readonly { readonly machine: string; readonly atMs: number }[]
-}
+export type Recovery = Stored<typeof recoverySchema>
+
+export const groupStepsSchema = v.object({
+  steps: v.array(stepSchema),
+  waitsFor: v.optional(stepWaitSchema),
+  /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
+  spares: v.optional(v.array(v.string())),
+  /** Those of `spares` that stand in for an instance, or have done so, with their companions. The others are leaving. */
+  standIns: v.optional(v.array(v.string())),
+  /** When the newest of `spares` was created, in milliseconds since the Unix epoch. */
+  spareCreatedAtMs: v.optional(v.number()),
+  recoveries: v.optional(v.array(recoverySchema)),
+})
 
 /** The stored state of a group: its steps, and why its next step has to wait. Absent if there is nothing to store. */
-export type GroupSteps = {
-  readonly steps: readonly Step[]
-  readonly waitsFor?: StepWait | undefined
-  /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
-  readonly spares?: readonly string[] | undefined
-  /** Those of `spares` that stand in for an instance, or have done so, with their companions. The others are leaving. */
-  readonly standIns?: readonly string[] | undefined
-  /** When the newest of `spares` was created, in milliseconds since the Unix epoch. */
-  readonly spareCreatedAtMs?: number | undefined
-  readonly recoveries?: readonly Recovery[] | undefined
-}
-
-/** An operator's request for a step. */
-export type StepRequest = {
-  readonly kind: Step['kind']
-  /** `move`: the machine that the unit is on. `restart`: one machine of a global unit; absent for all. */
-  readonly machine?: string | undefined
-  readonly to?: string | undefined
-  /** `restart`: the ID of its order, which the leader adds. */
-  readonly order?: string | undefined
-  /** `update`: the hash of the new text. */
-  readonly hash?: string | undefined
-  /** `update`, `restart`: the failure in the group that has halted the request. It then causes no further step. */
-  readonly failure?: UpdateFailure | undefined
-  /** `--force`: instances that are unavailable already do not count against the budget. */
-  readonly isForced?: true | undefined
-  /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
-  readonly leavesData?: true | undefined
-  /** `move`: it is part of a rebalance. */
-  readonly cause?: typeof rebalanceCause | undefined
-  /** The unit whose move of the same rebalance must be over first. */
-  readonly after?: string | undefined
-}
+export type GroupSteps = Stored<typeof groupStepsSchema>
 
 /** The cause of the requests and steps of `fleetctl rebalance`. */
 export const rebalanceCause = 'rebalance'
+
+export const stepRequestSchema = v.object({
+  kind: stepSchema.entries.kind,
+  /** `move`: the machine that the unit is on. `restart`: one machine of a global unit; absent for all. */
+  machine: v.optional(v.string()),
+  to: v.optional(v.string()),
+  /** `restart`: the ID of its order, which the leader adds. */
+  order: v.optional(v.string()),
+  /** `update`: the hash of the new text. */
+  hash: v.optional(v.string()),
+  /** `update`, `restart`: the failure in the group that has halted the request. It then causes no further step. */
+  failure: v.optional(updateFailureSchema),
+  /** `--force`: instances that are unavailable already do not count against the budget. */
+  isForced: v.optional(v.literal(true)),
+  /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
+  leavesData: v.optional(v.literal(true)),
+  /** `move`: it is part of a rebalance. */
+  cause: v.optional(v.literal(rebalanceCause)),
+  /** The unit whose move of the same rebalance must be over first. */
+  after: v.optional(v.string()),
+})
+
+/** An operator's request for a step. */
+export type StepRequest = Stored<typeof stepRequestSchema>
 
 /** The name of a unit's group: its template, or the unit itself. */
 export const groupOf = (unit: string): string => (unit.includes('@') && parseFleetName(unit)?.template) || unit

@@ -88,7 +88,7 @@ export function createFakeCluster() {
     request: (unit) => requests.get(unit),
     order: (unit, machine) => orders.get(`${unit}/${machine}`),
     nextOrder: () => `${state.nowMs}`.padStart(13, '0'),
-    machine: (id) => ({ name: id, status: machines.get(id) ?? 'lost', metadata: {} }),
+    machine: (id) => ({ status: machines.get(id) ?? 'lost', metadata: {} }),
     lossDelayMs: () => state.lossDelayMs,
     isAnyMachineMissing: () => [...machines.values()].includes('missing'),
     machinesOf,

@@ -1,6 +1,7 @@
 /** The controllers that every machine runs. */
 import type { Controller } from '../controller.ts'
 import { createMachineViewMapper } from '../registry/machine-view.ts'
+import { withTimeLimit } from '../time-limit.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
 import type { AgentContext } from './context.ts'
@@ -41,7 +42,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     units: timerStamps.units,
     registrationStatus: registration.registrationStatus,
     claims,
-    readBlob: context.registry.agent.readBlob,
+    readBlob: context.registry.blobs.read,
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
   })
@@ -51,13 +52,11 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
   const handover = createHandover(context, { claims, stopAgent: () => stopAgent.abort() })
 
   const drainUnits = async (): Promise<void> => {
-    const limit = new AbortController()
-    const timer = clock.sleep(drainTimeoutMs, limit.signal).then(() => limit.abort())
     // A unit that does not stop must not keep the machine registered for ever.
-    await Promise.race([stopAllUnits(context, limit.signal), timer])
-    if (!limit.signal.aborted) claims.keep(new Map())
-    limit.abort()
-    await timer
+    const isDrained = await withTimeLimit(clock, drainTimeoutMs, (signal) =>
+      stopAllUnits(context, signal).then(() => true),
+    )
+    if (isDrained) claims.keep(new Map())
   }
 
   const agentController: Controller = {

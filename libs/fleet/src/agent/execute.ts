@@ -8,6 +8,7 @@ import type { Clock } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
 import { forEachLimited } from '../for-each-limited.ts'
+import { withTimeLimit } from '../time-limit.ts'
 import type { AgentStep } from './round-plan.ts'
 import { isTriggerUnit } from './unit-dependencies.ts'
 
@@ -37,18 +38,9 @@ const unloadTimeoutMs = 500
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
 export async function runUnitSteps(
   steps: readonly AgentStep[],
-  {
-    units,
-    content,
-    isWithdrawn,
-    onDone,
-    onFailed,
-    onSlow,
-    beginUnitReload,
-    isReloadPending,
-    clock,
-  }: RunUnitStepsOptions,
+  options: RunUnitStepsOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
+  const { units, content, isWithdrawn, onDone, onFailed, onSlow, beginUnitReload, isReloadPending, clock } = options
   const skipped = new Set<string>()
   const triggersFirst = triggersThenOthers(steps).flat()
   const of = (...kinds: readonly AgentStep['kind'][]): readonly AgentStep[] =>
@@ -70,10 +62,7 @@ export async function runUnitSteps(
   await Promise.all(
     of('unload').map(async (step) => {
       const ended = attempt(step, () => units.unload(step.unit))
-      const timeout = new AbortController()
-      const hasEnded = await Promise.race([ended.then(() => true), clock.sleep(unloadTimeoutMs, timeout.signal)])
-      timeout.abort()
-      if (hasEnded) return
+      if (await withTimeLimit(clock, unloadTimeoutMs, () => ended.then(() => true))) return
       skipped.add(step.unit)
       onSlow(step.unit, ended)
     }),

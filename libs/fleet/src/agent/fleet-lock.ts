@@ -31,13 +31,14 @@ export function createFleetLockHandler(
   context: Pick<AgentContext, 'config' | 'here' | 'registry' | 'registration' | 'clock' | 'observed'>,
 ): Handler {
   const [{ machine, bootId }, { reboots }, { clock }] = [context.here, context.registry, context]
+  const requestKey = context.registry.agent.keys.rebootRequest(machine)
 
   async function preReboot(signal: AbortSignal): Promise<HttpResponse> {
     const untilMs = clock.monotonicMs() + waitMs
     const before = (await reboots.read(machine, signal)).request
     if (before?.bootId !== bootId) {
       const wanted = { source: 'fleetlock', bootId, atMs: Math.floor(clock.nowMs()) } as const
-      await reboots.swapRequest(machine, before, { ...wanted, windowOpensAtMs: windowOpensAtMs(context) }, signal)
+      await requestKey.swap(before, { ...wanted, windowOpensAtMs: windowOpensAtMs(context) }, signal)
     }
     for (;;) {
       const { request, slot, waitsFor } = await reboots.read(machine, signal)
@@ -62,7 +63,7 @@ export function createFleetLockHandler(
     for (;;) {
       const { request } = await reboots.read(machine, signal)
       if (request?.source !== 'fleetlock' || request.bootId !== bootId) return granted
-      if ((await reboots.swapRequest(machine, request, undefined, signal)) !== undefined) return granted
+      if ((await requestKey.swap(request, undefined, signal)) !== undefined) return granted
     }
   }
 

@@ -32,6 +32,7 @@ export function windowOpensAtMs({ config: { rebootWindow }, clock }: Pick<AgentC
 export function runRebootAgent(context: AgentContext, signal: AbortSignal): Promise<void> {
   const { config, observed, registration, rebooter, events, clock, random } = context
   const [{ machine, bootId }, { reboots }] = [context.here, context.registry]
+  const requestKey = context.registry.agent.keys.rebootRequest(machine)
   const isAutomatic = config.rebootsWhenRequired && 'reboot' in rebooter
   const trigger = createTrigger(clock)
   observed.onChange(({ keys, resync }) => {
@@ -50,7 +51,7 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
     const isOwnAttempt = attempt?.requestedAtMs === cleared.atMs
     if (isOwnAttempt && clock.monotonicMs() < (attempt?.retryAtMs ?? 0)) return
     const report = async (request: RebootRequest, problem: string): Promise<void> => {
-      if (request.problem === undefined) await reboots.swapRequest(machine, request, { ...request, problem }, signal)
+      if (request.problem === undefined) await requestKey.swap(request, { ...request, problem }, signal)
     }
     if (cleared.hasBegun && !isOwnAttempt)
       return await report(cleared, 'it has begun a reboot before, and still has the same boot ID')
@@ -59,7 +60,7 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
     if (request?.atMs !== cleared.atMs || slot?.state !== 'cleared' || slot.bootId !== bootId) return
     attempt = { requestedAtMs: request.atMs, retryAtMs: 0 }
     const begun = { ...request, hasBegun: true } as const
-    if (!request.hasBegun && (await reboots.swapRequest(machine, request, begun, signal)) === undefined) return
+    if (!request.hasBegun && (await requestKey.swap(request, begun, signal)) === undefined) return
     attempt = { ...attempt, retryAtMs: Number.POSITIVE_INFINITY }
     try {
       if (!('reboot' in rebooter)) throw new Error(rebooter.refusal)
@@ -87,7 +88,7 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
     if (request === undefined) {
       if (isRequired && stored === undefined && clock.monotonicMs() >= pausedUntilMs) {
         const wanted = { source: 'reboot-required', bootId, atMs: Math.floor(clock.nowMs()) } as const
-        await reboots.swapRequest(machine, undefined, { ...wanted, windowOpensAtMs: opensAtMs }, signal)
+        await requestKey.swap(undefined, { ...wanted, windowOpensAtMs: opensAtMs }, signal)
       }
       return isAutomatic ? pollMs : idleMs
     }
@@ -95,9 +96,9 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
     if (slot?.state === 'cleared' && isSlotOf(slot, request)) {
       if (request.source !== 'fleetlock') await reboot(request)
     } else if (request.source === 'reboot-required' && !isRequired) {
-      await reboots.swapRequest(machine, request, undefined, signal)
+      await requestKey.swap(request, undefined, signal)
     } else if (request.source !== 'operator' && request.windowOpensAtMs !== opensAtMs) {
-      await reboots.swapRequest(machine, request, { ...request, windowOpensAtMs: opensAtMs }, signal)
+      await requestKey.swap(request, { ...request, windowOpensAtMs: opensAtMs }, signal)
     }
     // Machines with one window ask at the same moment, so that the leader can go last.
     return Math.min(pollMs, (opensAtMs ?? Number.POSITIVE_INFINITY) - clock.nowMs())

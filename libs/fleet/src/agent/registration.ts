@@ -5,10 +5,10 @@
 
 import { newMachineIdCommand } from '@cluster/fleet-api/internal'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
-import { type Clock, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
+import { isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
+import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
-import type { FleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { decodeMachine, encodeMachine, type MachineObject } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -34,7 +34,7 @@ const duplicateTtlSeconds = 15
 
 export type Registration = ReturnType<typeof createRegistration>
 
-export type RegistrationOptions = {
+export type RegistrationOptions = Pick<DaemonContext, 'events' | 'clock' | 'random'> & {
   readonly registry: Pick<Registry, 'agent' | 'readMachine'>
   /** Returns the value of the machine key. Called before every heartbeat. */
   readonly machine: () => MachineObject
@@ -42,9 +42,6 @@ export type RegistrationOptions = {
   readonly checkpointer: Checkpointer
   readonly observed: ObservedCluster
   readonly health: StoreHealth
-  readonly events: FleetEvents
-  readonly clock: Clock
-  readonly random: Random
 }
 
 export function createRegistration(options: RegistrationOptions) {

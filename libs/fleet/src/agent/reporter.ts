@@ -66,10 +66,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   const stateOf = (
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<
-      AgentUnitReport,
-      'reason' | 'hasEnded' | 'restartLoop' | 'lastFailure' | 'health' | 'ports' | 'machineText' | 'timer'
-    >,
+    findings: AgentUnitReport,
     nowMs: number,
   ): UnitState | undefined => {
     const { order, fetch, reload, pendingUntilMs = 0 } = summary ?? {}
@@ -83,21 +80,15 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       ? ({ kind: 'start', result: 'running' } as const)
       : (problem?.job ?? reloadJob ?? runtime?.job)
     const report: AgentUnitReport = {
+      ...findings,
       invocation: runtime?.invocationId,
       job: job && { kind: job.kind, result: job.result },
       order,
-      hasEnded: diagnosis.hasEnded,
       isOutdated: isOutdated(runtime, summary) || undefined,
-      machineText: diagnosis.machineText,
       // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.
       fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
-      reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
-      restartLoop: diagnosis.restartLoop,
-      lastFailure: diagnosis.lastFailure,
+      reason: isPending ? undefined : (problem?.reason ?? findings.reason),
       restarts: runtime?.restarts || undefined,
-      health: diagnosis.health,
-      ports: diagnosis.ports,
-      timer: diagnosis.timer,
       startedAtMs: runtime?.startedAtMs,
     }
     return { loadState, activeState, subState, machine, hash, report }

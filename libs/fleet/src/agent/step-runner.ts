@@ -3,7 +3,6 @@
  * results into each unit's state machine.
  */
 
-import type { Clock, Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
 import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
@@ -20,7 +19,7 @@ import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<
   AgentContext,
-  'units' | 'observed' | 'runtimeCache' | 'checkpointer' | 'events'
+  'units' | 'observed' | 'runtimeCache' | 'checkpointer' | 'events' | 'clock' | 'random'
 > & {
   readonly managed: ManagedUnits
   readonly machine: () => LocalMachineIdentity
@@ -28,8 +27,6 @@ export type StepRunnerOptions = Pick<
   readonly onActed: () => void
   /** Called when a slow unload or an `ExecReload=`, which went on after its reconcile round, has finished. */
   readonly onBackgroundStepEnded: () => void
-  readonly clock: Clock
-  readonly random: Random
 }
 
 /** Pairs of a unit name and either its file's hash or the ID of a start, stop or restart command. */

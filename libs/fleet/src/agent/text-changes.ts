@@ -54,13 +54,8 @@ export type UpdateStepsInput = {
 }
 
 /** Replaces the planner's tasks by the steps that each unit's change needs. */
-export function planUpdateSteps({
-  tasks,
-  changes,
-  fetching,
-  runtimes,
-  isReloadDue,
-}: UpdateStepsInput): readonly AgentStep[] {
+export function planUpdateSteps(input: UpdateStepsInput): readonly AgentStep[] {
+  const { tasks, changes, fetching, runtimes, isReloadDue } = input
   const reloads = [...changes].flatMap(([unit, change]): readonly AgentStep[] =>
     change === 'reload' && !fetching.has(unit) && isReloadDue(unit)
       ? [{ kind: 'reload-unit', unit, reason: 'its files have changed' }]

@@ -4,8 +4,7 @@
  */
 import type { ZoneInstance } from '@cluster/dns/internal/zone'
 import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
-import type { NameRecord } from '@cluster/rollout'
-import { servesName } from '@cluster/rollout'
+import { type NameRecord, servesName } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { NameMirror } from '../name-mirror.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'

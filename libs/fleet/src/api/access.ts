@@ -9,6 +9,7 @@ import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import { coalesceCalls } from '@cluster/prelude/internal'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
+import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { type Credential, changeCredentials, validCredentialsOf } from './credentials.ts'
 import { createLoginLimiter, hashPassword, type LoginLimiter, type LoginResult, verifyPassword } from './logins.ts'
@@ -141,10 +142,9 @@ export const principalName = (caller: Principal): string => (caller.kind === 'us
 
 export const getAccessRules: RouteHandler<'accessRules'> = async ({ registry, nowMs }, { signal }) => {
   const { isOn, users } = await registry.readAccess(signal)
-  const listed = [...users].sort(([one], [other]) => (one < other ? -1 : 1))
   return {
     isOn,
-    users: listed.map(([name, user]) => {
+    users: sortedByKey(users).map(([name, user]) => {
       const kinds = validCredentialsOf(user, nowMs()).map(({ kind }) => kind)
       return {
         name,

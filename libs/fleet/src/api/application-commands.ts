@@ -295,11 +295,9 @@ async function writeProposal(
     const foreign = foreignUnitRefusals(name, added, { owners: new Map(), foreignGroups })
     if (foreign.length > 0) return err(refusalReply(foreign))
     const collected: string[] = []
-    await forEachLimited(
-      files.blobs,
-      8,
-      async (blob) => void ((await blobs.keep(blob, signal)) || collected.push(blob)),
-    )
+    await forEachLimited(files.blobs, 8, async (blob) => {
+      if (!(await blobs.keep(blob, signal))) collected.push(blob)
+    })
     if (collected.length > 0) return err(missingBlobsReply(collected))
     if (!(await blobs.write(sha256, bytes, 'revision', signal))) return err(blobQuotaReply('revision'))
     return ok(await applications.commit(stored, next))

@@ -49,12 +49,9 @@ export const readForeignGroups = async ({ registry }: ApiContext, name: string, 
 export async function planInCluster(
   context: ApiContext,
   { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
-  {
-    isForced,
-    group: only,
-    signal,
-  }: { isForced?: boolean | undefined; group?: string | undefined; signal: AbortSignal },
+  request: { isForced?: boolean | undefined; group?: string | undefined; signal: AbortSignal },
 ): Promise<Plan> {
+  const { isForced, group: only, signal } = request
   const foreignGroups = await readForeignGroups(context, stored.name, signal)
   const { owner, application } = view.records
   const owners = new Map([...owner].filter(([unit, name]) => view.units.has(unit) && application.has(name)))

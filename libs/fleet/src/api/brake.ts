@@ -6,8 +6,8 @@ import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
 import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import type { HttpHeaders } from '@cluster/http/internal/portable'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
-import type { ClusterView } from '../registry/cluster-view.ts'
-import { activeRescheduleBrake } from '../registry/cluster-view.ts'
+import { brakeReleaseTtlSeconds } from '../registry/api-writes.ts'
+import { activeRescheduleBrake, type ClusterView } from '../registry/cluster-view.ts'
 import { clusterSubject } from '../registry/event-codec.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -32,7 +32,7 @@ export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, rea
   if (brake === undefined) return errorReply(409, 'the brake does not hold')
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
   noteRequest(clusterSubject.subjectKind, clusterSubject.subject, 'release of the brake')
-  await registry.api.releaseBrake(machines)
+  await registry.api.keys.brakeRelease().put({ machines }, { ttlSeconds: brakeReleaseTtlSeconds })
   return undefined
 }
 

@@ -23,7 +23,6 @@ const changesMax = 10_000
 
 export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock) {
   let changes = createChangeLog<ChangedEntity>(changesMax, Number.POSITIVE_INFINITY)
-  const triggers = new Set<Trigger>()
   /** Units that clients know. Only these get `unit-gone`; a unit that is still being created is absent too. */
   let listedUnits = new Set<string>()
   const isVisible = (changed: ChangedEntity, { units }: ClusterView): boolean => {
@@ -43,7 +42,6 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
         if (isVisible(changed, view)) changes.add(Object.values(changed).join(' '), changed, revision)
       }
     }
-    for (const trigger of triggers) trigger.notify()
   })
 
   return {
@@ -54,8 +52,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     /** Returns a trigger that is notified after each change, until the signal fires. */
     follow(signal: AbortSignal): Trigger {
       const trigger = createTrigger(clock)
-      triggers.add(trigger)
-      signal.addEventListener('abort', () => triggers.delete(trigger), { once: true })
+      observed.onChange(trigger.notify, signal)
       return trigger
     },
   }

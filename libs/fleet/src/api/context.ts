@@ -7,7 +7,7 @@ import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'
 import type { AuditEntry, FleetEvents } from '../events.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { AccessRules } from '../registry/codec.ts'
+import type { AccessRules, CredentialUsage } from '../registry/codec.ts'
 import type { EventSubject } from '../registry/event-codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
@@ -17,7 +17,6 @@ import type { ChangeFeed } from './change-feed.ts'
 import type { createEventTable } from './event-table.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
-import type { UsageRecorder } from './usage-port.ts'
 
 /** The source of watches with details; see `detail-feed.ts`. */
 export type DetailFeed = {
@@ -25,6 +24,12 @@ export type DetailFeed = {
   readonly since: (after: string) => ReturnType<ReturnType<typeof createEventTable>['since']> | undefined
   /** Keeps the table up to date until the signal fires. Returns a trigger that is notified after each change. */
   readonly follow: (signal: AbortSignal) => Trigger
+}
+
+/** Writes the usage of credentials in the background, so that no request waits for it or fails because of it. */
+export type UsageRecorder = {
+  /** Records the first use, and then one in each hour. A use from another address is recorded after five minutes. */
+  readonly recordUse: (credential: Partial<CredentialUsage> & { readonly id: string }, address: string) => void
 }
 
 /** Lists the certificates of machines that joined with a token. */

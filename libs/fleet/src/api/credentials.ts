@@ -7,9 +7,8 @@ import { decideAccess, fleetAccessRules } from '@cluster/auth'
 import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import type { AccessRules, AccessUser, CredentialUsage, UserSession } from '../registry/codec.ts'
-import type { ApiContext, RouteHandler } from './context.ts'
+import type { ApiContext, RouteHandler, UsageRecorder } from './context.ts'
 import { errorReply } from './reply.ts'
-import type { UsageRecorder } from './usage-port.ts'
 
 export type Credential = Partial<CredentialUsage> & {
   readonly id: string

@@ -9,6 +9,7 @@ import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { StoredEvent } from '../registry/event-codec.ts'
+import { withTimeLimit } from '../time-limit.ts'
 import { runYielding } from '../yielding.ts'
 import { toAnomalies } from './anomalies.ts'
 import type { ApiContext, DetailFeed } from './context.ts'
@@ -171,12 +172,6 @@ function createTableUpdater(options: DetailFeedOptions, onRead: () => void) {
     table.stage({ kind: 'cluster', cluster })
   }
 
-  const withinFirstReadsMs = async (reads: Promise<unknown>): Promise<void> => {
-    const done = new AbortController()
-    await Promise.race([reads, clock.sleep(firstReadsMs, done.signal)])
-    done.abort()
-  }
-
   return {
     table,
     /**
@@ -185,7 +180,10 @@ function createTableUpdater(options: DetailFeedOptions, onRead: () => void) {
      */
     async update(view: ClusterView, isContinuous: boolean, signal: AbortSignal): Promise<boolean> {
       const polls = Promise.all([store.refresh(signal), certificates.refresh(signal)])
-      await Promise.all([readApplications(view, signal), isContinuous || withinFirstReadsMs(polls)])
+      await Promise.all([
+        readApplications(view, signal),
+        isContinuous || withTimeLimit(clock, firstReadsMs, () => polls),
+      ])
       const learnt = logs.take() ?? new Map<string, readonly StoredEvent[]>()
       for (const [unit, events] of learnt) times.learn(unit, events)
       const nowMs = Math.floor(clock.nowMs())

@@ -1,6 +1,7 @@
 /** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
 import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
+import { sortedByKey } from '../registry/snapshot-map.ts'
 import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'
 import { getAnomalies } from './anomalies.ts'
 import {
@@ -98,8 +99,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   forgetMachine,
   async listCordons({ readView }, { signal }) {
     const { cordons } = await readView(1, signal)
-    const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))
-    return byId.map(([machineId, { drain }]) => ({ machineId, drain }))
+    return sortedByKey(cordons).map(([machineId, { drain }]) => ({ machineId, drain }))
   },
   async cordon({ registry, nowMs }, { name, input: { drain = false, isForced }, user, noteRequest }) {
     noteRequest('machine', name, drain ? 'drain' : 'cordon')

@@ -73,17 +73,13 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
 function countUnits({ units, states }: ClusterView) {
   const [placed, global] = [new Map<string, number>(), new Map<string, number>()]
   const needed = new Map<string, Map<string, number>>()
+  const needsOn = (id: string) => getOrCreate(needed, id, () => new Map())
   const count = (counts: Map<string, number>, key: string, by = 1) => counts.set(key, (counts.get(key) ?? 0) + by)
   for (const { name, machine, requirements, needs = {}, targetState = 'inactive' } of units.values()) {
     for (const id of requirements.global ? (states.get(name)?.keys() ?? []) : machine === undefined ? [] : [machine]) {
       count(requirements.global ? global : placed, id)
       if (targetState === 'inactive') continue
-      for (const [resource, amount] of Object.entries(needs))
-        count(
-          getOrCreate(needed, id, () => new Map()),
-          resource,
-          amount,
-        )
+      for (const [resource, amount] of Object.entries(needs)) count(needsOn(id), resource, amount)
     }
   }
   return { placed, global, allocated: new Map(Array.from(needed, ([id, sums]) => [id, Object.fromEntries(sums)])) }

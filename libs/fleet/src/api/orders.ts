@@ -6,7 +6,8 @@
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
 import { runsWithBudget } from '@cluster/scheduler/internal'
 import { canReload } from '@cluster/unit-manager/internal'
-import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
+import { orderTtlSeconds } from '../registry/api-writes.ts'
+import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { nextOrderId } from '../registry/order-id.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RouteHandler } from './context.ts'
@@ -34,9 +35,9 @@ export const postUnitCommand: RouteHandler<'order'> = async (
     if (kind === 'restart') await cancelPendingStop(registry, stored, unit)
     if (restartsWholeGroup(input, unit))
       return (await storeRequest(registry, name, { kind: 'restart', order: id })) ?? id
-    const order: RegistryUnitCommand = { id, kind, machine }
+    const key = registry.api.keys.order(name, machine)
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
-    const given = await registry.api.giveOrder(name, order, before, signal)
+    const given = await key.put({ id, kind }, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     if (given.ok) return id
   }
   return errorReply(409, `others give orders to ${name} all the time: try again`)

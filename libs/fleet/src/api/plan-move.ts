@@ -114,14 +114,8 @@ function objections(view: ClusterView, policy: Policy, group: readonly string[],
   for (const unit of group) {
     for (const { machine, verdict } of planner.ableToRun(unit)) {
       const isOwnPeer = verdict.kind === 'peer-missing' && group.includes(verdict.peer)
-      if (
-        machine === from ||
-        (to ?? machine) !== machine ||
-        verdict.kind === 'fits' ||
-        isOwnPeer ||
-        reasons.has(machine)
-      )
-        continue
+      if (machine === from || (to ?? machine) !== machine || reasons.has(machine)) continue
+      if (verdict.kind === 'fits' || isOwnPeer) continue
       reasons.set(machine, `${unit === group[0] ? '' : `for its companion ${unit}, `}${verdictText(verdict)}`)
     }
   }

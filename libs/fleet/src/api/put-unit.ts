@@ -8,6 +8,7 @@ import type { StepRequest } from '@cluster/rollout'
 import { findMachineOfCycles } from '@cluster/scheduler/internal'
 import { checkUnit, type UnitOption } from '@cluster/unit-file'
 import { findApplyOnlySettings, renderUnitProblem } from '@cluster/unit-file/internal'
+import { forEachLimited } from '../for-each-limited.ts'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { refuseTakenName } from './names.ts'
@@ -65,14 +66,10 @@ const verbs = { inactive: 'submit', loaded: 'load', launched: 'start' } as const
 async function writeUnit(
   context: ApiContext,
   call: RouteRequest,
-  {
-    options,
-    targetState: asked,
-    isRolling = false,
-    isForced,
-  }: Omit<UnitRequest, 'targetState'> & { readonly targetState: string | undefined },
+  change: Omit<UnitRequest, 'targetState'> & { readonly targetState: string | undefined },
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
+  const { options, targetState: asked, isRolling = false, isForced } = change
   const { name, request, signal, guard, noteChange, noteRequest } = call
   const stored = await registry.readUnit(name, signal)
   const unit = stored?.units.get(name)
@@ -151,9 +148,8 @@ async function writeUnit(
     if (!(await registry.api.swapUnit(content, next, storedHash))) return err(changedReply(name))
   } else if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
-  await registry.api.removeMachineTexts(
-    name,
-    ownTexts.map((path) => path.slice(name.length + 1)),
+  await forEachLimited(ownTexts, 16, (path) =>
+    registry.api.keys.machineText(name, path.slice(name.length + 1)).delete(),
   )
   return ok(resultOf(stored === undefined ? 'created' : 'replaced', await cycleWarnings(context, call, content.text)))
 }

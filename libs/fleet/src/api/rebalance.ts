@@ -3,14 +3,13 @@
  * it. So the leader needs no other record, and the client may go away.
  */
 import { getOrCreate } from '@cluster/prelude/internal'
-import type { StepRequest } from '@cluster/rollout'
-import { describeWait } from '@cluster/rollout'
+import { describeWait, type StepRequest } from '@cluster/rollout'
 import { groupOf, isUpdating, rebalanceCause } from '@cluster/rollout/internal'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
 import { schedulableClusterState } from '../leader/placement/incremental-plan.ts'
 import { companionsOf } from '../leader/placement/placement-queries.ts'
-import { runOf } from '../leader/rollout/runs.ts'
-import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
+import { runOnMachine } from '../leader/rollout/runs.ts'
+import { type ClusterView, missingMachines, type RegistryUnit } from '../registry/cluster-view.ts'
 import { runYielding } from '../yielding.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -19,11 +18,8 @@ export const planRebalance: RouteHandler<'planRebalance'> = async ({ readView, p
   const view = await readView(1, signal)
   const objectionTo = createObjections(view)
   // Units stay on unregistered machines, because the brake may hold them.
-  const absent = [...view.units.values()].flatMap(({ machine }) =>
-    machine && !view.machines.has(machine) ? machine : [],
-  )
   const { moves, loads, isLimited } = await runYielding(
-    planRebalanceYielding(schedulableClusterState(view, new Set(absent)), {
+    planRebalanceYielding(schedulableClusterState(view, missingMachines(view)), {
       policy,
       maxMoves: input.maxMoves,
       // A unit has at most one request.
@@ -100,11 +96,8 @@ const isRebalancing = ({ records }: ClusterView): boolean =>
 
 /** Returns a function that says why a rebalance must leave a unit where it is; `undefined` if it may move. */
 function createObjections(view: ClusterView): (unit: string) => string | undefined {
-  const { units, states, machines, records } = view
-  const runOn = ({ name, machine = '' }: RegistryUnit) => {
-    const state = states.get(name)?.get(machine)
-    return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
-  }
+  const { units, records } = view
+  const runOn = ({ name, machine = '' }: RegistryUnit) => runOnMachine(view, name, machine)
   const isUnready = (unit: RegistryUnit): boolean =>
     unit.targetState === 'launched' && !['ready', 'succeeded'].includes(runOn(unit)?.status ?? '')
   /** The first instance of each group that uses up its budget. A move in such a group could wait for ever. */

@@ -1,7 +1,6 @@
 /** The `reboots` routes, an extension of fleet's API. They write only requests; the leader gives the slots. */
 import type { FleetReboot } from '@cluster/fleet-api'
-import type { RebootRequest, RebootSlot } from '@cluster/rollout'
-import { describeWait, type Wait } from '@cluster/rollout'
+import { describeWait, type RebootRequest, type RebootSlot, type Wait } from '@cluster/rollout'
 import { isSlotOf, rebootQueue } from '@cluster/rollout/internal'
 import { locateStoreMembers } from '../leader/reboots/store-members.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -68,7 +67,7 @@ export const rebootHandlers: {
         return void (await api.keys.rebootRequest(name).delete({ onlyIf: { kind: 'present' } }))
       const refusal = input.isForced ? undefined : await goingDownRefusal(context, request, slot, signal)
       if (refusal !== undefined) return errorReply(409, refusal)
-      if ((await reboots.swapRequest(name, request, undefined, signal)) === undefined) continue
+      if ((await api.keys.rebootRequest(name).swap(request, undefined, signal)) === undefined) continue
       return void noteRequest('machine', name, 'cancellation of the reboot')
     }
   },

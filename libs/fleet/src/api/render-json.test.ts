@@ -1,6 +1,6 @@
 import { renderGoJson } from '@cluster/go-text'
+import { runSync } from '@cluster/scheduler/internal'
 import { expect, it } from 'vitest'
-import { runSync } from '../yielding.ts'
 import { renderGoJsonYielding } from './render-json.ts'
 
 it('renders a large value in pieces, with the same text, and a small one at once', () => {

@@ -111,10 +111,7 @@ async function dispatch(options: RouterContext, request: HttpRequest): Promise<H
 }
 
 /** The access check of one request, and the rule of its last decision. */
-function createGuard(
-  { agent }: ApiContext,
-  { caller, name, application }: Pick<Job, 'caller' | 'name' | 'application'>,
-) {
+function createGuard({ agent }: ApiContext, { caller, name, application }: Subject) {
   let rule: string | undefined
   const guard: AccessCheck = (asked) => {
     const access = 'unit' in asked && asked.unit === name ? { application, ...asked } : asked

@@ -22,11 +22,3 @@ export const readDaemonFacts = async (context: ApiContext): Promise<DaemonFacts>
   brakePolicy: context.brakePolicy,
   unconfirmedMachines: context.unconfirmedMachines(),
 })
-
-/** The machines that have units and are not registered, by ID. */
-export function missingMachines(view: ClusterView | undefined): readonly string[] {
-  const missing = new Set<string>()
-  for (const { machine } of view?.units.values() ?? [])
-    if (machine !== undefined && !view?.machines.has(machine)) missing.add(machine)
-  return [...missing].sort()
-}

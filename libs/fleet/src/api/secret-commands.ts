@@ -63,7 +63,7 @@ export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
     const [recipient] = record.recipients
     const sealed = await vault.cipher.encrypt(value.value, [recipient])
     const facts = { atMs: Math.floor(context.nowMs()), user, only, recipient }
-    version = await addVersion(registry.secrets, { application, name, versionMin: next }, sealed, facts)
+    version = await addVersion(registry.secrets, { application, name, version: next }, sealed, facts)
     await registry.secrets.announceChange()
     call.noteRequest('application', application, `secret set ${name} (version ${version})`)
   }

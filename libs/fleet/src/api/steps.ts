@@ -5,14 +5,13 @@ import { instanceName } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
+import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { RouteHandler } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { cancelPendingStop, isLedByOriginal, storeRequest } from './step-requests.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
-
-const byKey = <Value>(map: ReadonlyMap<string, Value>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1))
 
 export const listSteps: RouteHandler<'listSteps'> = async ({ readView, nowMs }, { signal }) =>
   toSteps(await readView(1, signal), nowMs())
@@ -22,7 +21,7 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
   const transitions = listTransitions(view, nowMs)
   return {
     transitions: transitions.length === 0 ? undefined : transitions,
-    groups: byKey(records.steps).map(([group, { steps, spares, waitsFor }]) => ({
+    groups: sortedByKey(records.steps).map(([group, { steps, spares, waitsFor }]) => ({
       group,
       spares,
       steps: steps.map(({ kind, unit, machine, to, cause }) => ({
@@ -34,7 +33,7 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
       })),
       waitsFor: waitsFor && described(waitsFor, describeWait, view),
     })),
-    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to, cause, failure }]) => ({
+    requests: sortedByKey(records.stepRequest).map(([unit, { kind, machine, to, cause, failure }]) => ({
       kind,
       unit,
       machineId: machine,
@@ -57,13 +56,13 @@ function listTransitions(view: ClusterView, nowMs: number) {
       const isRecent = Math.abs(ageMs) < readFleetSettings(name, unit.options).readyTimeoutMs
       return isRecent ? [{ unit: name, machineId, cause: described(cause, describeStepCause, view), ageMs }] : []
     })
-  const ofSteps = byKey(records.steps).flatMap(([, { steps, spares = [], spareCreatedAtMs }]) => [
+  const ofSteps = sortedByKey(records.steps).flatMap(([, { steps, spares = [], spareCreatedAtMs }]) => [
     ...steps.flatMap(({ unit, interrupts = [], machine, cause, interruptedAtMs }) =>
       since(interruptedAtMs, [unit, ...interrupts], cause, machine),
     ),
     ...since(spareCreatedAtMs, spares, { kind: 'spare' }),
   ])
-  const ofScale = byKey(records.application).flatMap(([, { scaledUp }]) => {
+  const ofScale = sortedByKey(records.application).flatMap(([, { scaledUp }]) => {
     if (scaledUp === undefined) return []
     const { group, above, atMs } = scaledUp
     const added = []
@@ -84,8 +83,8 @@ export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signa
 
 /** The API form of the homes and data locations, by unit name. */
 export const toHomes = ({ home, dataLocations }: ClusterView['records']) => ({
-  homes: byKey(home).map(([unit, machineId]) => ({ unit, machineId })),
-  dataLocations: byKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
+  homes: sortedByKey(home).map(([unit, machineId]) => ({ unit, machineId })),
+  dataLocations: sortedByKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
 })
 
 export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readView, policy }, call) => {

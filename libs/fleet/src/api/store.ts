@@ -13,11 +13,8 @@ export const getStoreStatus: RouteHandler<'store'> = async (context) =>
   (await readStoreMembership(context)) ?? noMembers()
 
 /** `undefined` if the store is embedded without peers. */
-export async function readStoreMembership({
-  store,
-  remoteStore,
-  agent,
-}: Pick<ApiContext, 'store' | 'remoteStore' | 'agent'>) {
+export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'remoteStore' | 'agent'>) {
+  const { store, remoteStore, agent } = context
   const members = await (store ?? remoteStore)?.list()
   if (members === undefined) return undefined
   // Only a store inside fleetd has agents.

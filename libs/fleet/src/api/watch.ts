@@ -73,10 +73,7 @@ async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGene
       if (away !== undefined) yield away
       if (batch !== undefined) {
         const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
-        for (const chunk of joinIntoChunks(all)) {
-          yield chunk
-          if (chunk.length >= chunkLengthMax) await client.nextTurn()
-        }
+        yield* sendInChunks(all, client)
         seen = batch.id
       }
       await trigger.wait(syncedEveryMs, signal)
@@ -115,8 +112,8 @@ async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<st
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
     if (view === undefined) yield away ?? ''
     else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
-    else if (changes !== undefined) yield* renderBatch(view, changes, String(seen), client)
-    else yield* renderBatch(view, snapshot(view), '', client)
+    else if (changes !== undefined) yield* sendInChunks(renderBatch(view, changes, String(seen)), client)
+    else yield* sendInChunks(renderBatch(view, snapshot(view), ''), client)
     seen = view?.revision ?? seen
     hasSynced = view !== undefined
     await clock.sleep(batchIntervalMs, signal)
@@ -131,23 +128,19 @@ function* snapshot({ units, states, machines }: ClusterView): Generator<PendingE
   for (const [unit, by] of states) for (const machine of by.keys()) yield { kind: 'state', unit, machine }
 }
 
-type PendingEvent = ChangedEntity | { readonly kind: 'reset' | 'synced' }
+type PendingEvent = ChangedEntity | { readonly kind: 'reset' }
 
 /**
  * One batch of events, closed by `synced`. Only that event has the new revision as its ID, so a client that is cut off
  * inside a batch resumes with the previous ID and gets the whole batch again.
  */
-async function* renderBatch(
-  view: ClusterView,
-  batch: Iterable<PendingEvent>,
-  idBefore: string,
-  { nextTurn }: WatchClient,
-): AsyncGenerator<string> {
-  function* render(): Generator<string> {
-    for (const pending of batch) yield renderServerSentEvent(eventOf(view, pending), idBefore)
-    yield renderServerSentEvent(eventOf(view, { kind: 'synced' }), String(view.revision))
-  }
-  for (const chunk of joinIntoChunks(render())) {
+function* renderBatch(view: ClusterView, batch: Iterable<PendingEvent>, idBefore: string): Generator<string> {
+  for (const pending of batch) yield renderServerSentEvent(eventOf(view, pending), idBefore)
+  yield renderServerSentEvent({ kind: 'synced' }, String(view.revision))
+}
+
+async function* sendInChunks(rendered: Iterable<string>, { nextTurn }: WatchClient): AsyncGenerator<string> {
+  for (const chunk of joinIntoChunks(rendered)) {
     yield chunk
     if (chunk.length >= chunkLengthMax) await nextTurn()
   }
@@ -157,8 +150,7 @@ async function* renderBatch(
 function eventOf(view: ClusterView, pending: PendingEvent): ServerEvent {
   switch (pending.kind) {
     case 'reset':
-    case 'synced':
-      return { kind: pending.kind }
+      return pending
     case 'unit': {
       const unit = view.units.get(pending.unit)
       return unit === undefined

@@ -1,25 +1,15 @@
 /** Writes the events of this fleetd, those of its API and those of the leader, one at a time and in the background. */
-import { type Clock, isClusterError, type Random } from '@cluster/prelude'
+import { isClusterError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
-import type { FleetEvents } from '../events.ts'
+import type { DaemonContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterSubject, type EventSubject, eventLogCodec, type StoredEvent } from '../registry/event-codec.ts'
-import type { Registry } from '../registry/registry.ts'
 import { utf8Length } from '../registry/stored-value.ts'
 import { createEventQueue, type PendingEvents } from './event-queue.ts'
 import { appendEvents } from './fold.ts'
 
 /** A `Controller`, which the other controllers use. */
-export type EventWriter = {
-  readonly run: (signal: AbortSignal) => Promise<void>
-  readonly close: (signal: AbortSignal) => Promise<void>
-  /** Queues an event, and returns at once. */
-  readonly record: (subject: EventSubject, event: StoredEvent) => void
-  /** Slows the writes down for a moment, because the engine is placing units. */
-  readonly giveWay: () => void
-  /** By how much the writes of this process have enlarged the event log. */
-  readonly addedBytes: () => number
-}
+export type EventWriter = ReturnType<typeof createEventWriter>
 
 /** The pause after each write of the event log: at most 50 writes a second. */
 export const eventWritePauseMs = 20
@@ -28,13 +18,12 @@ const idleMs = 3_600_000
 /** Most writes that delay the end of fleetd. */
 const lastWritesMax = 20
 
-export function createEventWriter(context: {
-  readonly registry: Registry
-  readonly events: FleetEvents
-  readonly clock: Clock
-  readonly random: Random
-}): EventWriter {
-  const { registry, events, clock, random } = context
+export function createEventWriter({
+  registry,
+  events,
+  clock,
+  random,
+}: Pick<DaemonContext, 'registry' | 'events' | 'clock' | 'random'>) {
   const queue = createEventQueue()
   const trigger = createTrigger(clock)
   /** The events that are being written, with the value of the last attempt. They stay here through an outage. */
@@ -43,7 +32,7 @@ export function createEventWriter(context: {
   let addedBytes = 0
   let isRefused = false
 
-  const record: EventWriter['record'] = (subject, event) => {
+  const record = (subject: EventSubject, event: StoredEvent): void => {
     queue.add(subject, event, clock.monotonicMs())
     trigger.notify()
   }
@@ -86,13 +75,17 @@ export function createEventWriter(context: {
   }
 
   return {
+    /** Queues an event, and returns at once. */
     record,
+    /** Slows the writes down for a moment, because the engine is placing units. */
     giveWay() {
       busyUntilMs = clock.monotonicMs() + busyPauseMs
     },
+    /** By how much the writes of this process have enlarged the event log. */
     addedBytes: () => addedBytes,
-    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.eventNotWritten, random }, signal),
-    async close(signal) {
+    run: (signal: AbortSignal) =>
+      runReconcileLoop({ trigger, round, onFailure: events.eventNotWritten, random }, signal),
+    async close(signal: AbortSignal) {
       for (let count = 0; count < lastWritesMax; count++) {
         const next = current?.pending ?? queue.take(Infinity)
         if (typeof next === 'number') return

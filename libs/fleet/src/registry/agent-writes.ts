@@ -28,8 +28,6 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
   return {
     /** Typed access to individual registry keys, for writes that need no particular order. */
     keys,
-    /** Reads a file or a manifest; `undefined` if the store lacks it. */
-    readBlob: (sha256: string, signal?: AbortSignal) => createKeyClient(kv, keyspace, 'api').blob(sha256).get(signal),
     /** Writes the machine key. Returns a conflict if the precondition fails. */
     writeMachine: (machine: MachineObject, ttlSeconds: number, onlyIf: Precondition, signal?: AbortSignal) =>
       keys.machine(machine.id).put(machine, { onlyIf, ttlSeconds, signal }),

@@ -6,8 +6,7 @@
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetError } from '../errors.ts'
-import { forEachLimited } from '../for-each-limited.ts'
-import type { RegistryUnit, RegistryUnitCommand } from './cluster-view.ts'
+import type { RegistryUnit } from './cluster-view.ts'
 import {
   type AccessRules,
   type Cordon,
@@ -15,9 +14,8 @@ import {
   decodeJobObject,
   encodeAccessRules,
   type JobObject,
-  type StoredUnitCommand,
 } from './codec.ts'
-import { createKeyClient } from './key-client.ts'
+import { atRevision, createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { registryLimits } from './stored-value.ts'
 
@@ -93,28 +91,14 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       const [written, entry] = await Promise.all([writeText(content), kv.get(keyspace.jobObject(content.name))])
       const found = entry && decodeJobObject(entry.value)
       if (found === undefined ? before !== undefined : !found.ok || found.value.hash !== before) return false
-      const onlyIf =
-        entry === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value: entry.value } as const)
-      if (!(await keys.jobObject(content.name).put(content, { onlyIf })).ok) return false
+      if (!(await keys.jobObject(content.name).put(content, { onlyIf: atRevision(entry?.revision) })).ok) return false
       if (targetState !== undefined) await setTargetState(content.name, targetState)
       if (!written.ok) await keepText(content)
       return true
     },
     /** Stores a unit file that a request is about to refer to. */
     keepText,
-    /** Lets these machines run the text of the unit's `object` again. */
-    removeMachineTexts: (unit: string, machines: readonly string[]): Promise<void> =>
-      forEachLimited(machines, 16, async (machine) => void (await keys.machineText(unit, machine).delete())),
     setTargetState,
-    /**
-     * Writes an order (a one-time start, stop or restart) for one machine, or for all that have the unit. Returns a
-     * conflict if another order was written to the same key meanwhile.
-     * @param before the order that the key is expected to hold
-     */
-    giveOrder(unit: string, order: RegistryUnitCommand, before: StoredUnitCommand | undefined, signal?: AbortSignal) {
-      const key = keys.order(unit, order.machine)
-      return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
-    },
     /**
      * Deletes the unit's keys, if it exists. Its unit file stays, because other units may share it.
      */
@@ -125,18 +109,15 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
     /** Cordons a machine, whether it is registered or not; `undefined` uncordons it. */
     setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) =>
       keys.cordon(machine).set(cordon, { signal }),
-    /** Lets the engine move units off these lost machines although rescheduling is paused. Expires in ten minutes. */
-    releaseBrake: (machines: readonly string[], signal?: AbortSignal) =>
-      keys.brakeRelease().put({ machines }, { ttlSeconds: brakeReleaseTtlSeconds, signal }),
     /**
      * Updates the access rules with a compare-and-set loop, and deletes the password hashes that are no longer used.
      * @param change is called again with the new rules after a conflict
      */
     async changeAccess(change: (rules: AccessRules) => AccessRules, signal?: AbortSignal): Promise<void> {
       for (;;) {
-        const value = (await kv.get(keyspace.access, signal))?.value
-        const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)
-        const before = decodeAccessRules(value)
+        const entry = await kv.get(keyspace.access, signal)
+        const onlyIf = atRevision(entry?.revision)
+        const before = decodeAccessRules(entry?.value)
         const after = change(before)
         // Readers treat a longer value as "nobody has a role".
         if (encodeAccessRules(after).length > registryLimits.valueLengthMax) {

@@ -1,16 +1,16 @@
 /** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
 
-import { fileEntriesSchema, revisionSchema, sha256Schema } from '@cluster/fleet-api/internal'
+import { fileEntriesSchema, revisionSchema } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { Application, GroupSteps, Revision, StepRequest } from '@cluster/rollout'
-import { applicationStates, type FileSet, rebalanceCause, revisionLimits } from '@cluster/rollout/internal'
 import {
-  instanceFailureSchema,
-  revisionCauseSchema,
-  stepCauseSchema,
-  stepWaitSchema,
-} from '@cluster/rollout/internal/schemas'
+  applicationSchema,
+  type FileSet,
+  groupStepsSchema,
+  revisionLimits,
+  stepRequestSchema,
+} from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { type DecodeError, parseStoredJson } from './stored-value.ts'
 
@@ -21,91 +21,9 @@ export const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
   decode: (text: string, lengthMax?: number): Result<Value, DecodeError> => parseStoredJson(schema, text, lengthMax),
 })
 
-const optionalText = v.optional(v.string())
-const flag = v.optional(v.literal(true))
-const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
-const updateFailure = v.optional(
-  v.object({
-    unit: v.string(),
-    machine: optionalText,
-    reason: instanceFailureSchema,
-    log: v.optional(v.array(v.string())),
-  }),
-)
-
-export const application = jsonCodec<Application>(
-  v.object({
-    state: v.picklist(applicationStates),
-    revisions: v.array(
-      v.object({
-        number: count,
-        sha256: sha256Schema,
-        atMs: v.number(),
-        user: v.string(),
-        cause: revisionCauseSchema,
-        outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
-        takenOver: v.optional(v.array(v.string())),
-        failure: updateFailure,
-      }),
-    ),
-    good: v.optional(count),
-    scale: v.record(v.string(), count),
-    scaledUp: v.optional(v.object({ group: v.string(), above: count, atMs: v.number() })),
-    isPromoted: flag,
-    isForced: flag,
-    unitsToStart: v.optional(v.array(v.string())),
-    rollbackFailure: updateFailure,
-  }),
-)
-
-export const groupSteps = jsonCodec<GroupSteps>(
-  v.object({
-    steps: v.array(
-      v.object({
-        kind: v.picklist(['update', 'move', 'restart']),
-        unit: v.string(),
-        machine: optionalText,
-        hash: optionalText,
-        order: optionalText,
-        interrupts: v.optional(v.array(v.string())),
-        to: optionalText,
-        avoid: v.optional(v.array(v.string())),
-        cause: stepCauseSchema,
-        interruptedAtMs: v.optional(v.number()),
-      }),
-    ),
-    waitsFor: v.optional(stepWaitSchema),
-    standIns: v.optional(v.array(v.string())),
-    spares: v.optional(v.array(v.string())),
-    spareCreatedAtMs: v.optional(v.number()),
-    recoveries: v.optional(
-      v.array(
-        v.object({
-          instance: v.string(),
-          hash: v.string(),
-          attempts: count,
-          restartedOn: optionalText,
-          failedOn: v.array(v.object({ machine: v.string(), atMs: v.number() })),
-        }),
-      ),
-    ),
-  }),
-)
-
-export const stepRequest = jsonCodec<StepRequest>(
-  v.object({
-    kind: v.picklist(['update', 'move', 'restart']),
-    hash: optionalText,
-    failure: updateFailure,
-    machine: optionalText,
-    to: optionalText,
-    order: optionalText,
-    isForced: flag,
-    leavesData: flag,
-    cause: v.optional(v.literal(rebalanceCause)),
-    after: optionalText,
-  }),
-)
+export const application = jsonCodec<Application>(applicationSchema)
+export const groupSteps = jsonCodec<GroupSteps>(groupStepsSchema)
+export const stepRequest = jsonCodec<StepRequest>(stepRequestSchema)
 
 /** Base64, because etcd's v2 API stores only text. */
 export const blob = {

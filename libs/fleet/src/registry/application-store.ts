@@ -6,7 +6,7 @@ import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { application as codec } from './application-codecs.ts'
 import type { BlobStore } from './blobs.ts'
-import { createKeyClient } from './key-client.ts'
+import { atRevision, createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /** An application, and the revision of the store at which its key was written; absent if there is no such key. */
@@ -51,9 +51,8 @@ export function createApplicationStore(kv: Kv, keyspace: Keyspace, blobs: BlobSt
     exists: async (name: string, signal?: AbortSignal): Promise<boolean> =>
       (await kv.get(keyspace.application(name), signal)) !== undefined,
     /** Returns whether the key was still as it was read, and so has been written. */
-    async commit({ name, writtenAt: revision }: ApplicationEntry, next: Application): Promise<boolean> {
-      const onlyIf = revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const)
-      return (await keys.application(name).put(next, { onlyIf })).ok
+    async commit({ name, writtenAt }: ApplicationEntry, next: Application): Promise<boolean> {
+      return (await keys.application(name).put(next, { onlyIf: atRevision(writtenAt) })).ok
     },
     /**
      * The application of each group that a revision asks for, also if the leader has not made its units yet. The good

@@ -6,8 +6,14 @@
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import type { RebootSlot } from '@cluster/rollout'
-import type { ClusterState, Machine, Placement, TargetState, Unit } from '@cluster/scheduler'
-import { withConstraints } from '@cluster/scheduler'
+import {
+  type ClusterState,
+  type Machine,
+  type Placement,
+  type TargetState,
+  type Unit,
+  withConstraints,
+} from '@cluster/scheduler'
 import { agentKeys } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import {
@@ -207,9 +213,15 @@ export const machineNamer =
  * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
  * engine that has taken over the lease neither obeys nor deletes it.
  */
-export function activeRescheduleBrake({ brake, machines, units }: ClusterView): RescheduleBrakeState | undefined {
-  const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
-  if (away.size === 0) return undefined
-  for (const { machine } of units.values()) if (machine !== undefined && away.has(machine)) return brake
-  return undefined
+export function activeRescheduleBrake(view: ClusterView): RescheduleBrakeState | undefined {
+  const { brake } = view
+  return brake && missingMachines(view).some((id) => brake.lostMachines.includes(id)) ? brake : undefined
+}
+
+/** The machines that have units and are not registered, by ID. */
+export function missingMachines(view: ClusterView | undefined): readonly string[] {
+  const missing = new Set<string>()
+  for (const { machine } of view?.units.values() ?? [])
+    if (machine !== undefined && !view?.machines.has(machine)) missing.add(machine)
+  return [...missing].sort()
 }

@@ -12,6 +12,8 @@ import { map } from '@cluster/prelude/internal'
 import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
+import { jsonCodec } from './application-codecs.ts'
+import { sortedByKey } from './snapshot-map.ts'
 import {
   absentIfInvalid,
   booleanOrFalseSchema,
@@ -149,15 +151,7 @@ export type AccessUser = v.InferOutput<typeof userSchema>
 
 /** Encodes the value of `access/rules`. */
 export const encodeAccessRules = ({ isOn, users }: AccessRules): string =>
-  renderGoJson({
-    on: isOn,
-    users: Object.fromEntries(
-      [...users].map(([name, { passwordId, roles, sessions, tokenHash, usage }]) => [
-        name,
-        { passwordId, roles, sessions, tokenHash, usage },
-      ]),
-    ),
-  })
+  renderGoJson({ on: isOn, users: Object.fromEntries(users) })
 
 /** Decodes the access rules. A missing value allows all access. An invalid one fails closed: no user has a role. */
 export function decodeAccessRules(value: string | undefined): AccessRules {
@@ -198,15 +192,14 @@ export const decodeJobObject = (value: string): Decoded<JobObject> =>
     ...(skipsRun === true && { skipsRun }),
   }))
 
-const sortedByKey = (metadata: MachineObject['metadata']) =>
-  Object.fromEntries(Object.entries(metadata).sort(([a], [b]) => (a < b ? -1 : 1)))
+const sortedObject = <Value>(entries: Iterable<readonly [string, Value]>) => Object.fromEntries(sortedByKey(entries))
 
 /** Encodes the value of `machines/ID/object`, with sorted metadata keys. fleet 1.0 ignores our extra fields. */
 export const encodeMachine = (machine: MachineObject): string =>
   renderGoJson({
     ID: machine.id,
     PublicIP: machine.publicIp,
-    Metadata: sortedByKey(machine.metadata),
+    Metadata: sortedObject(Object.entries(machine.metadata)),
     Capabilities: { DISABLE_ENGINE: machine.engineDisabled, GRPC: false },
     Version: machine.version,
     HostName: machine.hostName,
@@ -247,35 +240,18 @@ export function decodeMachine(value: string): Decoded<MachineObject> {
   return ok({ ...fields, engineDisabled, hostName: hostName || undefined, isAgent, isStale })
 }
 
-/** Encodes the value of `machines/ID/record`. */
-export const encodeMachineRecord = (record: MachineRecord): string =>
-  renderGoJson({
-    agent: record.isAgent || undefined,
-    downSinceMs: record.downSinceMs,
-    hostName: record.hostName,
-    metadata: sortedByKey(record.metadata),
-    publicIp: record.publicIp,
-    shutDown: record.isShutDown,
-    version: record.version,
-  })
-
 const machineRecordSchema = caseInsensitiveObjectSchema({
-  agent: absentIfInvalid(v.literal(true)),
+  isAgent: absentIfInvalid(v.literal(true)),
   downSinceMs: v.optional(epochMsSchema),
-  hostName: sanitizedLineSchema,
+  hostName: absentIfInvalid(v.pipe(sanitizedLineSchema, v.nonEmpty())),
   metadata: metadataSchema,
   publicIp: sanitizedLineSchema,
-  shutDown: absentIfInvalid(v.literal(true)),
+  isShutDown: absentIfInvalid(v.literal(true)),
   version: sanitizedLineSchema,
 })
 
-export const decodeMachineRecord = (value: string): Decoded<MachineRecord> =>
-  map(parseStoredJson(machineRecordSchema, value), ({ agent, shutDown, hostName, ...fields }) => ({
-    ...fields,
-    hostName: hostName || undefined,
-    isAgent: agent,
-    isShutDown: shutDown,
-  }))
+export const { encode: encodeMachineRecord, decode: decodeMachineRecord } =
+  jsonCodec<MachineRecord>(machineRecordSchema)
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export function encodeUnitState({ loadState, activeState, subState, machine, hash, report }: UnitState): string {
@@ -377,14 +353,7 @@ export function decodeLease(value: string): EngineLease {
 }
 
 /** Marks a machine as unschedulable. With `drain`, its units also move away if they fit elsewhere. Not in fleet. */
-export type Cordon = {
-  readonly drain: boolean
-  /** `drain --force`: instances that are unavailable already do not count against a budget. */
-  readonly isForced?: true | undefined
-  /** The user who asked for it, and when. An agent can write its own cordon, so neither is evidence. */
-  readonly by?: string | undefined
-  readonly atMs?: number | undefined
-}
+export type Cordon = Readonly<v.InferOutput<typeof cordonSchema>>
 
 /** Encodes the value of `cordon/ID`. An agent may write at most 256 bytes there, so a long name is left out. */
 export const encodeCordon = ({ drain, isForced, by, atMs }: Cordon): string =>
@@ -392,7 +361,9 @@ export const encodeCordon = ({ drain, isForced, by, atMs }: Cordon): string =>
 
 export const cordonSchema = caseInsensitiveObjectSchema({
   drain: booleanOrFalseSchema,
+  /** `drain --force`: instances that are unavailable already do not count against a budget. */
   isForced: absentIfInvalid(v.literal(true)),
+  /** The user who asked for it, and when. An agent can write its own cordon, so neither is evidence. */
   by: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
   atMs: v.optional(epochMsSchema),
 })
@@ -402,14 +373,8 @@ export const decodeCordon = (value: string): Decoded<Cordon> => parseStoredJson(
 /** Published while the engine keeps units on lost machines. `sinceMs` is wall-clock time. Not in fleet. */
 export type RescheduleBrakeState = BrakeReason & { readonly sinceMs: number }
 
-/** Encodes the value of `brake/held`. */
-export function encodeRescheduleBrake(record: RescheduleBrakeState): string {
-  const { allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove } = record
-  return renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
-}
-
 const brakeRecordSchema = caseInsensitiveObjectSchema({
-  lostMachines: sanitizedLinesSchema('"lostMachines" is not a list of texts'),
+  lostMachines: sanitizedLinesSchema('"lostMachines" is not a list of texts', Infinity),
   wouldMove: nonNegativeIntegerSchema,
   moved: nonNegativeIntegerSchema,
   allowed: nonNegativeIntegerSchema,
@@ -417,21 +382,16 @@ const brakeRecordSchema = caseInsensitiveObjectSchema({
   sinceMs: epochMsSchema,
 })
 
-export const decodeRescheduleBrake = (value: string): Decoded<RescheduleBrakeState> =>
-  parseStoredJson(brakeRecordSchema, value)
+export const brakeCodec = jsonCodec<RescheduleBrakeState>(brakeRecordSchema)
 
 /** An operator's permission to move units off these lost machines despite the brake. Not in fleet. */
 export type RescheduleBrakeRelease = { readonly machines: readonly string[] }
 
-/** Encodes the value of `brake/release`. */
-export const encodeBrakeRelease = ({ machines }: RescheduleBrakeRelease): string => renderGoJson({ machines })
-
 const brakeReleaseSchema = caseInsensitiveObjectSchema({
-  machines: sanitizedLinesSchema('"machines" is not a list of texts'),
+  machines: sanitizedLinesSchema('"machines" is not a list of texts', Infinity),
 })
 
-export const decodeBrakeRelease = (value: string): Decoded<RescheduleBrakeRelease> =>
-  parseStoredJson(brakeReleaseSchema, value)
+export const brakeReleaseCodec = jsonCodec<RescheduleBrakeRelease>(brakeReleaseSchema)
 
 /**
  * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is
@@ -443,9 +403,6 @@ export type MachineAssignment = {
   /** For `StartAfter=`: the states that the machine must read, as `UNIT/MACHINE`, each with its last revision. */
   readonly states: ReadonlyMap<string, number>
 }
-
-const sortedObject = (map: ReadonlyMap<string, number>) =>
-  Object.fromEntries([...map].sort(([a], [b]) => (a < b ? -1 : 1)))
 
 /** Encodes the list of units that one machine must read: the value of `PREFIX-slices/ID/notice`. */
 export const encodeMachineAssignment = ({ machine, units, states }: MachineAssignment): string =>

@@ -1,11 +1,10 @@
 /**
- * The leader's writes: placements, its lease, the brake's state, assignments and garbage collection. Placements and the
+ * The leader's writes: placements, its lease, assignments and garbage collection. Placements and the
  * lease are conditional writes, so two engines that both act do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
 import { type Kv, type KvEntry, type LeaseOptions, type Revision, tryAcquireLease } from '@cluster/kv'
-import { brakeReleaseTtlSeconds } from './api-writes.ts'
 import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
-import { baseEngineVersion, encodeLease, type RescheduleBrakeRelease } from './codec.ts'
+import { baseEngineVersion, encodeLease } from './codec.ts'
 import { atRevision, createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -41,26 +40,12 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       await key.put(needed, { onlyIf: { kind: 'absent' }, signal })
     },
 
-    /**
-     * Restricts an operator's permission to move units off lost machines to these machines and renews its TTL, or
-     * deletes it if there are none. The write applies only if the stored value is still `before`.
-     */
-    narrowBrakeRelease(before: RescheduleBrakeRelease, machines: readonly string[], signal?: AbortSignal) {
-      const key = keys.brakeRelease()
-      const onlyIf = key.holds(before)
-      if (machines.length === 0) return key.delete({ onlyIf, signal })
-      return key.put({ machines }, { onlyIf, ttlSeconds: brakeReleaseTtlSeconds, signal })
-    },
-
     /** Reads, for each machine with `agent_view = slice`, the stored list of units that it must read. */
     async readAssignments(signal: AbortSignal): Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>> {
       const { entries } = await kv.range(keyspace.slices, signal)
       const byMachine = entries.map((entry) => [entry.key.split('/').at(-2) ?? '', entry] as const)
       return new Map(byMachine.filter(([machine, { key }]) => key === keyspace.assignment(machine)))
     },
-    /** Compares and swaps the list of units that a machine must read. An `undefined` revision or value means no key. */
-    swapAssignment: (machine: string, before: Revision | undefined, after: string | undefined, signal: AbortSignal) =>
-      keys.assignment(machine).set(after, { onlyIf: atRevision(before), signal }),
 
     /** Deletes the stored unit file with this hash, unless it was written again after `revision`. */
     removeText: (hash: string, revision: Revision, signal?: AbortSignal) =>

@@ -1,10 +1,9 @@
 /** Reads and writes of grants. All methods throw the KvErrors of the store. */
 import type { Kv, KvEntry, Revision } from '@cluster/kv'
 import { entryWeight, forEachYielding, runYielding } from '../yielding.ts'
-import { atRevision, createKeyClient } from './key-client.ts'
+import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { type Grant, grant as grantCodec } from './secret-codecs.ts'
-import type { SecretId } from './secret-store.ts'
 
 /** A grant in the store, without its values. A damaged one has no recipient. */
 export type StoredGrant = Partial<Pick<Grant, 'recipient' | 'refusal' | 'application'>> & {
@@ -35,9 +34,6 @@ export function createGrantStore(kv: Kv, keyspace: Keyspace) {
       await runYielding(forEachYielding(entries, 128, add, entryWeight), signal)
       return grants
     },
-    /** Adds a secret to the history of a machine. */
-    record: (machine: string, { application, name, version }: SecretId, signal?: AbortSignal) =>
-      keys.grantRecord(machine, application, name).put(`${version}`, { signal }),
     /** Each secret that each machine has ever been granted. */
     async history(signal?: AbortSignal) {
       return (await kv.range(keyspace.grantHistory, signal)).entries.flatMap(({ key }) => {
@@ -45,13 +41,5 @@ export function createGrantStore(kv: Kv, keyspace: Keyspace) {
         return machine && application && name ? [{ machine, application, name }] : []
       })
     },
-    /** Writes a grant, or deletes it for `undefined`, if its key still has the revision `before`. */
-    swap: (
-      machine: string,
-      sha256: string,
-      before: Revision | undefined,
-      after: Grant | undefined,
-      signal?: AbortSignal,
-    ) => keys.grant(machine, sha256).set(after, { onlyIf: atRevision(before), signal }),
   }
 }

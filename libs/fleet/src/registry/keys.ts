@@ -40,8 +40,6 @@ export type Codec<Value> = {
 
 /** Declares one kind of registry key: its path template, codec, writers and watchers. */
 export type KeyDeclaration = {
-  /** The tag of the parsed key. */
-  readonly kind: string
   /** A template: see `key-path.ts`. */
   readonly path: string
   readonly codec: { readonly encode: (value: never) => string; readonly decode: Codec<unknown>['decode'] }
@@ -71,10 +69,9 @@ const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttl
 const expires = (put: Put): boolean => expiresWithin(put, agentTtlSecondsMax)
 const expiring = `with a TTL of at most ${agentTtlSecondsMax} s`
 
-/** All kinds of keys, by the name of their function in `Keyspace`. */
+/** All kinds of keys, by the name of their function in `Keyspace`. A parsed key has that name in kebab case as its `kind`. */
 export const registryKeys = {
   machine: {
-    kind: 'machine',
     path: '/machines/{machine}/object',
     codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
     writers: ['agent'],
@@ -83,7 +80,6 @@ export const registryKeys = {
   },
   /** Outlives the machine's key, until an operator revokes or forgets the machine. */
   machineRecord: {
-    kind: 'machine-record',
     path: '/machines/{machine}/record',
     codec: { encode: codec.encodeMachineRecord, decode: codec.decodeMachineRecord },
     writers: ['engine'],
@@ -92,7 +88,6 @@ export const registryKeys = {
   },
   /** A second machine with this ID, which is kept out of the cluster. */
   duplicateMachine: {
-    kind: 'duplicate-machine',
     path: '/duplicates/{machine}',
     codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
     writers: ['agent'],
@@ -100,29 +95,17 @@ export const registryKeys = {
     isRecord: true,
   },
   machineMetadata: {
-    kind: 'machine-metadata',
     path: '/machines/{machine}/metadata/{name}',
     codec: plainText,
     writers: ['api'],
     wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** The address in the machine's certificate, which the members copy from the CA: see `machine-address.ts`. */
-  certifiedAddress: {
-    kind: 'certified-address',
-    path: '/certified/addresses/{machine}',
-    codec: plainText,
-    writers: ['engine'],
-  },
+  certifiedAddress: { path: '/certified/addresses/{machine}', codec: plainText, writers: ['engine'] },
   /** Present once all certified addresses have been copied. From then on, a machine without one has no address. */
-  certificationRequired: {
-    kind: 'certification-required',
-    path: '/certified/required',
-    codec: plainText,
-    writers: ['engine'],
-  },
+  certificationRequired: { path: '/certified/required', codec: plainText, writers: ['engine'] },
   /** A unit file, stored under its hash and shared by all units with that text. */
   unitText: {
-    kind: 'unit-text',
     path: '/unit/{hash}',
     codec: { encode: codec.encodeUnitText, decode: codec.decodeUnitText },
     writers: ['api', 'engine'],
@@ -130,14 +113,12 @@ export const registryKeys = {
   },
   /** The unit's name and hash. The unit exists while this key does. */
   jobObject: {
-    kind: 'job-object',
     path: '/job/{unit}/object',
     codec: { encode: codec.encodeJobObject, decode: codec.decodeJobObject },
     writers: ['api', 'engine'],
     wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   targetState: {
-    kind: 'target-state',
     path: '/job/{unit}/target-state',
     codec: plainText,
     writers: ['api', 'engine'],
@@ -145,24 +126,21 @@ export const registryKeys = {
   },
   /** ID of the machine that the unit is scheduled on. */
   target: {
-    kind: 'target',
     path: '/job/{unit}/target',
     codec: plainText,
     writers: ['engine'],
     wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** ID of the machine that the unit was on before. */
-  cameFrom: { kind: 'came-from', path: '/job/{unit}/came-from', codec: plainText, writers: ['engine'] },
+  cameFrom: { path: '/job/{unit}/came-from', codec: plainText, writers: ['engine'] },
   /** A one-time start, stop or restart, for one machine or for all that have the unit. */
   order: {
-    kind: 'order',
     path: '/job/{unit}/order[-{machine}]',
     codec: { encode: codec.encodeUnitCommand, decode: codec.decodeUnitCommand },
     writers: ['api', 'engine'],
     wakes: ['agent', 'assignments', 'rollout'],
   },
   unitState: {
-    kind: 'unit-state',
     path: '/states/{unit}/{machine}',
     codec: unitState,
     writers: ['agent'],
@@ -177,10 +155,9 @@ export const registryKeys = {
     wakes: ['waiting-agent', 'assignments', 'rollout'],
   },
   /** One state per unit, from the machine that wrote last. Written for old fleet clients; no view shows it. */
-  legacyUnitState: { kind: 'legacy-unit-state', path: '/state/{unit}', codec: unitState, writers: ['agent'] },
+  legacyUnitState: { path: '/state/{unit}', codec: unitState, writers: ['agent'] },
   /** ID of the machine that has launched the unit. */
   heartbeat: {
-    kind: 'heartbeat',
     path: '/job/{unit}/job-state',
     codec: plainText,
     writers: ['agent'],
@@ -194,7 +171,6 @@ export const registryKeys = {
   },
   /** The service has ended by itself, so it does not run again when it moves. */
   ended: {
-    kind: 'ended',
     path: '/job/{unit}/ended',
     codec: { encode: codec.encodeCompletionRecord, decode: codec.decodeCompletionRecord },
     writers: ['agent', 'api', 'engine'],
@@ -212,7 +188,6 @@ export const registryKeys = {
   },
   /** The last run of a `Persistent=true` timer: see `agent/timer-stamps.ts`. */
   timerStamp: {
-    kind: 'timer-stamp',
     path: '/job/{unit}/timer-stamp',
     codec: timerStampCodec,
     writers: ['agent'],
@@ -227,7 +202,6 @@ export const registryKeys = {
   },
   /** The machine may be running this `AtMostOne=true` unit. Outside `job/`, because it must outlive a destroy. */
   claim: {
-    kind: 'claim',
     path: '/claims/{unit}/{machine}',
     codec: plainText,
     writers: ['agent'],
@@ -240,7 +214,6 @@ export const registryKeys = {
   },
   /** Outside `machines/`, so that a machine that leaves and returns is still cordoned. */
   cordon: {
-    kind: 'cordon',
     path: '/cordon/{machine}',
     codec: { encode: codec.encodeCordon, decode: codec.decodeCordon },
     writers: ['api'],
@@ -249,7 +222,6 @@ export const registryKeys = {
   },
   /** The machine wants a reboot. The leader deletes the key when the machine is back and has settled. */
   rebootRequest: {
-    kind: 'reboot-request',
     path: '/reboot/wanted/{machine}',
     codec: rebootCodecs.rebootRequest,
     writers: ['api', 'agent', 'engine'],
@@ -259,7 +231,6 @@ export const registryKeys = {
   },
   /** The machines that may reboot now. It has no TTL, so a machine that does not return stops all further reboots. */
   rebootSlots: {
-    kind: 'reboot-slots',
     path: '/reboot/slots',
     codec: rebootCodecs.rebootSlots,
     writers: ['engine'],
@@ -267,14 +238,12 @@ export const registryKeys = {
     isRecord: true,
   },
   engineLease: {
-    kind: 'engine-lease',
     path: '/lease/engine-leader',
     codec: { encode: codec.encodeLease, decode: (text) => ok(codec.decodeLease(text)) },
     writers: ['engine'],
     wakes: ['engine', 'rollout'],
   },
   engineVersion: {
-    kind: 'engine-version',
     path: '/engine/version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
     writers: ['engine'],
@@ -286,7 +255,6 @@ export const registryKeys = {
    * raised above 1, and tells our version 2 from that of an unknown engine, to which fleet 1.0 gives way.
    */
   neededEngineVersion: {
-    kind: 'needed-engine-version',
     path: '/engine/needed-version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
     writers: ['engine'],
@@ -294,25 +262,16 @@ export const registryKeys = {
     isRecord: true,
   },
   /** Present while the engine keeps units from moving because too many machines were lost at once. */
-  brake: {
-    kind: 'brake',
-    path: '/brake/held',
-    codec: { encode: codec.encodeRescheduleBrake, decode: codec.decodeRescheduleBrake },
-    writers: ['engine'],
-    wakes: ['engine'],
-    isRecord: true,
-  },
+  brake: { path: '/brake/held', codec: codec.brakeCodec, writers: ['engine'], wakes: ['engine'], isRecord: true },
   brakeRelease: {
-    kind: 'brake-release',
     path: '/brake/release',
-    codec: { encode: codec.encodeBrakeRelease, decode: codec.decodeBrakeRelease },
+    codec: codec.brakeReleaseCodec,
     writers: ['api', 'engine'],
     wakes: ['engine'],
     isRecord: true,
   },
   /** An application's revisions and state. Writing it, by compare-and-set, commits an `apply`. */
   application: {
-    kind: 'application',
     path: '/apps/{application}',
     codec: applicationCodecs.application,
     writers: ['api', 'engine'],
@@ -320,17 +279,9 @@ export const registryKeys = {
     isRecord: true,
   },
   /** Name of the application that owns the unit. */
-  owner: {
-    kind: 'owner',
-    path: '/job/{unit}/app',
-    codec: plainText,
-    writers: ['engine'],
-    wakes: ['rollout'],
-    isRecord: true,
-  },
+  owner: { path: '/job/{unit}/app', codec: plainText, writers: ['engine'], wakes: ['rollout'], isRecord: true },
   /** Hash of the text that a global unit has on one machine during an update, instead of that in its `object`. */
   machineText: {
-    kind: 'machine-text',
     path: '/job/{unit}/text-{machine}',
     codec: plainText,
     writers: ['api', 'engine'],
@@ -339,7 +290,6 @@ export const registryKeys = {
   },
   /** The steps that are under way in a group. The leader writes a step, by compare-and-set, before it acts. */
   steps: {
-    kind: 'steps',
     path: '/steps/{group}',
     codec: applicationCodecs.groupSteps,
     writers: ['engine'],
@@ -348,7 +298,6 @@ export const registryKeys = {
   },
   /** An operator's request to move, restart or update a unit in steps. The leader deletes it. */
   stepRequest: {
-    kind: 'step-request',
     path: '/requests/{unit}',
     codec: applicationCodecs.stepRequest,
     writers: ['api', 'engine'],
@@ -357,7 +306,6 @@ export const registryKeys = {
   },
   /** ID of the machine that has a sticky unit's data. Outside `job/`, because it must outlive a destroy. */
   home: {
-    kind: 'home',
     path: '/homes/{unit}',
     codec: plainText,
     writers: ['api', 'engine'],
@@ -366,7 +314,6 @@ export const registryKeys = {
   },
   /** Where a unit with data and without `Sticky=` has been. It binds nothing, and outlives a destroy. */
   dataLocations: {
-    kind: 'data-locations',
     path: '/data-locations/{unit}',
     codec: placementCodecs.dataLocations,
     writers: ['api', 'engine'],
@@ -375,7 +322,6 @@ export const registryKeys = {
   },
   /** IDs of the machines that have lately refused the unit. It has a TTL. */
   refusals: {
-    kind: 'refusals',
     path: '/refusals/{unit}',
     codec: placementCodecs.refusals,
     writers: ['engine'],
@@ -383,76 +329,46 @@ export const registryKeys = {
     isRecord: true,
   },
   /** A file, a file set's manifest or a revision, under the SHA-256 of its bytes. */
-  blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
+  blob: { path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */
-  eventLog: { kind: 'event-log', path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
+  eventLog: { path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
   /** The instances of a DNS name: see `name-store.ts`. It has no TTL, so that an outage empties no name. */
-  namePage: { kind: 'name-page', path: '-data/names/{page}', codec: namePageCodec, writers: ['engine'] },
+  namePage: { path: '-data/names/{page}', codec: namePageCodec, writers: ['engine'] },
   /** The size of a blob, or a mark that it is being written or deleted: see `blobs.ts`. */
-  blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
+  blobIndex: { path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
   /** The application that is committing a revision with this new group. It has a TTL. */
-  reservation: { kind: 'reservation', path: '-data/reservations/{group}', codec: plainText, writers: ['api'] },
+  reservation: { path: '-data/reservations/{group}', codec: plainText, writers: ['api'] },
   /** Counted up after each change of a key of secrets below, to wake their readers. Absent in a cluster without secrets. */
-  secretsChanged: {
-    kind: 'secrets-changed',
-    path: '/secrets/changed',
-    codec: plainText,
-    writers: ['api', 'engine'],
-    isRecord: true,
-  },
+  secretsChanged: { path: '/secrets/changed', codec: plainText, writers: ['api', 'engine'], isRecord: true },
   /** The cluster's key, encrypted to the keepers. */
-  secretKey: {
-    kind: 'secret-key',
-    path: '-data/secret-key',
-    codec: secretCodecs.secretKey,
-    writers: ['api', 'engine'],
-  },
+  secretKey: { path: '-data/secret-key', codec: secretCodecs.secretKey, writers: ['api', 'engine'] },
   /** The recipient of a machine that may lead. Writing it makes the machine a keeper, so an agent may not. */
-  keeper: { kind: 'keeper', path: '-data/keepers/{machine}', codec: plainText, writers: ['api', 'engine'] },
+  keeper: { path: '-data/keepers/{machine}', codec: plainText, writers: ['api', 'engine'] },
   /** The names and versions of an application's secrets. */
   secretIndex: {
-    kind: 'secret-index',
     path: '-data/secret-index/{application}',
     codec: secretCodecs.secretIndex,
     writers: ['api', 'engine'],
   },
   /** The value of `NAME@VERSION`, as an armored age file for the cluster's key. */
-  secretValue: {
-    kind: 'secret-value',
-    path: '-data/secrets/{application}/{secret}',
-    codec: plainText,
-    writers: ['api', 'engine'],
-  },
+  secretValue: { path: '-data/secrets/{application}/{secret}', codec: plainText, writers: ['api', 'engine'] },
   /** The values of a `SecretSet=`, encrypted to a machine that has a unit with that set. */
-  grant: { kind: 'grant', path: '-data/grants/{machine}/{secretSet}', codec: secretCodecs.grant, writers: ['engine'] },
+  grant: { path: '-data/grants/{machine}/{secretSet}', codec: secretCodecs.grant, writers: ['engine'] },
   /** The version of a secret that a machine was granted last. It is written before the grant, and never deleted. */
-  grantRecord: {
-    kind: 'grant-record',
-    path: '-data/grant-history/{machine}/{application}/{secret}',
-    codec: plainText,
-    writers: ['engine'],
-  },
+  grantRecord: { path: '-data/grant-history/{machine}/{application}/{secret}', codec: plainText, writers: ['engine'] },
   /** Users and roles of the API. */
   access: {
-    kind: 'access',
     path: '/access/rules',
     codec: { encode: codec.encodeAccessRules, decode: (text) => ok(codec.decodeAccessRules(text)) },
     writers: ['api'],
     isRecord: true,
   },
   /** A password hash. It is outside the registry's prefix, because agents can read everything below that. */
-  password: { kind: 'password', path: '-passwords/{id}', codec: plainText, writers: ['api'] },
+  password: { path: '-passwords/{id}', codec: plainText, writers: ['api'] },
   /** A request for log lines from this machine: see `remote-logs.ts`. */
-  logQuestion: {
-    kind: 'log-question',
-    path: '/log/{machine}/{id}',
-    codec: plainText,
-    writers: ['api'],
-    wakes: ['assignments'],
-  },
+  logQuestion: { path: '/log/{machine}/{id}', codec: plainText, writers: ['api'], wakes: ['assignments'] },
   /** The reply to a request for log lines. It is outside the registry's prefix, so no machine's watch receives it. */
   logAnswer: {
-    kind: 'log-answer',
     path: '-answers/{id}',
     codec: plainText,
     writers: ['agent'],
@@ -467,7 +383,7 @@ export const registryKeys = {
     },
   },
   /** The units that a machine with `agent_view = slice` must read. The leader compares the encoded text. */
-  assignment: { kind: 'assignment', path: '-slices/{machine}/notice', codec: plainText, writers: ['engine'] },
+  assignment: { path: '-slices/{machine}/notice', codec: plainText, writers: ['engine'] },
 } as const satisfies Readonly<Record<string, KeyDeclaration>>
 
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
@@ -524,7 +440,10 @@ export type DecodedValuesByKind = {
 }
 
 /** The entries of `registryKeys` as a list, without their literal types. */
-export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])[] = Object.entries(registryKeys)
+export const keyDeclarations = Object.entries<KeyDeclaration>(registryKeys).map(([name, declaration]) => {
+  const kind = name.replace(/[A-Z]/g, '-$&').toLowerCase()
+  return [name, { ...declaration, kind }] as const
+})
 
 const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
 

@@ -6,15 +6,21 @@ import { compileKeyMatcher, compileKeyTemplate, type PathArgs, type PathParams }
 import { keyDeclarations, type RegistryKeys, registryDirectories, registryKeys } from './keys.ts'
 import { isValidKeySegment } from './stored-value.ts'
 
-type Parsed<Declaration> = Declaration extends { readonly kind: infer Kind; readonly path: `/${infer Path}` }
-  ? { readonly kind: Kind } & PathParams<Path>
+type KebabCase<Name> = Name extends `${infer First}${infer Rest}`
+  ? `${First extends Lowercase<First> ? First : `-${Lowercase<First>}`}${KebabCase<Rest>}`
+  : ''
+
+type Parsed<Name> = Name extends keyof RegistryKeys
+  ? RegistryKeys[Name]['path'] extends `/${infer Path}`
+    ? { readonly kind: KebabCase<Name> } & PathParams<Path>
+    : never
   : never
 
 /**
  * The kind of a key below the prefix, with the names in its path. `unknown` keys belong to another program or to fleet
  * before 0.6, and are left alone.
  */
-export type ParsedKey = Parsed<RegistryKeys[keyof RegistryKeys]> | { readonly kind: 'unknown' }
+export type ParsedKey = Parsed<keyof RegistryKeys> | { readonly kind: 'unknown' }
 
 type KeysOf<Table> = {
   readonly [Name in keyof Table]: Table[Name] extends { readonly path: infer Path }

@@ -1,5 +1,6 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
 import { unitStatusOf } from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
@@ -10,11 +11,8 @@ const startAfterByUnit = new WeakMap<RegistryUnit, readonly string[]>()
 /** The names in a unit's `StartAfter=`. They are cached, because the leader asks for those of every unit. */
 export function startAfterOf(unit: RegistryUnit | undefined): readonly string[] {
   if (unit === undefined) return []
-  const names =
-    startAfterByUnit.get(unit) ??
-    (unit.text.includes('StartAfter') ? readFleetSettings(unit.name, unit.options).startAfter : [])
-  startAfterByUnit.set(unit, names)
-  return names
+  const read = () => (unit.text.includes('StartAfter') ? readFleetSettings(unit.name, unit.options).startAfter : [])
+  return getOrCreate(startAfterByUnit, unit, read)
 }
 
 /** The ready instances of a unit or template on registered machines. */

@@ -96,7 +96,7 @@ export async function removeMachineRecords(
   // Without secrets, the store's user needs no right to `PREFIX-data`.
   if ((await kv.get(keyspace.secretsChanged, signal)) !== undefined) {
     const secrets = createSecretStore(kv, keyspace)
-    await secrets.deleteKeeper(machine)
+    await secrets.keeper(machine).delete()
     await kv.deletePrefix(keyspace.grants(machine), signal)
     await secrets.announceChange()
   }

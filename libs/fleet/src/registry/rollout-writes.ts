@@ -7,7 +7,7 @@ import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { UnitText, Write } from '@cluster/rollout'
 import { orderTtlSeconds } from './api-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand, encodeUnitText } from './codec.ts'
+import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand } from './codec.ts'
 import { atRevision, type KeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createSecretStore } from './secret-store.ts'
@@ -48,7 +48,7 @@ export function createRolloutWriter(
   /** An unused text is written again: its new revision makes a deletion by the garbage collector fail. */
   async function storeText({ hash, text }: UnitText): Promise<void> {
     if (storedTexts.has(hash) || (view.unitTexts.has(hash) && !view.unreferencedTexts.has(hash))) return
-    await kv.put(keyspace.unitText(hash), encodeUnitText(text), { signal })
+    await keys.unitText(hash).put(text, { signal })
     storedTexts.add(hash)
   }
 
@@ -108,25 +108,18 @@ export function createRolloutWriter(
       case 'request':
         return await keys.stepRequest(write.unit).swap(write.before, write.after, signal)
       case 'owner':
-        return await swap(keyspace.owner(write.unit), (text) => text === write.before, write.after)
+        return await keys.owner(write.unit).swap(write.before, write.after, signal)
       case 'create':
         return await create(write)
       case 'text': {
         const { unit, before, after, skipsRun } = write
         await storeText(after)
-        return await swap(
-          keyspace.jobObject(unit),
-          hasHash(unit, before),
-          encodeJobObject({ name: unit, hash: after.hash, skipsRun }),
-        )
+        const object = encodeJobObject({ name: unit, hash: after.hash, skipsRun })
+        return await swap(keyspace.jobObject(unit), hasHash(unit, before), object)
       }
       case 'machine-text':
         if (write.after !== undefined) await storeText(write.after)
-        return await swap(
-          keyspace.machineText(write.unit, write.machine),
-          (text) => text === write.before,
-          write.after?.hash,
-        )
+        return await keys.machineText(write.unit, write.machine).swap(write.before, write.after?.hash, signal)
       case 'target-state':
         return await setTargetState(write)
       case 'restart': {

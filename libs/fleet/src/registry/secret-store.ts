@@ -45,12 +45,8 @@ export function createSecretStore(kv: Kv, keyspace: Keyspace) {
       (await list(keyspace.keepers, signal)).flatMap(([machine, { value: recipient }]) =>
         /^age1[a-z\d]{58}$/.test(recipient) ? [{ machine, recipient }] : [],
       ),
-    /** The recipient with which a machine has registered. */
-    readKeeper: (machine: string, signal?: AbortSignal): Promise<string | undefined> =>
-      keys.keeper(machine).get(signal),
-    deleteKeeper: async (machine: string): Promise<void> => void (await keys.keeper(machine).delete()),
-    writeKeeper: async ({ machine, recipient }: Keeper): Promise<void> =>
-      void (await keys.keeper(machine).put(recipient)),
+    /** The key of the recipient with which a machine has registered. */
+    keeper: keys.keeper,
 
     /** The applications that have or had secrets. */
     listApplications: async (signal?: AbortSignal): Promise<readonly string[]> =>

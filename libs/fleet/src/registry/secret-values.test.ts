@@ -7,7 +7,7 @@ import { addVersion, deleteAllVersions, deleteVersions, listVersions } from './s
 const facts = { atMs: 0, user: 'ann', only: [], recipient: fakeAgeKey('cluster').recipient }
 const openStore = () => createSecretStore(createModelKv(), createKeyspace('/f'))
 const add = (store: SecretStore, name = 'pw') =>
-  addVersion(store, { application: 'shop', name, versionMin: 1 }, 'sealed', facts)
+  addVersion(store, { application: 'shop', name, version: 1 }, 'sealed', facts)
 const crash = () => Promise.reject(new Error('crash'))
 
 it('the higher version stays the current one when a slower command finishes after it', async () => {

@@ -1,7 +1,7 @@
 /** Writes and deletes values. The index names a value before it is written and until it is deleted, so a crash leaves no orphan. */
 import { assert } from '@cluster/prelude/internal'
 import type { IndexedSecret, SecretVersion } from './secret-codecs.ts'
-import type { SecretStore } from './secret-store.ts'
+import type { SecretId, SecretStore } from './secret-store.ts'
 
 /** The index with one secret changed, or added. */
 export function withSecret(
@@ -14,14 +14,10 @@ export function withSecret(
   return [...others, change(before)].sort((one, other) => (one.name < other.name ? -1 : 1))
 }
 
-/** Stores a value as the secret's next version, at least `versionMin`, and makes it the current one. Returns that version. */
+/** Stores a value as the secret's next version, at least `version`, and makes it the current one. Returns that version. */
 export async function addVersion(
   store: SecretStore,
-  {
-    application,
-    name,
-    versionMin,
-  }: { readonly application: string; readonly name: string; readonly versionMin: number },
+  { application, name, version: versionMin }: SecretId,
   sealed: string,
   facts: Omit<SecretVersion, 'version' | 'isPending'>,
 ): Promise<number> {

@@ -56,6 +56,10 @@ export function setOrDelete<K, V>(map: Map<K, V>, key: K, value: V | undefined):
   else map.set(key, value)
 }
 
+/** The entries of a map in the order of their keys. */
+export const sortedByKey = <Value>(entries: Iterable<readonly [string, Value]>) =>
+  [...entries].sort(([one], [other]) => (one < other ? -1 : 1))
+
 /** A read-only map of a base and an overlay, both immutable. */
 function layered<K, V>(base: ReadonlyMap<K, V>, overlay: ReadonlyMap<K, V | undefined>, size: number) {
   const get = (key: K): V | undefined => (overlay.has(key) ? overlay.get(key) : base.get(key))

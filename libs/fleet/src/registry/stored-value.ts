@@ -102,10 +102,10 @@ export const epochMsSchema = v.fallback(v.pipe(nonNegativeIntegerSchema, v.maxVa
 export const booleanOrFalseSchema = v.fallback(v.boolean(), false)
 
 /** A field as a list of sanitized lines. It is invalid, with this message, unless it is a short array of strings. */
-export const sanitizedLinesSchema = (message?: string) =>
+export const sanitizedLinesSchema = (message?: string, lengthMax = entriesMax) =>
   v.pipe(
     v.array(v.pipe(v.string(message), v.transform(sanitizeLine)), message),
-    v.maxLength(entriesMax, message),
+    v.maxLength(lengthMax, message),
     v.readonly(),
   )
 
@@ -129,41 +129,25 @@ export function sanitizeLine(text: string): string {
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-function sanitizeUnitReport({
-  invocation,
-  job,
-  order,
-  hasEnded,
-  reason,
-  lastFailure,
-  restartLoop,
-  restarts,
-  start,
-  fetch,
-  health,
-  isOutdated,
-  machineText,
-  ports,
-  startedAtMs,
-  timer,
-}: AgentUnitReport): AgentUnitReport {
+function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
+  const { fetch, health, job, lastFailure, order, ports, reason, restartLoop, start, startedAtMs } = report
   return {
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
-    isOutdated,
-    machineText: lineOf(machineText),
+    isOutdated: report.isOutdated,
+    machineText: lineOf(report.machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
     // `JSON.parse` reads 1e999 as Infinity, which the API would send as `null`, and no client could decode.
     startedAtMs: Number.isFinite(startedAtMs) ? startedAtMs : undefined,
-    timer,
-    invocation: lineOf(invocation),
+    timer: report.timer,
+    invocation: lineOf(report.invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,
-    hasEnded,
+    hasEnded: report.hasEnded,
     reason: reason && sanitizeReason(reason),
     lastFailure: lastFailure && briefReason(sanitizeReason(lastFailure)),
     restartLoop: restartLoop && sanitizeReason(restartLoop),
-    restarts,
+    restarts: report.restarts,
     start: start && {
       status: start.status,
       outcome: start.outcome,

@@ -1,7 +1,8 @@
 /** The value of `job/N/timer-stamp`. Not in fleet. */
-import type { Result } from '@cluster/prelude'
+
 import * as v from 'valibot'
-import { type DecodeError, epochMsSchema, parseStoredJson } from './stored-value.ts'
+import { jsonCodec } from './application-codecs.ts'
+import { epochMsSchema } from './stored-value.ts'
 
 /** The time up to which a `Persistent=true` timer has missed no run, in milliseconds since the Unix epoch. */
 export type TimerStamp = {
@@ -14,7 +15,4 @@ export type TimerStamp = {
 
 export const timerStampSchema = v.object({ atMs: epochMsSchema, hasElapsed: v.boolean(), machine: v.string() })
 
-export const timerStampCodec = {
-  encode: ({ atMs, hasElapsed, machine }: TimerStamp): string => JSON.stringify({ atMs, hasElapsed, machine }),
-  decode: (text: string): Result<TimerStamp, DecodeError> => parseStoredJson(timerStampSchema, text),
-}
+export const timerStampCodec = jsonCodec<TimerStamp>(timerStampSchema)

@@ -4,7 +4,8 @@
  */
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
-import { entryWeight, forEachYielding, runSync, type YieldingComputation } from '../yielding.ts'
+import { runSync } from '@cluster/scheduler/internal'
+import { entryWeight, forEachYielding, type YieldingComputation } from '../yielding.ts'
 import { stepRequest } from './application-codecs.ts'
 import { type ClusterView, decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'

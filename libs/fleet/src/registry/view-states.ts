@@ -6,7 +6,7 @@ import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { ClusterView, RegistryUnitCommand } from './cluster-view.ts'
 import { decodeUnitCommand, decodeUnitState, type UnitState } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
-import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
+import { createSnapshotMap, setOrDelete, sortedByKey } from './snapshot-map.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
 
 export type ParsedUnitStateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
@@ -40,7 +40,7 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
 
   const settleUnit = (unit: string): void => {
     const ofUnit = byMachine.get(unit)
-    states.set(unit, ofUnit && new Map([...ofUnit].sort(([one], [other]) => (one < other ? -1 : 1))))
+    states.set(unit, ofUnit && new Map(sortedByKey(ofUnit)))
   }
 
   return {

@@ -14,7 +14,7 @@ import {
   readOptions,
   readRequirements,
 } from '@cluster/unit-file/internal'
-import type { YieldingComputation } from '../yielding.ts'
+import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeCompletionRecord, decodeJobObject, decodeUnitText } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
@@ -167,15 +167,9 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {
       const touched = stale
       stale = new Set()
-      let batch = 0
-      for (const name of touched) {
-        settleUnit(name)
-        // Each instance reads its template's text for itself, so a long text counts as several units.
-        batch += 1 + Math.floor((units.get(name)?.text.length ?? 0) / 1024)
-        if (batch < batchSize) continue
-        batch = 0
-        yield
-      }
+      // Each instance reads its template's text for itself, so a long text counts as several units.
+      const weightOf = (name: string): number => 1 + Math.floor((units.get(name)?.text.length ?? 0) / 1024)
+      yield* forEachYielding(touched, batchSize, settleUnit, weightOf)
       for (const name of affinity.triggersAffectedBy(touched)) {
         const unit = units.get(name)
         const requirements = affinity.effectiveRequirements(name)

@@ -21,8 +21,8 @@ export const livingKeepers = (
 
 /** Makes this machine a keeper, unless it is one. */
 export async function registerKeeper({ store, vault: { self } }: Keeping, signal?: AbortSignal): Promise<void> {
-  if ((await store.readKeeper(self.machine, signal)) === self.recipient) return
-  await store.writeKeeper(self)
+  if ((await store.keeper(self.machine).get(signal)) === self.recipient) return
+  await store.keeper(self.machine).put(self.recipient)
   await store.announceChange()
 }
 
@@ -37,7 +37,7 @@ export async function removeAbsentKeepers(
 ): Promise<void> {
   const keepers = await store.readKeepers(signal)
   const present = new Set([self.machine, ...livingKeepers({ keepers }, view)])
-  for (const { machine } of keepers) if (!present.has(machine)) await store.deleteKeeper(machine)
+  for (const { machine } of keepers) if (!present.has(machine)) await store.keeper(machine).delete()
 }
 
 const isSame = (one: readonly Keeper[], other: readonly Keeper[]): boolean =>

@@ -4,11 +4,11 @@ import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
 import { toSchedulerState, unitCurrentState } from '../../src/registry/cluster-view.ts'
 import {
+  brakeCodec,
   encodeCompletionRecord,
   encodeJobObject,
   encodeLease,
   encodeMachine,
-  encodeRescheduleBrake,
   encodeUnitCommand,
   encodeUnitState,
   encodeUnitText,
@@ -43,7 +43,7 @@ const registry = [
   ['engine/version', '1'],
   [
     'brake/held',
-    encodeRescheduleBrake({ lostMachines: ['m1'], wouldMove: 3, moved: 1, allowed: 2, placedUnits: 9, sinceMs: 1 }),
+    brakeCodec.encode({ lostMachines: ['m1'], wouldMove: 3, moved: 1, allowed: 2, placedUnits: 9, sinceMs: 1 }),
   ],
 ].map(([key, value]) => `${key}\t${value}`)
 

@@ -7,6 +7,11 @@ import * as v from 'valibot'
 /** Gives the name under which a message shows the machine with this ID. */
 export type MachineNamer = (id: string) => string
 
+type DeepReadonly<Value> = { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> }
+
+/** The type of the stored value that a schema decodes. */
+export type Stored<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>
+
 /** The schema of facts of these kinds, which have the same fields. */
 export const fact = <const Kind extends string, Fields extends v.ObjectEntries>(kinds: Kind[], fields: Fields) =>
   v.object({ kind: v.picklist(kinds), ...fields })

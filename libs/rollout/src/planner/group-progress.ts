@@ -33,6 +33,10 @@ export type GroupSpecs = {
   readonly failed?: GroupSpec | undefined
 }
 
+/** The units that a group is to have. */
+export const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>
+  (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])])
+
 export type GroupProgress = ReturnType<typeof observeGroup>
 
 /** Observes the instances of a group, and keeps their timers. */
@@ -50,9 +54,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
         : undefined,
   })
   keepTimers(round, name, all)
-  const instanceNames = new Set(
-    (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])]),
-  )
+  const instanceNames = new Set(instanceNamesOf(specs))
   const isSurplus = ({ unit }: Instance): boolean =>
     !instanceNames.has(unit.name) && cluster.owner(unit.name) === context.name
   const surplus = all.filter(isSurplus)

@@ -51,8 +51,6 @@ export type Run = {
 
 /** What the planner needs to know about a machine. */
 export type ObservedMachine = {
-  /** For messages. */
-  readonly name: string
   /** `missing`: it is not registered, but its loss is not confirmed, as after an outage of the store. */
   readonly status: 'up' | 'draining' | 'missing' | 'lost'
   readonly metadata: Readonly<Record<string, string>>

@@ -8,7 +8,13 @@
 import type { Application, RevisionRecord, UpdateFailure } from '../application.ts'
 import { createPredecessorFinder, homeUnitOf } from '../renames.ts'
 import type { Revision } from '../revision.ts'
-import { type ApplicationContext, type GroupProgress, type GroupSpecs, observeGroup } from './group-progress.ts'
+import {
+  type ApplicationContext,
+  type GroupProgress,
+  type GroupSpecs,
+  instanceNamesOf,
+  observeGroup,
+} from './group-progress.ts'
 import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
 import { planRemoval, setTargetState } from './removal.ts'
@@ -206,11 +212,7 @@ function mayRollBack({ revisions, good = 0 }: Application, contents: Contents, g
   return settingsOf(spec.text).autoRollback && !wasTakenOver
 }
 
-const namesOf = ({ name, goal, good, failed }: GroupSpecs): ReadonlySet<string> =>
-  new Set([
-    name,
-    ...(goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])]),
-  ])
+const namesOf = (group: GroupSpecs): ReadonlySet<string> => new Set([group.name, ...instanceNamesOf(group)])
 
 /** The first application that claims a name keeps it for as long as it exists. The other leaves the whole group alone. */
 function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs): readonly UpdateFailure[] {
@@ -275,23 +277,11 @@ function fail(application: Application, contents: Contents, group: string, failu
 }
 
 function finish(application: Application, { last }: Contents): Application {
-  const { revisions, scale, good } = application
-  if (application.state === 'rolling-back') {
-    return {
-      state: 'rolled-back',
-      revisions: withLastRecord(application, { outcome: 'rolled-back' }).revisions,
-      good,
-      scale,
-      unitsToStart: [],
-    }
-  }
-  return {
-    state: 'done',
-    revisions: withLastRecord(application, { outcome: 'done' }).revisions,
-    good: revisions.at(-1)?.number,
-    scale: Object.fromEntries(Object.entries(scale).filter(([group]) => last.groups.has(group))),
-    unitsToStart: [],
-  }
+  const state = application.state === 'rolling-back' ? 'rolled-back' : 'done'
+  const { revisions, scale, good } = withLastRecord(application, { outcome: state })
+  if (state === 'rolled-back') return { state, revisions, good, scale, unitsToStart: [] }
+  const kept = Object.entries(scale).filter(([group]) => last.groups.has(group))
+  return { state, revisions, good: revisions.at(-1)?.number, scale: Object.fromEntries(kept), unitsToStart: [] }
 }
 
 const withLastRecord = (application: Application, change: Partial<RevisionRecord>): Application => ({

@@ -76,18 +76,14 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     ],
     going,
   )
-  const {
-    spares,
-    spareWait,
-    removalWait,
-    writes: spareWrites,
-  } = demands.planSpares({
+  const sparesPlan = demands.planSpares({
     doStepsWait: asked.some(({ instance }) => !isDown(instance) && !surplus.includes(instance)),
     areStepsUnderWay: [...going.keys(), ...asked.map(({ instance }) => instance)].some(
       (instance) => !surplus.includes(instance),
     ),
     isInstanceInStep: [...going.keys()].some((instance) => !surplus.includes(instance)),
   })
+  const { spares, spareWait, removalWait, writes: spareWrites } = sparesPlan
   const busy = new Set([
     ...going.keys(),
     ...asked.filter(({ instance }) => isDown(instance)).map(({ instance }) => instance),
@@ -206,14 +202,8 @@ export function giveText(
 }
 
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
-function storedSteps({
-  steps,
-  waitsFor,
-  spares,
-  standIns,
-  spareCreatedAtMs,
-  recoveries,
-}: GroupSteps): GroupSteps | undefined {
+function storedSteps(value: GroupSteps): GroupSteps | undefined {
+  const { steps, waitsFor, spares, standIns, spareCreatedAtMs, recoveries } = value
   const more = { waitsFor, spares: nonEmpty(spares), standIns: nonEmpty(standIns), recoveries: nonEmpty(recoveries) }
   return steps.length === 0 && Object.values(more).every((value) => value === undefined)
     ? undefined
@@ -233,10 +223,5 @@ function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boo
   )
 }
 
-const summaryOf = ({ waitsFor, spares, standIns, recoveries = [] }: GroupSteps): string =>
-  JSON.stringify([
-    factKey(waitsFor),
-    spares,
-    standIns,
-    recoveries.map(({ instance, attempts, failedOn }) => [instance, attempts, failedOn.length]),
-  ])
+const summaryOf = ({ waitsFor, spares, standIns, recoveries }: GroupSteps): string =>
+  factKey({ waitsFor, spares, standIns, recoveries })

@@ -5,29 +5,17 @@ import type { GroupSteps, Step, StepRequest } from '../steps.ts'
 import type { InstanceTimer } from './instance-timer.ts'
 import type { Observation, UnitText } from './observation.ts'
 
+/** Replaces a value, or deletes it for `undefined`. */
+type Swap<Value> = { readonly before: Value; readonly after: Value | undefined }
+
 /**
  * A change of the store. Each is conditional on `before`. The caller makes the writes of a plan in order, and stops at the
  * first conflict; the store is consistent after any of them.
  */
 export type Write =
-  | {
-      readonly kind: 'application'
-      readonly name: string
-      readonly before: Application
-      readonly after: Application | undefined
-    }
-  | {
-      readonly kind: 'steps'
-      readonly group: string
-      readonly before: GroupSteps | undefined
-      readonly after: GroupSteps | undefined
-    }
-  | {
-      readonly kind: 'request'
-      readonly unit: string
-      readonly before: StepRequest
-      readonly after: StepRequest | undefined
-    }
+  | ({ readonly kind: 'application'; readonly name: string } & Swap<Application>)
+  | ({ readonly kind: 'steps'; readonly group: string } & Swap<GroupSteps | undefined>)
+  | ({ readonly kind: 'request'; readonly unit: string } & Swap<StepRequest>)
   | { readonly kind: 'owner'; readonly unit: string; readonly before: string | undefined; readonly after: string }
   | { readonly kind: 'create'; readonly unit: string; readonly text: UnitText; readonly targetState: TargetState }
   /** `skipsRun`: the agent loads the text of this oneshot, and does not run it. */

@@ -1,5 +1,6 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
 import { createsResource } from '@cluster/quadlet/internal'
+import type { Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
 import { type Instance, isDown } from './instances.ts'
@@ -158,13 +159,8 @@ function updateCandidates(context: ApplicationContext, group: GroupProgress, isO
     if (isStopped || step?.hash === text.hash || !needsStep(textOf(instance, group), text)) return []
     // On the way back, a broken instance does not wait for its turn: the groups before it may need it to pass.
     if (!isOpen && !(isRollback && isDown(instance))) return []
-    return [
-      {
-        instance,
-        step: { kind: 'update', unit: unit.name, machine, hash: text.hash, cause },
-        isForced: application.isForced,
-      },
-    ]
+    const update: Step = { kind: 'update', unit: unit.name, machine, hash: text.hash, cause }
+    return [{ instance, step: update, isForced: application.isForced }]
   })
   if (candidates.length <= group.canaryRoom) return candidates
   const rank = ({ instance }: Candidate): number => (isDown(instance) ? 0 : instance.availability === 'ready' ? 1 : 2)
@@ -174,18 +170,15 @@ function updateCandidates(context: ApplicationContext, group: GroupProgress, isO
 /** Starts the units that were stopped or failing when the revision was committed, once they have its text. */
 function planStarts(round: Round, { application, cause }: ApplicationContext, group: GroupProgress | undefined) {
   const { goal, instances = [] } = group ?? {}
-  const plan: { writes: Write[]; candidates: Candidate[]; started: string[] } = {
-    writes: [],
-    candidates: [],
-    started: [],
-  }
+  const writes: Write[] = []
+  const candidates: Candidate[] = []
+  const started: string[] = []
   for (const name of application.unitsToStart ?? []) {
     const [unit, text] = [round.cluster.unit(name), goal?.instances.get(name)]
     if (goal === undefined || unit === undefined || text === undefined) continue
     const own = instances.filter((instance) => instance.unit === unit)
     if (unit.targetState !== goal.targetState) {
-      if (unit.hash === text.hash || goal.targetState === 'loaded')
-        plan.writes.push(setTargetState(unit, goal.targetState))
+      if (unit.hash === text.hash || goal.targetState === 'loaded') writes.push(setTargetState(unit, goal.targetState))
       continue
     }
     // An instance with another text gets a new process from its update.
@@ -195,10 +188,10 @@ function planStarts(round: Round, { application, cause }: ApplicationContext, gr
         instance.step === undefined &&
         !needsStep(instance.hash === text.hash ? text : unit, text),
     )
-    for (const instance of idle) plan.candidates.push({ instance, step: restartStep(round, instance, cause) })
-    if (idle.length === 0) plan.started.push(name)
+    for (const instance of idle) candidates.push({ instance, step: restartStep(round, instance, cause) })
+    if (idle.length === 0) started.push(name)
   }
-  return plan
+  return { writes, candidates, started }
 }
 
 /** Whether `apply` starts an instance of a launched unit again. */

@@ -2,8 +2,7 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
-import type { EngineTask, TaskReason } from './reason.ts'
-import { unableToRunReason } from './reason.ts'
+import { type EngineTask, type TaskReason, unableToRunReason } from './reason.ts'
 
 export type PlanStep = {
   readonly task: EngineTask

@@ -5,8 +5,7 @@ import { withCompanions } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
 import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
 import { preferencesOf, selectRanked } from './ranking.ts'
-import type { TaskReason } from './reason.ts'
-import { requestedMoveReason } from './reason.ts'
+import { requestedMoveReason, type TaskReason } from './reason.ts'
 
 /**
  * Carries out the moves of `UnitConstraints.move` that fit, in name order. A unit on a machine that is not known to be

@@ -232,8 +232,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'a grant is given although its record has failed',
     promise: ['docs/security.md', '[^grant-record]'],
     file: 'libs/fleet/src/leader/secrets/grant-writer.ts',
-    find: 'record(machine, { application, name, version }, signal)',
-    replace: 'record(machine, { application, name, version }, signal).catch(() => undefined)',
+    find: 'put(String(version), { signal })',
+    replace: 'put(String(version), { signal }).catch(() => undefined)',
     test: ['apps/fleetctl/test/secret.test.ts', 'holds the grant back'],
   },
   {

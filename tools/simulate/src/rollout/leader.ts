@@ -8,11 +8,11 @@ import {
   createRolloutPlanner,
   homesBeforeTask,
   planDataRecords,
-  runSync,
   swapDataRecord,
 } from '@cluster/fleet/internal'
 import type { Write } from '@cluster/rollout'
 import { defaultPolicy } from '@cluster/scheduler'
+import { runSync } from '@cluster/scheduler/internal'
 import { violated } from '@cluster/testing/internal/sim'
 import type { Checker } from './checker.ts'
 import { keyspace, type World } from './world.ts'

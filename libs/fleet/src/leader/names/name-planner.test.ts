@@ -1,8 +1,8 @@
 import type { NameRecord } from '@cluster/rollout'
+import { runSync } from '@cluster/scheduler/internal'
 import { expect, it } from 'vitest'
 import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
 import { machineKeys, stateKeys } from '../../../test/view-keys.ts'
-import { runSync } from '../../yielding.ts'
 import { createNamePlanner } from './name-planner.ts'
 
 const unit = 'web.service'

@@ -13,6 +13,7 @@ import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { encodeMachineAssignment, type MachineAssignment } from '../../registry/codec.ts'
 import type { EngineWrites } from '../../registry/engine-writes.ts'
+import { atRevision } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import { unitOnMachine } from '../../registry/machine-view.ts'
 import { readyInstancesOf, startAfterOf } from '../../registry/ready-instances.ts'
@@ -84,7 +85,8 @@ function writeAssignments(leader: LeaderContext, tracked: { readonly changes: Ch
     )
     await forEachLimited(due, writesAtOnce, async (id) => {
       const value = wanted.get(id)
-      const written = await registry.engine.swapAssignment(id, stored.get(id)?.revision, value, signal)
+      const onlyIf = atRevision(stored.get(id)?.revision)
+      const written = await registry.engine.keys.assignment(id).set(value, { onlyIf, signal })
       if (!written.ok) checkAtMs = 0
       else if (value === undefined) stored.delete(id)
       else stored.set(id, { value, revision: written.value })

@@ -3,9 +3,10 @@
  * where every API server and the next leader read it.
  */
 
+import { factKey } from '@cluster/rollout/internal'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
+import { brakeReleaseTtlSeconds } from '../../registry/api-writes.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
-import { encodeRescheduleBrake, type RescheduleBrakeState } from '../../registry/codec.ts'
 import type { LeaderContext } from '../context.ts'
 import type { RescheduleBrakeVerdict } from './brake-tracker.ts'
 import type { PlacedUnitCounts } from './incremental-plan.ts'
@@ -37,15 +38,15 @@ export async function publishBrake(
   if (state.kind !== 'as-before') {
     const sinceMs = view.brake?.sinceMs ?? Math.floor(clock.nowMs())
     const record = state.kind === 'held' ? { ...state.reason, sinceMs } : undefined
-    if (!isSameRecord(record, view.brake)) await registry.engine.keys.brake().swap(view.brake, record, signal)
+    if (factKey(record) !== factKey(view.brake)) await registry.engine.keys.brake().swap(view.brake, record, signal)
   }
   // An operator's permission to move units off a lost machine ends when that machine returns or has no units left.
   const release = view.brakeRelease
   if (release === undefined) return
   const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))
   if (left.length > 0 && release.machines.every((id) => !view.machines.has(id))) return
-  await registry.engine.narrowBrakeRelease(release, left, signal)
+  const key = registry.engine.keys.brakeRelease()
+  const options = { onlyIf: key.holds(release), signal }
+  if (left.length === 0) await key.delete(options)
+  else await key.put({ machines: left }, { ...options, ttlSeconds: brakeReleaseTtlSeconds })
 }
-
-const isSameRecord = (one: RescheduleBrakeState | undefined, other: RescheduleBrakeState | undefined): boolean =>
-  (one && encodeRescheduleBrake(one)) === (other && encodeRescheduleBrake(other))

@@ -5,7 +5,7 @@ import { defaultBrakePolicy } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { encodeCordon, encodeMachine, encodeMachineRecord, encodeRescheduleBrake } from '../../registry/codec.ts'
+import { brakeCodec, encodeCordon, encodeMachine, encodeMachineRecord } from '../../registry/codec.ts'
 import { createKeyspace } from '../../registry/keyspace.ts'
 import { createClusterViewReader } from '../../registry/view-reader.ts'
 import { createRescheduleBrakeTracker } from './brake-tracker.ts'
@@ -72,7 +72,7 @@ function createModel(loads: readonly number[]) {
     }
     const { state } = verdict
     if (state.kind !== 'as-before')
-      brake = state.kind === 'held' ? encodeRescheduleBrake({ ...state.reason, sinceMs: 0 }) : undefined
+      brake = state.kind === 'held' ? brakeCodec.encode({ ...state.reason, sinceMs: 0 }) : undefined
     return verdict
   }
   round(0)

@@ -2,7 +2,7 @@ import type { EngineTask } from '@cluster/scheduler'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { type Keys, viewOf as viewOfKeys } from '../../../test/secret-views.ts'
-import { encodeBrakeRelease, encodeMachine } from '../../registry/codec.ts'
+import { brakeReleaseCodec, encodeMachine } from '../../registry/codec.ts'
 import { createRescheduleBrakeTracker, type RescheduleBrakeVerdict } from './brake-tracker.ts'
 
 const all = ['m1', 'm2', 'm3', 'm4', 'm5', 'm6']
@@ -10,7 +10,7 @@ const machine = (id: string) => encodeMachine({ id, publicIp: '', metadata: {}, 
 const viewOf = (up: readonly string[], released: readonly string[] = [], keys: Keys = {}) =>
   viewOfKeys({
     ...Object.fromEntries(up.map((id) => [`machines/${id}/object`, machine(id)])),
-    'brake/release': released.length === 0 ? undefined : encodeBrakeRelease({ machines: released }),
+    'brake/release': released.length === 0 ? undefined : brakeReleaseCodec.encode({ machines: released }),
     ...keys,
   })
 

@@ -6,8 +6,7 @@
  * revoked or forgotten is no sign of a broken network, so it does not count and its units move. Pure; time is an argument.
  */
 
-import type { BrakeReason, EngineTask, RescheduleBrakePolicy } from '@cluster/scheduler'
-import { applyRescheduleBrake } from '@cluster/scheduler'
+import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import { type ClusterView, rebootSlotOf } from '../../registry/cluster-view.ts'
 
 export type BrakeTrackerInput = {

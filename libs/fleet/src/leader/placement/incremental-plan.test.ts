@@ -1,5 +1,6 @@
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { defaultPolicy, type EngineTask, fleetPolicy, planCluster } from '@cluster/scheduler'
+import { runSync } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { hashOptions } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'
@@ -9,7 +10,6 @@ import type { ClusterView } from '../../registry/cluster-view.ts'
 import { encodeCordon, encodeJobObject, encodeMachine, encodeUnitText } from '../../registry/codec.ts'
 import { createKeyspace } from '../../registry/keyspace.ts'
 import { createClusterViewReader } from '../../registry/view-reader.ts'
-import { runSync } from '../../yielding.ts'
 import { createIncrementalPlan, schedulableClusterState } from './incremental-plan.ts'
 
 const keyspace = createKeyspace('/f')

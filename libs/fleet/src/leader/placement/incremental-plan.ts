@@ -91,7 +91,7 @@ export function createIncrementalPlan(policy: Policy) {
     const machine = listed && toSchedulerMachine(listed)
     const before = told.get(id)
     if (machine !== undefined && isNotDrained(machine)) {
-      return isSameMachine(before, machine) ? undefined : { kind: 'put-machine', machine }
+      return isSameJson(before, machine) ? undefined : { kind: 'put-machine', machine }
     }
     if (listed === undefined && mayBeAlive.has(id)) {
       return before === 'away' ? undefined : { kind: 'remove-machine', machine: id, mayBeAlive: true }
@@ -199,15 +199,6 @@ export function createIncrementalPlan(policy: Policy) {
 }
 
 const withoutOrphans = ({ orphanTargets: _, ...state }: ClusterState): ClusterState => state
-
-function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boolean {
-  if (one === undefined || one === 'away') return false
-  if (one.isCordoned !== other.isCordoned || !isSameJson(one.unsupportedKeys, other.unsupportedKeys)) return false
-  if (!isSameJson(one.apiMetadata, other.apiMetadata)) return false
-  if (!isSameJson(one.capacity, other.capacity)) return false
-  const [before, now] = [Object.entries(one.metadata), Object.entries(other.metadata)]
-  return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
-}
 
 /** The hash covers all requirements except the implicit `MachineOf=` of a socket or timer, so that is compared too. */
 const isSameUnit = (one: Unit, other: Unit): boolean =>

@@ -32,7 +32,8 @@ export const recordMachines: LeaderLoop = ({ registry, clock, signal, reconcile 
 function planMachineRecords({ machines, records }: ClusterView, nowMs: number) {
   const due: (readonly [string, MachineRecord])[] = []
   for (const machine of machines.values()) {
-    const [stored, record] = [records.machineRecord.get(machine.id), toMachineRecord(machine)]
+    const stored = records.machineRecord.get(machine.id)
+    const record = toMachineRecord(machine)
     if (stored === undefined || encodeMachineRecord(stored) !== encodeMachineRecord(record))
       due.push([machine.id, record])
   }
@@ -43,18 +44,7 @@ function planMachineRecords({ machines, records }: ClusterView, nowMs: number) {
   return due
 }
 
-const toMachineRecord = ({
-  publicIp,
-  metadata,
-  version,
-  hostName,
-  isAgent,
-  shutdown,
-}: MachineObject): MachineRecord => ({
-  publicIp,
-  metadata: JSON.stringify(metadata).length > metadataLengthMax ? {} : metadata,
-  version,
-  hostName,
-  isAgent,
-  isShutDown: shutdown === undefined ? undefined : true,
-})
+function toMachineRecord({ publicIp, metadata, version, hostName, isAgent, shutdown }: MachineObject): MachineRecord {
+  const recorded = JSON.stringify(metadata).length > metadataLengthMax ? {} : metadata
+  return { publicIp, metadata: recorded, version, hostName, isAgent, isShutDown: shutdown && true }
+}

@@ -2,11 +2,13 @@
  * Answers the questions of the rollout controller and the API about placement, with dry runs of the rules that the engine
  * follows. The first question about a view plans the whole cluster; further ones take O(n) cheap steps. Pure.
  */
+
+import { getOrCreate } from '@cluster/prelude/internal'
 import { type ClusterChange, machineLossChanges, type Planner, type Policy, type Unit } from '@cluster/scheduler'
-import { createPlannerYielding, deriveConstraints, indexCompanions } from '@cluster/scheduler/internal'
-import type { ClusterView } from '../../registry/cluster-view.ts'
+import { createPlannerYielding, deriveConstraints, indexCompanions, runSync } from '@cluster/scheduler/internal'
+import { type ClusterView, missingMachines } from '../../registry/cluster-view.ts'
 import { type NamedMove, placementFactsOf, requestedDestinations } from '../../registry/view-constraints.ts'
-import { runSync, type YieldingComputation } from '../../yielding.ts'
+import type { YieldingComputation } from '../../yielding.ts'
 import { schedulableClusterState } from './incremental-plan.ts'
 
 /** Where a move may lead. */
@@ -18,8 +20,7 @@ const changesAhead = new WeakMap<Planner, readonly ClusterChange[]>()
 
 /** The other units that are tied to this one by `MachineOf=`, in either direction and transitively. They move with it. */
 export function companionsOf({ units }: ClusterView, unit: string): readonly string[] {
-  const groupOf = companions.get(units) ?? indexCompanions(units)
-  companions.set(units, groupOf)
+  const groupOf = getOrCreate(companions, units, () => indexCompanions(units))
   return groupOf(unit).filter((name) => name !== unit)
 }
 
@@ -64,8 +65,7 @@ export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companio
   const machine = planner.attempt(spare(undefined)).moves.find((move) => move.unit === unit.name)?.to
   const place = machine ?? planner.placeOf(unit.name)
   if (place === undefined) return false
-  const ahead = changesAhead.get(planner) ?? findChangesAhead(view, planner)
-  changesAhead.set(planner, ahead)
+  const ahead = getOrCreate(changesAhead, planner, () => findChangesAhead(view, planner))
   if (ahead.length === 0) return true
   const countMoves = (changes: readonly ClusterChange[]): number =>
     planner.attempt(changes).moves.filter((move) => added.every(({ name }) => name !== move.unit)).length
@@ -93,10 +93,7 @@ const plannerOf = (view: ClusterView, policy: Policy): Planner => runSync(planVi
 export function* planViewYielding(view: ClusterView, policy: Policy): YieldingComputation<Planner> {
   const known = planners.get(view)
   if (known?.policy === policy) return known
-  const absent = [...view.units.values()].flatMap(({ machine }) =>
-    machine === undefined || view.machines.has(machine) ? [] : machine,
-  )
-  const planner = yield* createPlannerYielding(schedulableClusterState(view, new Set(absent)), policy)
+  const planner = yield* createPlannerYielding(schedulableClusterState(view, missingMachines(view)), policy)
   planners.set(view, planner)
   return planner
 }

@@ -2,8 +2,7 @@
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude/internal'
 import { planReboots, type RebootObservation, type RebootWrite, type Round } from '@cluster/rollout'
-import type { ClusterView } from '../../registry/cluster-view.ts'
-import { activeRescheduleBrake } from '../../registry/cluster-view.ts'
+import { activeRescheduleBrake, type ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderContext } from '../context.ts'
 import { locateStoreMembers } from './store-members.ts'
 

@@ -2,8 +2,7 @@
  * The leader's loop for applications, steps and reboots: it observes the registry, plans with `@cluster/rollout`, and writes. It
  * keeps nothing but timers and indexes, so the next leader goes on from the store alone.
  */
-import type { Write } from '@cluster/rollout'
-import { describeInstanceFailure } from '@cluster/rollout'
+import { describeInstanceFailure, type Write } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'

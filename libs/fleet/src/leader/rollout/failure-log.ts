@@ -5,6 +5,7 @@
 import type { UpdateFailure, Write } from '@cluster/rollout'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
+import { withTimeLimit } from '../../time-limit.ts'
 import type { LeaderContext } from '../context.ts'
 
 const lines = 5
@@ -17,10 +18,8 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
   const { before, after } = write
   const [last, earlier] = [after.revisions.at(-1), after.revisions.slice(0, -1)]
   if (after.rollbackFailure !== undefined && before.rollbackFailure === undefined) {
-    return {
-      ...write,
-      after: { ...after, rollbackFailure: await complete(context, view, after.rollbackFailure) },
-    }
+    const rollbackFailure = await complete(context, view, after.rollbackFailure)
+    return { ...write, after: { ...after, rollbackFailure } }
   }
   if (last?.failure === undefined || before.revisions.at(-1)?.failure !== undefined) return write
   const failure = await complete(context, view, last.failure)
@@ -34,21 +33,11 @@ async function complete(
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report
+  if (logs === undefined || machine === undefined || failure.log !== undefined) return failure
   // Without a run, the log has only the lines of earlier texts.
-  if (
-    logs === undefined ||
-    machine === undefined ||
-    failure.log !== undefined ||
-    report?.invocation === undefined ||
-    report.fetch
-  )
-    return failure
-  const done = new AbortController()
-  const stop = (): void => done.abort()
-  signal.addEventListener('abort', stop)
-  const reading = logs.read(machine, { unit, lines }, 'the leader', done.signal).catch(() => undefined)
-  const found = await Promise.race([reading, clock.sleep(timeoutMs, done.signal)])
-  signal.removeEventListener('abort', stop)
-  stop()
+  if (report?.invocation === undefined || report.fetch) return failure
+  const read = (limit: AbortSignal) =>
+    logs.read(machine, { unit, lines }, 'the leader', AbortSignal.any([limit, signal]))
+  const found = await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)
   return found?.length ? { ...failure, log: found.map(({ message }) => sanitizeLine(message.slice(0, 300))) } : failure
 }

@@ -10,7 +10,6 @@ import { matchesMetadata } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import {
   type ClusterView,
-  machineNamer,
   rebootSlotOf,
   toSchedulerMachine,
   unitStatesOnLiveMachines,
@@ -19,7 +18,7 @@ import type { ParsedKey } from '../../registry/keyspace.ts'
 import { nextOrderId } from '../../registry/order-id.ts'
 import { canMove, canPlace, companionsOf } from '../placement/placement-queries.ts'
 import type { GroupIndex } from './group-index.ts'
-import { runOf } from './runs.ts'
+import { runOnMachine } from './runs.ts'
 
 /** `placement` is whatever the scheduler reads. `replacers` are the units with `Replaces=`. */
 export type Topic =
@@ -63,16 +62,8 @@ const answers = new WeakMap<ClusterView, Map<string, boolean>>()
 const rivals = new WeakMap<ClusterView, Map<string, ReadonlyMap<string | undefined, readonly StoredUnit[]>>>()
 
 /** Creates the observation of one view. */
-export function createObservation({
-  view,
-  placementView,
-  index,
-  policy,
-  isLost,
-  machineTtlMs,
-  wallMs,
-  onRead,
-}: ObservationInput): Observation {
+export function createObservation(input: ObservationInput): Observation {
+  const { view, placementView, index, policy, isLost, machineTtlMs, wallMs, onRead } = input
   const { records, machines } = view
   /** Returns `value`, after noting what it depends on. */
   const of = <Value>(topic: Topic, value: Value): Value => {
@@ -80,15 +71,9 @@ export function createObservation({
     return value
   }
   const ofUnit = <Value>(unit: string, value: Value): Value => of(`group ${groupOf(unit)}`, value)
+  const answered = getOrCreate(answers, placementView, () => new Map())
   const ask = (question: readonly unknown[], answer: () => boolean): boolean =>
-    of(
-      'placement',
-      getOrCreate(
-        getOrCreate(answers, placementView, () => new Map()),
-        JSON.stringify(question),
-        answer,
-      ),
-    )
+    of('placement', getOrCreate(answered, JSON.stringify(question), answer))
 
   let missing: readonly string[] | undefined
   const missingMachines = (): readonly string[] => {
@@ -98,13 +83,11 @@ export function createObservation({
 
   const machineOf = (id: string): ObservedMachine => {
     const listed = machines.get(id)
-    const name = machineNamer(view)(id)
     const isRebooting = rebootSlotOf(view, id)?.state === 'cleared'
-    if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
+    if (listed === undefined) return { status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
     const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed
     // The units of a machine that shuts down move without a step.
     return {
-      name,
       status: (cordon?.drain || isLeavingForReboot) && shutdown !== 'draining' ? 'draining' : 'up',
       metadata,
       apiMetadata,
@@ -120,13 +103,11 @@ export function createObservation({
       one.requirements.conflicts.some((glob) => matchGlob(glob, other.name))
     const isRival = (other: StoredUnit) =>
       other.name !== unit.name && (conflicts(unit, other) || conflicts(other, unit))
-    const byMachine = getOrCreate(
-      getOrCreate(rivals, placementView, () => new Map()),
-      unit.name,
-      () =>
-        groupBy([...view.units.values()].filter(isRival), ({ machine, requirements }) =>
-          requirements.global ? undefined : machine,
-        ),
+    const rivalsByUnit = getOrCreate(rivals, placementView, () => new Map())
+    const byMachine = getOrCreate(rivalsByUnit, unit.name, () =>
+      groupBy([...view.units.values()].filter(isRival), ({ machine, requirements }) =>
+        requirements.global ? undefined : machine,
+      ),
     )
     const [machine, others] = [machines.get(id), [id, undefined].flatMap((key) => byMachine.get(key) ?? [])]
     if (of('placement', machine === undefined || others.length === 0) || machine === undefined) return false
@@ -162,11 +143,7 @@ export function createObservation({
     unitsOf: (group) => of(`group ${group}`, index.unitsOf(group)),
     groupsOf: (application) => of(`application ${application}`, index.groupsOf(application)),
     machineTexts: index.machineTextsOf,
-    // The states of a machine that cannot publish them are no data.
-    run(unit, machine) {
-      const state = view.states.get(unit)?.get(machine)
-      return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
-    },
+    run: (unit, machine) => runOnMachine(view, unit, machine),
     isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
     steps: (group) => of(`group ${group}`, records.steps.get(group)),
     allSteps: () => of('steps', records.steps),

@@ -3,6 +3,7 @@ import { type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
+import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
 
 const runs = new WeakMap<UnitState, Run>()
@@ -10,19 +11,15 @@ const runs = new WeakMap<UnitState, Run>()
 /** The run that a state describes. */
 export const runOf = (state: UnitState): Run => getOrCreate(runs, state, () => readRun(state))
 
+/** The run of a unit on a machine. The states of a machine that cannot publish them are no data. */
+export function runOnMachine({ states, machines }: ClusterView, unit: string, machine: string): Run | undefined {
+  const state = states.get(unit)?.get(machine)
+  return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
+}
+
 function readRun(state: UnitState): Run {
-  const {
-    fetch,
-    health,
-    invocation,
-    isOutdated,
-    job,
-    order,
-    reason,
-    restartLoop,
-    restarts = 0,
-    start,
-  } = state.report ?? {}
+  const { report = {} } = state
+  const { fetch, health, invocation, isOutdated, job, order, reason, restartLoop, restarts = 0, start } = report
   const status = unitStatusOf({ state })
   const check = health?.status === 'passing' || health?.text === undefined ? undefined : { text: health.text }
   // The process serves on after a failed reload, but it will never have the new files.

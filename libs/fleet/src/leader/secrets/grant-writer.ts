@@ -6,6 +6,7 @@ import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { type StoredGrant, summarizeGrant } from '../../registry/grant-store.ts'
+import { atRevision } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import { type Grant, type GrantRefusal, grant as grantCodec } from '../../registry/secret-codecs.ts'
 import { livingKeepers } from '../../secrets/keepers.ts'
@@ -50,7 +51,8 @@ export const writeGrants: LeaderLoop = (context) => {
 
   async function swap(machine: string, sha256: string, grant: Grant | undefined): Promise<void> {
     const id = grantId(machine, sha256)
-    const written = await registry.grants.swap(machine, sha256, stored.get(id)?.revision, grant, signal)
+    const onlyIf = atRevision(stored.get(id)?.revision)
+    const written = await registry.engine.keys.grant(machine, sha256).set(grant, { onlyIf, signal })
     if (!written.ok) checkAtMs = 0
     else if (grant === undefined) stored.delete(id)
     else stored.set(id, { machine, sha256, revision: written.value, ...summarizeGrant(grant) })
@@ -63,7 +65,7 @@ export const writeGrants: LeaderLoop = (context) => {
     const { sha256, application, secrets } = set
     if (grant.refusal !== undefined) return await swap(machine, sha256, grant)
     await forEachLimited(secrets, writesAtOnce, async ({ name, version = 0 }) => {
-      await registry.grants.record(machine, { application, name, version }, signal)
+      await registry.engine.keys.grantRecord(machine, application, name).put(String(version), { signal })
     })
     audit(machine, set)
     await swap(machine, sha256, grant)
@@ -123,10 +125,8 @@ export const writeGrants: LeaderLoop = (context) => {
       )
     })
     // Machines that have no grant yet go first.
-    const batch = [...due.filter(([id]) => !stored.has(id)), ...due.filter(([id]) => stored.has(id))].slice(
-      0,
-      writesPerRound,
-    )
+    due.sort(([one], [other]) => Number(stored.has(one)) - Number(stored.has(other)))
+    const batch = due.slice(0, writesPerRound)
     const obsolete = [...stored].flatMap(([id, grant]) => (plan.has(id) ? [] : grant)).slice(0, writesPerRound)
 
     const opened = new Map<string, Promise<OpenedSet>>()

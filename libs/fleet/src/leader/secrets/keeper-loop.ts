@@ -80,7 +80,7 @@ async function handOver(context: KeeperContext, record: SecretKeyEntry, view: Cl
   const identities = first === vault.self.machine ? await vault.openKey(record) : undefined
   if (identities === undefined) return false
   for (const { machine } of record.keepers)
-    if (view.machines.get(machine)?.engineDisabled) await registry.secrets.deleteKeeper(machine)
+    if (view.machines.get(machine)?.engineDisabled) await registry.secrets.keeper(machine).delete()
   const [backupKey] = await vault.readBackupKeys()
   const [keeping, next] = [{ store: registry.secrets, vault }, withNewestKey(identities, backupKey)]
   if (next !== identities) await removeAbsentKeepers(keeping, view, signal)
