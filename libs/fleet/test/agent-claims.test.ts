@@ -37,7 +37,7 @@ const below = (parents: string, fields: string): string =>
     .split(' ')
     .flatMap((parent) => fields.split(/\s+/).map((field) => `${parent}.${field}`))
     .join(' ')
-const reasons = 'reason restartLoop start.reason fetch.reason'
+const reasons = 'reason lastFailure restartLoop start.reason fetch.reason'
 const report = {
   checked: below('report', 'ports order'),
   own: below(

@@ -167,13 +167,16 @@ it('the first machine back from a long power cut does not get the units of all, 
   expect(said(cluster, /^a machine is lost/)).toHaveLength(5)
 })
 
-it('machines that return while the engine writes a home keep their units', async () => {
+it('a held machine that returns while the engine writes a home keeps its units', async () => {
   const cluster = await start()
   await lose(cluster, half)
   await cluster.clock.advance(15_000)
+  for (const index of [5, 6, 7, 8]) await cluster.machine(index).start()
+  await cluster.clock.advance(1000)
   const before = await placesOf(cluster)
+  expect(before).toContain(machineIdAt(9))
   const { kv } = cluster.machine(0)
-  const { put } = kv
+  const put = kv.put.bind(kv)
   let isWriting = false
   vi.spyOn(kv, 'put').mockImplementation(async (key, value, options) => {
     if (key.includes('/homes/') && !isWriting) {
@@ -183,10 +186,10 @@ it('machines that return while the engine writes a home keep their units', async
     return await put(key, value, options)
   })
   const live = units[before.indexOf(machineIdAt(0))] ?? ''
-  await cluster.put(live, `${sleepServiceText()}[X-Fleet]\nSticky=yes\n`)
+  await cluster.put(live, sleepServiceText('Sticky=yes'))
   await cluster.clock.advance(100)
   expect(isWriting).toBe(true)
-  for (const index of half) await cluster.machine(index).start()
+  await cluster.machine(9).start()
   await cluster.clock.advance(3000)
   expect(await placesOf(cluster)).toEqual(before)
 })
