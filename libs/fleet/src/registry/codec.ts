@@ -250,8 +250,7 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
   version: sanitizedLineSchema,
 })
 
-export const { encode: encodeMachineRecord, decode: decodeMachineRecord } =
-  jsonCodec<MachineRecord>(machineRecordSchema)
+export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema)
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export function encodeUnitState({ loadState, activeState, subState, machine, hash, report }: UnitState): string {

@@ -81,7 +81,7 @@ export const registryKeys = {
   /** Outlives the machine's key, until an operator revokes or forgets the machine. */
   machineRecord: {
     path: '/machines/{machine}/record',
-    codec: { encode: codec.encodeMachineRecord, decode: codec.decodeMachineRecord },
+    codec: codec.machineRecordCodec,
     writers: ['engine'],
     wakes: ['engine', 'assignments', 'rollout'],
     isRecord: true,

@@ -5,7 +5,7 @@ import { defaultBrakePolicy } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { brakeCodec, encodeCordon, encodeMachine, encodeMachineRecord } from '../../registry/codec.ts'
+import { brakeCodec, encodeCordon, encodeMachine, machineRecordCodec } from '../../registry/codec.ts'
 import { createKeyspace } from '../../registry/keyspace.ts'
 import { createClusterViewReader } from '../../registry/view-reader.ts'
 import { createRescheduleBrakeTracker } from './brake-tracker.ts'
@@ -40,7 +40,7 @@ function createModel(loads: readonly number[]) {
       [
         keyspace.machineRecord(id),
         condition !== 'forgotten' &&
-          encodeMachineRecord({ ...details, isShutDown: condition === 'shut-down' || undefined }),
+          machineRecordCodec.encode({ ...details, isShutDown: condition === 'shut-down' || undefined }),
       ],
       [keyspace.cordon(id), condition === 'drained' && encodeCordon({ drain: true })],
     ])

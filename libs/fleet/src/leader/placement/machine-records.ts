@@ -4,7 +4,7 @@
  */
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
-import { encodeMachineRecord, type MachineObject, type MachineRecord } from '../../registry/codec.ts'
+import { type MachineObject, type MachineRecord, machineRecordCodec } from '../../registry/codec.ts'
 import type { LeaderLoop } from '../context.ts'
 
 const writesAtOnce = 8
@@ -34,7 +34,7 @@ function planMachineRecords({ machines, records }: ClusterView, nowMs: number) {
   for (const machine of machines.values()) {
     const stored = records.machineRecord.get(machine.id)
     const record = toMachineRecord(machine)
-    if (stored === undefined || encodeMachineRecord(stored) !== encodeMachineRecord(record))
+    if (stored === undefined || machineRecordCodec.encode(stored) !== machineRecordCodec.encode(record))
       due.push([machine.id, record])
   }
   for (const [id, stored] of records.machineRecord) {

@@ -2,7 +2,7 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { agentKeys } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
 import { boundText, type Keys, machineTextKeys, unitKeys, viewOf } from '../../../test/secret-views.ts'
-import { encodeMachine, encodeMachineRecord, encodeUnitState } from '../../registry/codec.ts'
+import { encodeMachine, encodeUnitState, machineRecordCodec } from '../../registry/codec.ts'
 import { wantedGrants } from './grant-plan.ts'
 
 const machine = (id: string, role: string) => ({
@@ -15,9 +15,9 @@ const machine = (id: string, role: string) => ({
 })
 const machines: Keys = {
   'machines/m1/object': encodeMachine(machine('m1', 'db')),
-  'machines/m1/record': encodeMachineRecord(machine('m1', 'db')),
+  'machines/m1/record': machineRecordCodec.encode(machine('m1', 'db')),
   'machines/m2/object': encodeMachine(machine('m2', 'web')),
-  'machines/m2/record': encodeMachineRecord(machine('m2', 'web')),
+  'machines/m2/record': machineRecordCodec.encode(machine('m2', 'web')),
 }
 
 /** The grants as `MACHINE NAME@VERSION`. */
