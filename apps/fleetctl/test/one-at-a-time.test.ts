@@ -141,7 +141,7 @@ it('restart of two instances leaves the running one alone while the machine of t
   const { world, seen } = await threeInstances('web@.service', 'MaxUnavailable=1', 'Conflicts=web@*.service')
   await world.cluster.powerOff(second)
   await advance(world, 40_000)
-  expect(await run(world, 'restart --block-attempts 3 web@[12]')).toMatchObject({ exit: 1 })
+  expect((await run(world, 'restart --yes --block-attempts 3 web@[12]')).stderr).toMatch(/web@1.service waits: /)
   expect(seen.starts).toEqual([])
 })
 
