@@ -38,16 +38,11 @@ async function rotateIfFull(path: string, comingBytes: number): Promise<void> {
   }
 }
 
-/** Writes entries in order and in the background, so that a disk that hangs delays neither requests nor heartbeats. */
-export type AuditLog = {
-  /** Queues an entry. A write error is logged once until a write succeeds again, and never fails the request. */
-  readonly record: (entry: AuditEntry) => void
-  /** Waits until all queued entries are written, or for five seconds. */
-  readonly flush: () => Promise<void>
-}
-
-/** Creates the audit log at `path`. The file and its directory are created at the first entry. */
-export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep'>, log: Logger): AuditLog {
+/**
+ * Creates the audit log at `path`. The file and its directory are created at the first entry. Entries are written in
+ * order and in the background, so that a disk that hangs delays neither requests nor heartbeats.
+ */
+export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep'>, log: Logger) {
   let isFailing = false
   let minute = 0
   /** The number of denied requests per user in the current minute. */
@@ -94,6 +89,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep
     refusals.set(user, count)
     return count
   }
+  /** Queues an entry. A write error is logged once until a write succeeds again, and never fails the request. */
   const record = (entry: AuditEntry): void => {
     const { user, status } = entry
     const rule = entry.rule.slice(0, ruleLengthMax)
@@ -103,6 +99,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep
       write({ ...entry, method: excerpt(entry.method), path: excerpt(entry.path), rule })
     else if (count === refusalsPerMinuteMax + 1) write({ user, status, leftOut: 'all further refusals of this minute' })
   }
+  /** Waits until all queued entries are written, or for five seconds. */
   async function flush(): Promise<void> {
     const timer = new AbortController()
     await Promise.race([writing, clock.sleep(flushTimeoutMs, timer.signal).catch(() => undefined)])

@@ -6,16 +6,8 @@ import { resolve } from 'node:path'
 import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 
-export type StoreStart = {
-  /** An empty store may found a new cluster. */
-  readonly mayBootstrap: boolean
-  readonly isForced: boolean
-  /** Call it when the store has opened, or with the error if it has not. It never rejects. */
-  readonly finish: (error?: unknown) => Promise<void>
-}
-
 /** Reads the request, and carries out a reset. A refused or interrupted `force` is not tried again. */
-export async function takeStoreRequest(directory: string, log: Logger): Promise<StoreStart> {
+export async function takeStoreRequest(directory: string, log: Logger) {
   const files = filesBesideStore(resolve(directory))
   const request = await readFile(files.request, 'utf8').catch(() => undefined)
   if (request === 'reset' && existsSync(directory)) {
@@ -27,9 +19,11 @@ export async function takeStoreRequest(directory: string, log: Logger): Promise<
   if (request === 'force') await rm(resolve(directory, '.forced'), { force: true })
   if (request !== undefined && request !== 'bootstrap') await rm(files.request)
   return {
+    /** An empty store may found a new cluster. */
     mayBootstrap: request === 'bootstrap',
     isForced: request === 'force',
-    async finish(error) {
+    /** Call it when the store has opened, or with the error if it has not. It never rejects. */
+    async finish(error?: unknown): Promise<void> {
       const written =
         error === undefined
           ? request === 'bootstrap' && rm(files.request, { force: true })

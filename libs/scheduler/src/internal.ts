@@ -21,7 +21,7 @@ export {
   replacedMachineId,
   runsWithBudget,
 } from './rules/constraints.ts'
-export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
+export { isNotDrained, withoutDrainedMachines } from './rules/drain.ts'
 export { hasMetadata, metadataWarnings } from './rules/metadata.ts'
 export { type Excess, findExcesses } from './rules/resources.ts'
 export { belongsOn } from './rules/target-units.ts'

@@ -1,20 +1,15 @@
 /** Lets callers wait until a predicate is true. Each call of `wake` evaluates it again, like a condition variable. */
 import { timerMsMax } from '@cluster/prelude/system'
 
-export type PredicateWaiter = {
-  /** Makes all waiters check their condition again. */
-  readonly wake: () => void
-  /** Resolves to true once the condition holds, or to false on timeout. */
-  readonly until: (holds: () => boolean, timeoutMs: number) => Promise<boolean>
-}
-
-export function createPredicateWaiter(): PredicateWaiter {
+export function createPredicateWaiter() {
   const waiters = new Set<() => void>()
   return {
-    wake() {
+    /** Makes all waiters check their condition again. */
+    wake(): void {
       for (const look of [...waiters]) look()
     },
-    until(holds, timeoutMs) {
+    /** Resolves to true once the condition holds, or to false on timeout. */
+    until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
       if (holds()) return Promise.resolve(true)
       return new Promise((resolve) => {
         const finish = (outcome: boolean): void => {

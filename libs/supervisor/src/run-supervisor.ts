@@ -9,6 +9,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import { SystemdError } from '@cluster/unit-manager'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { removeSecrets } from './saved-state.ts'
@@ -167,7 +168,7 @@ function wireErrorOf(error: unknown): WireError {
     const unsupported = error instanceof SystemdError ? error.unsupported : undefined
     return { code: error.code, message: message.join(': '), hint: error.hint, unsupported }
   }
-  return { code: 'systemd/unavailable', message: error instanceof Error ? error.message : String(error) }
+  return { code: 'systemd/unavailable', message: messageOf(error) }
 }
 
 const say =

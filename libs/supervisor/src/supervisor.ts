@@ -8,15 +8,8 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
 import { readAtMostOneFromText } from '@cluster/unit-file/internal'
-import {
-  type FencingDeadline,
-  hasEnded,
-  type JobKind,
-  type LoadableUnit,
-  SystemdError,
-  type UnitRuntimeState,
-} from '@cluster/unit-manager'
-import { type JobQueue, requireManageableName, unitReloadError } from '@cluster/unit-manager/internal'
+import { hasEnded, type JobKind, type LoadableUnit, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
+import { requireManageableName, unitReloadError } from '@cluster/unit-manager/internal'
 import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
 import { readBaseEnvironment } from './base-environment.ts'
 import { validateUnitForLoad } from './check-load.ts'
@@ -37,38 +30,12 @@ export type SupervisorOptions = {
   readonly onChange: (names: readonly string[]) => void
 }
 
-export type Supervisor = {
-  readonly list: () => ReadonlyMap<string, UnitRuntimeState>
-  /** Returns a warning for each option that is accepted but has no effect. */
-  readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
-  readonly read: (name: string) => Promise<string | undefined>
-  readonly unload: (name: string, timeoutMs: number) => Promise<void>
-  readonly reload: () => Promise<void>
-  /** Queues a systemd-style job, such as start or stop. Its outcome appears in the unit's state from `list`. */
-  readonly ask: (name: string, kind: JobKind) => void
-  /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
-  readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
-  /** See `UnitManager.advanceTimerStamp`. */
-  readonly advanceTimerStamp: (name: string, atMs: number) => void
-  /** Runs `ExecReload=`, and waits for its end. */
-  readonly reloadUnit: (name: string) => Promise<void>
-  readonly findStoppedRequirements: JobQueue['findStoppedRequirements']
-  /** Runs the command of a service's health check. Resolves to why it failed, or to `undefined`. */
-  readonly probe: (name: string, command: string, timeoutMs: number) => Promise<string | undefined>
-  /** Applies new settings: `%H` and `%m` change at the next reload, a unit's environment at its next start. */
-  readonly configure: (settings: SupervisorSettings) => void
-  /** Stops all units and waits for them, at most `timeoutMs`. */
-  readonly stopAll: (timeoutMs: number) => Promise<void>
-  /** Releases timers and files. Processes keep running and the saved state remains. */
-  readonly close: () => void
-}
-
 /**
  * Loads the directory's units and adopts the processes of an earlier supervisor.
  *
  * @throws SystemdError `systemd/directory`
  */
-export async function createSupervisor(options: SupervisorOptions): Promise<Supervisor> {
+export async function createSupervisor(options: SupervisorOptions) {
   const { directory, log, random } = options
   let settings = options.settings
   let baseEnvironment = readBaseEnvironment(settings)
@@ -85,6 +52,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     waiter.wake()
   }
 
+  /** Returns a warning for each option that is accepted but has no effect. */
   async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
     requireManageableName(name)
     const warnings = validateUnitForLoad(name, file, readSpecifiers(settings, directory))
@@ -175,12 +143,14 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   await adopt()
   return {
-    list: () => new Map([...units.values()].map((unit) => [unit.name, getUnitRuntimeState(unit, table)])),
+    list: (): ReadonlyMap<string, UnitRuntimeState> =>
+      new Map([...units.values()].map((unit) => [unit.name, getUnitRuntimeState(unit, table)])),
     load,
     read: files.read,
     unload,
     reload,
-    ask: (name, kind) => {
+    /** Queues a systemd-style job, such as start or stop. Its outcome appears in the unit's state from `list`. */
+    ask: (name: string, kind: JobKind): void => {
       requireManageableName(name)
       if (kind !== 'stop') {
         const { run } = requireStartable(units, name)
@@ -188,13 +158,16 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       }
       if (units.has(name)) jobs.ask(name, kind)
     },
+    /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
     setFencingDeadline: fencer.setDeadline,
-    advanceTimerStamp: (name, atMs) => {
+    /** See `UnitManager.advanceTimerStamp`. */
+    advanceTimerStamp: (name: string, atMs: number): void => {
       const run = units.get(name)?.run
       if (run !== undefined && 'advanceStamp' in run) run.advanceStamp(atMs)
     },
     findStoppedRequirements: jobs.findStoppedRequirements,
-    reloadUnit: async (name) => {
+    /** Runs `ExecReload=`, and waits for its end. */
+    reloadUnit: async (name: string): Promise<void> => {
       requireManageableName(name)
       const { read, run } = requireStartable(units, name)
       const definition = read?.definition
@@ -204,21 +177,25 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       if (!/^(?:running|exited)$/.test(run.states().subState)) throw unitReloadError(name, 'not-running')
       if ('reload' in run && !(await run.reload())) throw unitReloadError(name, 'failed')
     },
-    probe: async (name, command, timeoutMs) => {
+    /** Runs the command of a service's health check. Resolves to why it failed, or to `undefined`. */
+    probe: async (name: string, command: string, timeoutMs: number): Promise<string | undefined> => {
       const { run } = requireStartable(units, name)
       return 'probe' in run
         ? await run.probe(command, timeoutMs)
         : 'without systemd, only a service can have this check'
     },
-    configure: (next) => {
+    /** Applies new settings: `%H` and `%m` change at the next reload, a unit's environment at its next start. */
+    configure: (next: SupervisorSettings): void => {
       settings = next
       baseEnvironment = readBaseEnvironment(next)
     },
-    async stopAll(timeoutMs) {
+    /** Stops all units and waits for them, at most `timeoutMs`. */
+    async stopAll(timeoutMs: number): Promise<void> {
       for (const name of units.keys()) jobs.ask(name, 'stop')
       await waiter.until(() => [...units.keys()].every((name) => hasEnded(activeStateOf(name))), timeoutMs)
     },
-    close: () => {
+    /** Releases timers and files. Processes keep running and the saved state remains. */
+    close: (): void => {
       for (const unit of units.values()) close(unit)
     },
   }

@@ -1,6 +1,7 @@
 /** A running timer: waits until it elapses, then starts its unit. */
 
 import type { Random } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import { hasKnownTimeZone, nextCalendarTime, nextElapse, type UnitDefinition } from '@cluster/unit-manager/internal'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
@@ -80,7 +81,7 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
     try {
       context.startUnit(unit)
     } catch (error) {
-      log.say(`Cannot start ${unit}: ${error instanceof Error ? error.message : String(error)}`, 4)
+      log.say(`Cannot start ${unit}: ${messageOf(error)}`, 4)
       state = { ...state, subState: 'failed' }
     }
     onDetail()

@@ -4,22 +4,12 @@ import type { Logger } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
 import { type JournalWriter, openJournalWriter, supervisorLogIdentifier } from './process-journal.ts'
 
-export type UnitLog = {
-  readonly write: (message: string, fields: LineFields) => void
-  /** Logs a message of the supervisor about the unit, with a syslog priority. */
-  readonly say: (message: string, priority: number) => void
-  readonly close: () => void
-}
+export type UnitLog = ReturnType<typeof createUnitLog>
 
 type LineFields = Pick<JournalEntry, 'priority' | 'program' | 'pid'>
 
 /** @param invocationId returns the unit's current invocation ID, which is added to each entry */
-export function createUnitLog(
-  directory: string,
-  unit: string,
-  invocationId: () => string | undefined,
-  log: Logger,
-): UnitLog {
+export function createUnitLog(directory: string, unit: string, invocationId: () => string | undefined, log: Logger) {
   let journal: JournalWriter | undefined
   const write = (message: string, fields: LineFields): void => {
     try {
@@ -31,9 +21,10 @@ export function createUnitLog(
   }
   return {
     write,
-    say: (message, priority) =>
+    /** Logs a message of the supervisor about the unit, with a syslog priority. */
+    say: (message: string, priority: number): void =>
       write(`${unit}: ${message}`, { pid: process.pid, priority, program: supervisorLogIdentifier }),
-    close() {
+    close(): void {
       journal?.close()
       journal = undefined
     },

@@ -16,13 +16,7 @@ import { tryOrUndefined } from '@cluster/prelude/internal'
 import { SystemdError } from '@cluster/unit-manager'
 import { lineBytesMax } from './process-journal.ts'
 
-export type UnitOutputPipe = {
-  /** Opens the pipe as the stdout or stderr of one child process. The caller closes the file descriptor. */
-  readonly openForChild: () => number
-  /** Emits the buffered text after the last newline. */
-  readonly flush: () => void
-  readonly close: () => void
-}
+export type UnitOutputPipe = Awaited<ReturnType<typeof openUnitOutputPipe>>
 
 /**
  * Opens the named pipe that receives a unit's stdout and stderr, creating it if needed.
@@ -30,7 +24,7 @@ export type UnitOutputPipe = {
  * @param onLine called for every line, without its newline
  * @throws SystemdError `systemd/directory`
  */
-export async function openUnitOutputPipe(path: string, onLine: (line: string) => void): Promise<UnitOutputPipe> {
+export async function openUnitOutputPipe(path: string, onLine: (line: string) => void) {
   try {
     if (tryOrUndefined(() => statSync(path).isFIFO()) !== true) {
       await rm(path, { force: true })
@@ -63,12 +57,14 @@ export async function openUnitOutputPipe(path: string, onLine: (line: string) =>
   // A read error must not crash the supervisor; it only ends the logging of this unit's output.
   socket.on('error', () => socket.destroy())
   return {
-    openForChild: () => openSync(path, constants.O_RDWR),
-    flush: () => {
+    /** Opens the pipe as the stdout or stderr of one child process. The caller closes the file descriptor. */
+    openForChild: (): number => openSync(path, constants.O_RDWR),
+    /** Emits the buffered text after the last newline. */
+    flush: (): void => {
       const last = rest + decoder.end()
       rest = ''
       if (last !== '') onLine(last)
     },
-    close: () => void socket.destroy(),
+    close: (): void => void socket.destroy(),
   }
 }

@@ -2,8 +2,10 @@
  * A D-Bus connection on top of dbus-next: method calls with timeouts, signals, and a callback on disconnect. Programs are
  * bundled without its proxy objects and its introspection: see tools/config/tsup.program.config.ts.
  */
+
 import { EventEmitter } from 'node:events'
 import { type Clock, isClusterError } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import { SystemdError } from '@cluster/unit-manager'
 import { DBusError, Message, MessageFlag, MessageType, sessionBus } from 'dbus-next'
 import { fromDbusErrorReply } from './bus-errors.ts'
@@ -107,7 +109,7 @@ export async function connectBus(options: BusOptions): Promise<BusConnection> {
     })
   }
 
-  bus.on('error', (error: unknown) => hungUp(error instanceof Error ? error.message : String(error), error))
+  bus.on('error', (error: unknown) => hungUp(messageOf(error), error))
   // dbus-next emits no event when the peer closes the socket, so listen on its internal connection.
   const inner: unknown = Reflect.get(bus, '_connection')
   if (inner instanceof EventEmitter) inner.on('end', () => hungUp('the bus hung up'))

@@ -14,20 +14,7 @@ import type { AtMostOneSettings } from '@cluster/unit-file/internal'
 import { type FencingDeadline, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
 import { appendedBlockMarker, trustedClient } from '@cluster/unit-manager/internal'
 
-export type FencingGuards = {
-  /**
-   * Writes the script and template unit of the guard service that enforces `AtMostOne=` deadlines. The caller links it.
-   */
-  readonly install: () => { readonly name: string; readonly path: string }
-  /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
-  readonly define: (name: string, rules: AtMostOneSettings | undefined) => void
-  readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
-  readonly clear: (name: string) => void
-  /** The path of that record. The unit's own user can see whether it exists. */
-  readonly markOf: (name: string) => string
-  readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
-}
+export type FencingGuards = ReturnType<typeof createFencingGuards>
 
 /** Appends `BindsTo=` and `After=` on the unit's guard: a service that exits at the unit's fencing deadline. */
 export function withFencingGuard(name: string, text: string): string {
@@ -40,12 +27,9 @@ const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
 /** Keeps the fencing deadlines of `AtMostOne=true` units as files in `folder`. Writes throw `systemd/directory`. */
-export function createFencingGuards(
-  folder: string,
-  clock: Clock,
-  isConfined: (name: string) => boolean,
-): FencingGuards {
+export function createFencingGuards(folder: string, clock: Clock, isConfined: (name: string) => boolean) {
   const units = new Map<string, AtMostOneSettings>()
+  /** The path of that record. The unit's own user can see whether it exists. */
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
   /** Synchronous, so that a new deadline never waits in libuv's thread pool behind a slow disk. `folder` is tmpfs. */
@@ -64,19 +48,23 @@ export function createFencingGuards(
   }
 
   return {
-    install() {
+    /**
+     * Writes the script and template unit of the guard service that enforces `AtMostOne=` deadlines. The caller links it.
+     */
+    install(): { readonly name: string; readonly path: string } {
       write('guard.sh', guardScript)
       chmodSync(folder, 0o711)
       const name = 'fleet-permit@.service'
       return { name, path: write(name, guardUnit(folder)) }
     },
-    define(name, rules) {
+    /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
+    define(name: string, rules: AtMostOneSettings | undefined): void {
       if (rules !== undefined) units.set(name, rules)
       else if (units.delete(name)) {
         for (const path of [join(folder, instanceOf(name)), markOf(name)]) rmSync(path, { force: true })
       }
     },
-    setDeadline(name, { stopAtMs, killAtMs }) {
+    setDeadline(name: string, { stopAtMs, killAtMs }: FencingDeadline): void {
       const rules = units.get(name)
       if (rules === undefined) return
       // Convert to /proc/uptime. Read that clock first, so a pause between the readings makes the deadline earlier.
@@ -87,11 +75,12 @@ export function createFencingGuards(
       )
       write(instanceOf(name), `${[...times, name, ...containers].join(' ')}\n`)
     },
-    clear(name) {
+    /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
+    clear(name: string): void {
       if (units.has(name)) rmSync(markOf(name), { force: true })
     },
     markOf,
-    stateOf(name) {
+    stateOf(name: string): UnitRuntimeState['atMostOne'] {
       const rules = units.get(name)
       return rules && { graceMs: rules.graceMs, wasInterrupted: existsSync(markOf(name)) }
     },

@@ -28,18 +28,7 @@ export type SystemdClientOptions = {
   readonly onConnectionChanged: () => void
 }
 
-export type SystemdClient = {
-  /** @throws SystemdError `systemd/unavailable` when there is no bus or no systemd now */
-  readonly open: () => Promise<void>
-  readonly isUp: () => boolean
-  /** @throws SystemdError `systemd/unavailable` while disconnected */
-  readonly connection: () => BusConnection
-  /** Calls a method of systemd's Manager interface. Throws `systemd/unavailable` while disconnected. */
-  readonly call: (call: ManagerCall) => Promise<readonly unknown[] | undefined>
-  /** systemd's unit load path (`UnitPath`), highest priority first. */
-  readonly folders: () => readonly string[]
-  readonly close: () => void
-}
+export type SystemdClient = ReturnType<typeof createSystemdClient>
 
 const busName = 'org.freedesktop.DBus'
 const busPath = '/org/freedesktop/DBus'
@@ -53,7 +42,7 @@ const matches: readonly string[] = [
 ]
 
 /** Creates a client that is not connected yet; call `open`. */
-export function createSystemdClient(options: SystemdClientOptions): SystemdClient {
+export function createSystemdClient(options: SystemdClientOptions) {
   const { address, callTimeoutMs, clock, log } = options
   const closing = new AbortController()
   let bus: BusConnection | undefined
@@ -119,6 +108,7 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
     } else options.onSignal(signal)
   }
 
+  /** @throws SystemdError `systemd/unavailable` while disconnected */
   function connection(): BusConnection {
     if (bus !== undefined) return bus
     const why = closing.signal.aborted ? 'this unit manager was closed' : 'the connection to systemd is lost'
@@ -128,12 +118,15 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
   }
 
   return {
+    /** @throws SystemdError `systemd/unavailable` when there is no bus or no systemd now */
     open: connect,
-    isUp: () => bus !== undefined,
+    isUp: (): boolean => bus !== undefined,
     connection,
-    call: async (request) => callManager(connection(), request),
-    folders: () => folders,
-    close() {
+    /** Calls a method of systemd's Manager interface. Throws `systemd/unavailable` while disconnected. */
+    call: async (request: ManagerCall): Promise<readonly unknown[] | undefined> => callManager(connection(), request),
+    /** systemd's unit load path (`UnitPath`), highest priority first. */
+    folders: (): readonly string[] => folders,
+    close(): void {
       closing.abort()
       bus?.close()
       bus = undefined

@@ -20,7 +20,9 @@ import { applyProperties, createWatchedUnit, inactiveUnitState, type WatchedUnit
 
 export type UnitReaderOptions = {
   readonly units: Map<string, WatchedUnit>
+  /** @throws SystemdError `systemd/unavailable` while disconnected */
   readonly connection: () => BusConnection
+  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
   /** Records a job that systemd already had queued for a unit, by its D-Bus object path. */
   readonly queued: (name: string, kind: JobKind, path: unknown) => void

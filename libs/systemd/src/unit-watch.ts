@@ -6,11 +6,11 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { JobKind } from '@cluster/unit-manager'
-import type { BusConnection, BusSignal } from './bus.ts'
+import type { BusSignal } from './bus.ts'
 import { unitOfObjectPath } from './object-path.ts'
 import { managerInterface, propertiesInterface, unrefUnit } from './systemd-bus.ts'
 import { createFailureDetailReader } from './unit-details.ts'
-import { createUnitReader } from './unit-reader.ts'
+import { createUnitReader, type UnitReaderOptions } from './unit-reader.ts'
 import {
   applyPropertiesChanged,
   conflictingHostUnitFile,
@@ -19,27 +19,9 @@ import {
   watchedUnitState,
 } from './watched-unit.ts'
 
-export type UnitWatch = {
-  /** Starts watching these units and resolves once their state is read. Units that are already watched cost no call. */
-  readonly add: (names: readonly string[]) => Promise<void>
-  readonly remove: (name: string) => Promise<void>
-  /** Refreshes all units after a daemon-reload. */
-  readonly reread: () => Promise<void>
-  /** Resolves when all signals received so far are processed. */
-  readonly settled: () => Promise<void>
-  readonly runtimeOf: (name: string) => WatchedUnitState | undefined
-  /** The path of the host's unit file, if a stop of this name would hit the host's unit instead of ours. */
-  readonly conflictingFileOf: (name: string) => string | undefined
-  /** Records a job that systemd accepted, by its object path. */
-  readonly queued: (name: string, kind: JobKind, path: unknown) => void
-  readonly onSignal: (signal: BusSignal) => void
-}
+export type UnitWatch = ReturnType<typeof createUnitWatch>
 
-export type UnitWatchOptions = {
-  /** @throws SystemdError `systemd/unavailable` while disconnected */
-  readonly connection: () => BusConnection
-  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
-  readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
+export type UnitWatchOptions = Pick<UnitReaderOptions, 'connection' | 'ownerOf'> & {
   readonly announce: (name: string) => void
   readonly onFailure: (name: string, error: unknown) => void
 }
@@ -47,7 +29,7 @@ export type UnitWatchOptions = {
 /** The limit of buffered `JobRemoved` signals, which can arrive before the D-Bus reply that names their job. */
 const earlyEndsMax = 256
 
-export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions): UnitWatch {
+export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions) {
   const units = new Map<string, WatchedUnit>()
   const busy = new Map<WatchedUnit, Promise<void>>()
   const earlyEnds = new Map<string, string>()
@@ -77,6 +59,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
     if (earlyEnds.size > earlyEndsMax) earlyEnds.delete(oldest)
   }
 
+  /** Records a job that systemd accepted, by its object path. */
   function queued(name: string, kind: JobKind, path: unknown): void {
     const unit = units.get(name)
     if (unit === undefined || typeof path !== 'string') return
@@ -122,15 +105,19 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
   }
 
   return {
+    /** Starts watching these units and resolves once their state is read. Units that are already watched cost no call. */
     add: reader.add,
     remove,
+    /** Refreshes all units after a daemon-reload. */
     reread: reader.reread,
-    settled: async () => {
+    /** Resolves when all signals received so far are processed. */
+    settled: async (): Promise<void> => {
       await reader.idle()
       await Promise.all(busy.values())
     },
-    runtimeOf: (name) => units.get(name)?.published,
-    conflictingFileOf: (name) => {
+    runtimeOf: (name: string): WatchedUnitState | undefined => units.get(name)?.published,
+    /** The path of the host's unit file, if a stop of this name would hit the host's unit instead of ours. */
+    conflictingFileOf: (name: string): string | undefined => {
       const unit = units.get(name)
       return unit === undefined ? undefined : conflictingHostUnitFile(unit)
     },

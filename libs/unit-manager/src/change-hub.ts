@@ -1,17 +1,10 @@
 /** Broadcasts the names of changed units, coalesced per listener: a slow listener gets one set, not a backlog. */
 
-export type UnitChangeEmitter = {
-  /** Notifies every listener that these units have changed. */
-  readonly announce: (names: Iterable<string>) => void
-  /** Yields batches of the unit names announced after this call. Ends when a signal aborts or on `close`. */
-  readonly listen: (...signals: readonly (AbortSignal | undefined)[]) => AsyncIterable<ReadonlySet<string>>
-  /** Ends all listeners. */
-  readonly close: () => void
-}
+export type UnitChangeEmitter = ReturnType<typeof createUnitChangeEmitter>
 
 type Listener = { pending: Set<string>; wake: () => void }
 
-export function createUnitChangeEmitter(): UnitChangeEmitter {
+export function createUnitChangeEmitter() {
   const listeners = new Set<Listener>()
   let closed = false
 
@@ -37,13 +30,15 @@ export function createUnitChangeEmitter(): UnitChangeEmitter {
   }
 
   return {
-    announce: (names) => {
+    /** Notifies every listener that these units have changed. */
+    announce: (names: Iterable<string>): void => {
       for (const listener of listeners) {
         for (const name of names) listener.pending.add(name)
         if (listener.pending.size > 0) listener.wake()
       }
     },
-    listen: (...signals) => {
+    /** Yields batches of the unit names announced after this call. Ends when a signal aborts or on `close`. */
+    listen: (...signals: readonly (AbortSignal | undefined)[]): AsyncIterable<ReadonlySet<string>> => {
       const signal = AbortSignal.any(signals.filter((each) => each !== undefined))
       // Register now, not at the first `next()`, so that no announcement in between is lost.
       const listener: Listener = { pending: new Set(), wake: () => undefined }
@@ -51,7 +46,8 @@ export function createUnitChangeEmitter(): UnitChangeEmitter {
       signal.addEventListener('abort', () => listeners.delete(listener), { once: true })
       return drain(listener, signal)
     },
-    close: () => {
+    /** Ends all listeners. */
+    close: (): void => {
       closed = true
       for (const listener of listeners) listener.wake()
       listeners.clear()

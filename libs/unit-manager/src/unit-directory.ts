@@ -31,37 +31,20 @@ export type UnitDirectoryEntry = {
   readonly serving?: Pick<UnitRuntimeState, 'ports' | 'healthCheck'>
 }
 
-export type UnitDirectory = {
-  readonly path: string
-  /** The path of a unit's file, whether or not it exists. */
-  readonly pathOf: (name: string) => string
-  /** Lists the units by name. Other files are skipped, with one warning each. */
-  readonly list: () => Promise<readonly UnitDirectoryEntry[]>
-  readonly has: (name: string) => Promise<boolean>
-  /** The text of a unit; undefined when there is none. */
-  readonly read: (name: string) => Promise<string | undefined>
-  /**
-   * Replaces the file in one step, mode 0644. A reader sees the old text or the new one, also after a crash. A service
-   * gets its ports and its drain.
-   *
-   * @param drainCancelPath while this file exists, the service does not drain
-   */
-  readonly write: (name: string, text: string, drainCancelPath?: string) => Promise<void>
-  /** Removes the file, if it exists. */
-  readonly remove: (name: string) => Promise<void>
-}
+export type UnitDirectory = Awaited<ReturnType<typeof openUnitDirectory>>
 
 /**
  * Opens the directory, creating it if needed. Only regular files count as units; symlinks are not followed.
  *
  * @throws SystemdError `systemd/directory`, also if other users can write to it
  */
-export async function openUnitDirectory(path: string, log: Logger): Promise<UnitDirectory> {
+export async function openUnitDirectory(path: string, log: Logger) {
   const reported = new Set<string>()
   const ports = createPortAllocator(path)
   // Cached by inode, size and mtime, so that `list` does not read and hash every file again.
   const known = new Map<string, { stamp: string; unit: UnitDirectoryEntry | undefined }>()
 
+  /** The path of a unit's file, whether or not it exists. */
   const pathOf = (name: string): string => {
     requireManageableName(name)
     return join(path, name)
@@ -109,6 +92,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     return undefined
   }
 
+  /** Lists the units by name. Other files are skipped, with one warning each. */
   async function list(): Promise<readonly UnitDirectoryEntry[]> {
     const names = await onDisk('read', path, async () => readdirSync(path))
     const candidates = new Set<string>()
@@ -122,6 +106,12 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     return [...candidates].map(describe).filter((unit) => unit !== undefined)
   }
 
+  /**
+   * Replaces the file in one step, mode 0644. A reader sees the old text or the new one, also after a crash. A service
+   * gets its ports and its drain.
+   *
+   * @param drainCancelPath while this file exists, the service does not drain
+   */
   async function write(name: string, text: string, drainCancelPath?: string): Promise<void> {
     const file = pathOf(name)
     let local = withContainerCleanup(name, text)
@@ -140,6 +130,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     return (await unlessMissing(file, () => lstat(file)))?.isFile() === true
   }
 
+  /** The text of a unit; undefined when there is none. */
   async function read(name: string): Promise<string | undefined> {
     if (!(await has(name))) return undefined
     const file = pathOf(name)
@@ -149,6 +140,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     return bytes && Buffer.from(stripLocalUnitEdits(bytes)).toString('utf8')
   }
 
+  /** Removes the file, if it exists. */
   async function remove(name: string): Promise<void> {
     const file = pathOf(name)
     await onDisk('remove', file, () => rm(file, { force: true }))

@@ -10,7 +10,7 @@ import {
   type Unit,
   withConstraints,
 } from '@cluster/scheduler'
-import { machineDrainChanges, matchesMetadata } from '@cluster/scheduler/internal'
+import { matchesMetadata } from '@cluster/scheduler/internal'
 import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import { budgetedCompanions, createBudgetCheck } from './budgets.ts'
@@ -183,7 +183,7 @@ function drainChanges(cluster: ClusterMirror, before: readonly ClusterChange[], 
   const units = unitsAfterChanges(cluster, before).filter(({ machine = '' }) => draining.has(machine))
   const moves = units.flatMap(({ name, machine: from, settings }) => (settings?.hasBudget ? { unit: name, from } : []))
   const stepping = withConstraints(units, { ...toPlacementFacts(cluster.homes), draining, moves })
-  return [...stepping.filter(({ constraints }) => constraints?.isHeld).map(putUnit), ...machineDrainChanges(machineIds)]
+  return [...stepping.filter(({ constraints }) => constraints?.isHeld).map(putUnit), ...machineLossChanges(machineIds)]
 }
 
 /**

@@ -219,8 +219,6 @@ function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[]
 
 const fits: PlacementVerdict = { kind: 'fits' }
 
-type Find = Planner['unitByName']
-
 function peerState(
   { unitByName, isUnplaced, policy }: Planner,
   peer: string,
@@ -237,7 +235,7 @@ function peerState(
 }
 
 /** The first cycle that is reachable from the unit along `MachineOf=`. */
-function cycleAhead(find: Find, name: string): readonly string[] | undefined {
+function cycleAhead(find: Planner['unitByName'], name: string): readonly string[] | undefined {
   const ahead = new Set([name])
   for (const each of ahead) for (const peer of find(each)?.requirements.machineOf ?? []) ahead.add(peer)
   return findMachineOfCycles([...ahead].flatMap((each) => find(each) ?? []))[0]

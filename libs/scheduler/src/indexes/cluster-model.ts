@@ -8,7 +8,7 @@
 import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
 import type { CheckedOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
-import type { Candidate, Filter, Score } from '../rules/rule.ts'
+import type { Candidate, Filter } from '../rules/rule.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
 import { createDirtyUnitTracker, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
@@ -24,7 +24,7 @@ import { createUnitTable, type UnitTable } from './unit-table.ts'
 export type Trial = Candidate & { readonly model: ClusterModel; readonly entry: UnitEntry; readonly host: MachineEntry }
 
 /** A `Filter` that gives its reasons as data. `explain` runs only if `passes` is false. */
-export type PlacementFilter = Pick<Filter, 'name' | 'evicts'> & {
+export type PlacementFilter = Pick<Filter, 'evicts'> & {
   readonly passes: (trial: Trial) => boolean
   readonly explain: (trial: Trial) => readonly PlacementVerdict[]
   /** It passes every unit that has neither settings, constraints nor needs. */
@@ -32,9 +32,7 @@ export type PlacementFilter = Pick<Filter, 'name' | 'evicts'> & {
 }
 
 /** A `Score` that may use what was computed once for the unit. */
-export type PlacementScore = Pick<Score, 'name'> & {
-  readonly score: (trial: Trial, preferences?: Preferences) => number
-}
+export type PlacementScore = (trial: Trial, preferences?: Preferences) => number
 
 /** What the built-in scores need to know about a unit and its companions. */
 export type Preferences = {

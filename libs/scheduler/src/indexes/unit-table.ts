@@ -30,10 +30,7 @@ export function createUnitTable(
   const joinGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
     const name = entry.role === 'scheduled' && !entry.unit.constraints?.isSpare ? groupNameOf(entry.unit) : undefined
     if (name === undefined) return
-    const known = all.get(name)
-    const group = (known ?? new Set<UnitEntry>()).add(entry)
-    if (known === undefined) all.set(name, group)
-    entry.group = group
+    entry.group = getOrCreate(all, name, () => new Set()).add(entry)
   }
   const leaveGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
     const name = groupNameOf(entry.unit) ?? ''

@@ -309,16 +309,13 @@ function checkAdmission(unit: Unit, place: Place, broken: Report): readonly Plan
     ...findShortages(needs, place.machine, allocated).flatMap((each) =>
       broken('resource', shortageText(each), each.resource),
     ),
-    ...checkFilters(
-      unit,
-      place,
-      place.filters.filter(({ evicts }) => !evicts),
-      broken,
-    ),
+    ...checkFilters(unit, place, 'admitting', broken),
   ]
 }
 
-function checkFilters(unit: Unit, { machine, present }: Place, filters: readonly Filter[], broken: Report) {
+function checkFilters(unit: Unit, place: Place, kind: 'admitting' | 'evicting', broken: Report) {
+  const { machine, present } = place
+  const filters = place.filters.filter(({ evicts }) => (kind === 'evicting' ? evicts : !evicts))
   if (filters.length === 0) return []
   const candidate = { unit, machine, others: present.filter((other) => other !== unit).sort(byName) }
   return filters.flatMap(({ name, passes, reason }) =>
@@ -327,7 +324,7 @@ function checkFilters(unit: Unit, { machine, present }: Place, filters: readonly
 }
 
 function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViolation[] {
-  const { machine, scheduled, present, filters } = place
+  const { machine, scheduled, present } = place
   const { machineId, metadata } = unit.requirements
   return [
     ...(isAllowedByHome(unit, machine.id) ? [] : broken('home', 'that is not its home')),
@@ -350,12 +347,7 @@ function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViola
     ...scheduled
       .filter((other) => isConflict(unit, other))
       .flatMap(({ name }) => broken('conflict', `it conflicts with ${name}`, name)),
-    ...checkFilters(
-      unit,
-      place,
-      filters.filter(({ evicts }) => evicts),
-      broken,
-    ),
+    ...checkFilters(unit, place, 'evicting', broken),
   ]
 }
 

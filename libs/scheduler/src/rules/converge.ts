@@ -19,15 +19,13 @@ export function* planUntilConverged(draft: DraftPlan): Generator<undefined, read
   const { model } = draft
   evictUnable(draft)
   draft.endFirstPhase()
-  if (model.policy.replacement === 'whichever-is-found') {
+  const displaces = model.policy.replacement === 'whichever-is-found'
+  if (displaces) {
     displaceReplacedUnits(draft)
     evictUnable(draft)
-    do yield* placeWaiting(draft)
-    while (moveRequestedUnits(draft) || moveUnitsWithoutLabel(draft))
-    return netSteps(draft)
   }
   do yield* placeWaiting(draft)
-  while (moveReplacedUnits(draft) || moveRequestedUnits(draft) || moveUnitsWithoutLabel(draft))
+  while ((!displaces && moveReplacedUnits(draft)) || moveRequestedUnits(draft) || moveUnitsWithoutLabel(draft))
   return netSteps(draft)
 }
 

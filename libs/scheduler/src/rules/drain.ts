@@ -2,7 +2,7 @@
  * Draining, shared by the engine and by what-if. The planner treats a drained machine as lost: it gets no new unit,
  * units that fit elsewhere leave it, and the others keep running there.
  */
-import type { ClusterChange, ClusterState, Machine } from '../model.ts'
+import type { ClusterState, Machine } from '../model.ts'
 
 /** Whether the planner is given this machine, which it is unless the machine is drained. */
 export const isNotDrained = ({ isDrained }: Machine): boolean => isDrained !== true
@@ -14,7 +14,3 @@ export const withoutDrainedMachines = <UnitData, MachineData>(
   ...state,
   machines: state.machines.filter(isNotDrained),
 })
-
-/** The planner changes for draining these machines. */
-export const machineDrainChanges = (ids: readonly string[]): readonly ClusterChange<never, never>[] =>
-  ids.map((machine) => ({ kind: 'remove-machine', machine }))

@@ -52,13 +52,11 @@ export const trialOf: Rule<Trial> = (model, entry, machine) => new IndexedCandid
 const isArriving = ({ entry, machine }: Trial): boolean => !entry.isGlobal && entry.machine !== machine.id
 
 const cordonFilter: PlacementFilter = {
-  name: 'cordon',
   passes: (trial) => trial.machine.isCordoned !== true || !isArriving(trial),
   explain: () => [{ kind: 'cordoned' }],
 }
 
 const homeFilter: PlacementFilter = {
-  name: 'home',
   skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) => !isAwayFromHome(unit, machine.id),
@@ -74,7 +72,6 @@ export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: 
   settings?.agentKeys.filter((key) => unsupportedKeys.includes(key)) ?? []
 
 const agentFilter: PlacementFilter = {
-  name: 'agent',
   skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) =>
@@ -85,7 +82,6 @@ const agentFilter: PlacementFilter = {
 }
 
 const machineIdFilter: PlacementFilter = {
-  name: 'machine-id',
   evicts: true,
   passes: ({ entry: { shape }, machine }) =>
     shape.machineId === undefined || matchesMachineId(shape.machineId, machine.id),
@@ -93,7 +89,6 @@ const machineIdFilter: PlacementFilter = {
 }
 
 const metadataFilter: PlacementFilter = {
-  name: 'metadata',
   evicts: true,
   passes: ({ model, entry, host }) => model.hasMetadata(entry, host),
   explain: ({ unit, machine }) => [
@@ -102,7 +97,6 @@ const metadataFilter: PlacementFilter = {
 }
 
 const labelFilter: PlacementFilter = {
-  name: 'label',
   skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) => hasRequiredLabels(unit.settings, machine),
@@ -116,7 +110,6 @@ const labelFilter: PlacementFilter = {
 }
 
 const machineOfFilter: PlacementFilter = {
-  name: 'machine-of',
   evicts: true,
   passes: ({ model, entry, host }) => findMissingMachineOfPeer(model, entry, host) === undefined,
   explain: ({ model, entry, host }) =>
@@ -128,7 +121,6 @@ const machineOfFilter: PlacementFilter = {
 
 /** `Conflicts=` and fixed ports. Which of two units on a machine must leave is decided by `evictingConflict`. */
 const conflictsFilter: PlacementFilter = {
-  name: 'conflicts',
   passes: ({ entry, host }) => !host.units.hasConflict(entry),
   explain: ({ entry, host }) =>
     host.units.members
@@ -139,7 +131,6 @@ const conflictsFilter: PlacementFilter = {
 
 /** It does not evict: a unit that runs is not moved because a number has changed. */
 const resourcesFilter: PlacementFilter = {
-  name: 'resources',
   skipsPlainUnits: true,
   passes(trial) {
     const { capacity } = trial.machine
@@ -167,7 +158,6 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
   resourcesFilter,
   ...own.map(
     ({ name, passes, reason, evicts }): PlacementFilter => ({
-      name,
       evicts,
       passes: (trial) => (evicts ? trial.entry.isGlobal : !isArriving(trial)) || passes(trial),
       explain: (trial) => [{ kind: 'filter', filter: name, reason: reason?.(trial) ?? '' }],
@@ -176,18 +166,15 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
 ]
 
 /** Avoids a machine where `Replaces=` would evict another unit (-1) or this one (-2): docs/rules/fleet.md trap 9. */
-const replacesScore: PlacementScore = {
-  name: 'replaces',
-  score({ model, entry, host: { units } }) {
-    if (!units.mayReplace(entry) || model.policy.replacement !== 'replaced-unit-if-it-fits') return 0
-    let score = 0
-    for (const other of units.members) {
-      const relation = replacesRelation(entry, other)
-      if (relation === 'replaced-by') return -2
-      if (relation === 'replaces') score = -1
-    }
-    return score
-  },
+const replacesScore: PlacementScore = ({ model, entry, host: { units } }) => {
+  if (!units.mayReplace(entry) || model.policy.replacement !== 'replaced-unit-if-it-fits') return 0
+  let score = 0
+  for (const other of units.members) {
+    const relation = replacesRelation(entry, other)
+    if (relation === 'replaced-by') return -2
+    if (relation === 'replaces') score = -1
+  }
+  return score
 }
 
 const isAvoided = ({ unit, machine: { id } }: Trial): boolean => {
@@ -196,14 +183,11 @@ const isAvoided = ({ unit, machine: { id } }: Trial): boolean => {
 }
 
 /** Avoids the machines that a move leaves or avoids (-8), and the others that are not its destination (-4). */
-const moveScore: PlacementScore = {
-  name: 'move',
-  score(trial) {
-    const move = trial.unit.constraints?.move
-    if (move === undefined) return 0
-    if (isAvoided(trial)) return -8
-    return move.to === undefined || move.to === trial.machine.id ? 0 : -4
-  },
+const moveScore: PlacementScore = (trial) => {
+  const move = trial.unit.constraints?.move
+  if (move === undefined) return 0
+  if (isAvoided(trial)) return -8
+  return move.to === undefined || move.to === trial.machine.id ? 0 : -4
 }
 
 /** The scores that count most. Each is 0 unless the machine is a last resort, and their sum keeps their order. */
@@ -225,7 +209,7 @@ export function passesFilters(trial: Trial): boolean {
 export function placementPenalty(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
   const trial = trialOf(model, entry, machine)
   if (!passesFilters(trial)) return Number.POSITIVE_INFINITY
-  return 0 - moveScore.score(trial) - replacesScore.score(trial)
+  return 0 - moveScore(trial) - replacesScore(trial)
 }
 
 /** Whether a machine passes the filters that fleet 1.0's `Replaces=` has no reason to ignore: it does not know them. */

@@ -11,23 +11,17 @@ import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resource
 import type { Score } from './rule.ts'
 
 /** Avoids a machine where a port that is expected later is taken, or where a `MachineOf=` dependent cannot follow. */
-const companionsScore: PlacementScore = {
-  name: 'companions',
-  score: ({ host }, preferences) => 0 - (preferences?.obstaclesOn?.(host) ?? 0),
-}
+const companionsScore: PlacementScore = ({ host }, preferences) => 0 - (preferences?.obstaclesOn?.(host) ?? 0)
 
 /** Fewest instances of the group on the machines with the same value of `Spread=`, then fewest on the machine. */
 const spreadScores: readonly PlacementScore[] = [
-  { name: 'spread', score: ({ host }, preferences) => 0 - (preferences?.columns.instancesInDomainOf(host) ?? 0) },
-  { name: 'spread-machine', score: ({ host }, preferences) => 0 - (preferences?.columns.instancesOn(host) ?? 0) },
+  ({ host }, preferences) => 0 - (preferences?.columns.instancesInDomainOf(host) ?? 0),
+  ({ host }, preferences) => 0 - (preferences?.columns.instancesOn(host) ?? 0),
 ]
 
-const shareScore: PlacementScore = {
-  name: 'share',
-  score: ({ host }, preferences) => 0 - (preferences?.columns.shareOf(host) ?? 0),
-}
+const shareScore: PlacementScore = ({ host }, preferences) => 0 - (preferences?.columns.shareOf(host) ?? 0)
 
-const loadScore: PlacementScore = { name: 'load', score: ({ host }) => 0 - host.load }
+const loadScore: PlacementScore = ({ host }) => 0 - host.load
 
 /** These are 0 on an ideal machine. The machine columns index all later built-in scores. */
 const leadingScores = [...lastResortScores, companionsScore]
@@ -36,7 +30,7 @@ const leadingScores = [...lastResortScores, companionsScore]
 export const withBuiltInScores = (own: readonly Score[]): readonly PlacementScore[] => [
   ...leadingScores,
   ...spreadScores,
-  ...own,
+  ...own.map(({ score }) => score),
   shareScore,
   loadScore,
 ]
@@ -137,7 +131,7 @@ export function selectRanked(
 }
 
 function isIdeal(trial: Trial, preferences: Preferences): boolean {
-  for (const { score } of leadingScores) if (score(trial, preferences) !== 0) return false
+  for (const score of leadingScores) if (score(trial, preferences) !== 0) return false
   return true
 }
 
@@ -159,7 +153,7 @@ function selectByScores(
     if (!accepts(trial)) return
     let isBetter = best === undefined
     let at = 0
-    for (const { score } of model.scores) {
+    for (const score of model.scores) {
       const value = score(trial, preferences)
       if (!isBetter && value < (bestScores[at] ?? 0)) return
       isBetter ||= value !== bestScores[at]

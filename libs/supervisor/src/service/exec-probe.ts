@@ -1,16 +1,13 @@
 /** Runs the command of `HealthCheck=exec` once, with the user and the environment of its service. */
 
 import { tryOrUndefined } from '@cluster/prelude/internal'
-import type { Environment } from '@cluster/unit-file/internal'
-import { describeExecProbe, describeExecTimeout, type ServiceDefinition } from '@cluster/unit-manager/internal'
+import { describeExecProbe, describeExecTimeout } from '@cluster/unit-manager/internal'
 import { newInvocationId } from '../unit-controller.ts'
 import { openUnitOutputPipe } from '../unit-output.ts'
 import { listProcesses, selectUnitProcesses } from './process-table.ts'
-import { spawnCommand } from './spawn-command.ts'
+import { type SpawnRequest, spawnCommand } from './spawn-command.ts'
 
-export type ExecProbeRequest = {
-  readonly service: ServiceDefinition
-  readonly baseEnvironment: Environment
+export type ExecProbeRequest = Pick<SpawnRequest, 'service' | 'baseEnvironment'> & {
   readonly command: string
   readonly timeoutMs: number
   /** The named pipe that receives the command's output. */

@@ -40,25 +40,10 @@ export type ServiceProcessesSnapshot = {
   readonly program: string
 }
 
-export type ServiceProcesses = {
-  readonly kept: () => ServiceProcessesSnapshot
-  /** Replaces the settings and commands of the service. */
-  readonly define: (definition: ServiceDefinition) => void
-  readonly send: (event: ServiceEvent) => void
-  /** Sends SIGKILL to every process, regardless of `KillMode=`. */
-  readonly killAll: () => void
-  /** Ends or skips the wait of `DrainSec=` for the current invocation. */
-  readonly cancelDrain: () => void
-  /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
-  readonly adopt: (kept: ServiceProcessesSnapshot) => void
-  /** Cancels the timers. The processes keep running. */
-  readonly close: () => void
-}
-
 /** The interval for polling processes that are not our children. It grows exponentially. */
 const pollBackoff = { initialMs: 10, maxMs: 250 }
 
-export function createServiceProcesses(options: ServiceProcessesOptions): ServiceProcesses {
+export function createServiceProcesses(options: ServiceProcessesOptions) {
   const { nowMs, say } = options
   let definition: ServiceDefinition | undefined
   let state: ServiceState = initialServiceState
@@ -171,19 +156,23 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   }
 
   return {
-    kept: () => ({ state, leaders, program }),
-    define: (next) => {
+    kept: (): ServiceProcessesSnapshot => ({ state, leaders, program }),
+    /** Replaces the settings and commands of the service. */
+    define: (next: ServiceDefinition): void => {
       definition = next
     },
     send,
-    killAll: () => void kill({ type: 'kill', signal: 9, hangUp: false, everyone: true }),
-    cancelDrain: () => {
+    /** Sends SIGKILL to every process, regardless of `KillMode=`. */
+    killAll: (): void => void kill({ type: 'kill', signal: 9, hangUp: false, everyone: true }),
+    /** Ends or skips the wait of `DrainSec=` for the current invocation. */
+    cancelDrain: (): void => {
       const { invocationId, controlCommand: place, controlPid } = state
       invocationWithoutDrain = invocationId
       const command = place && definition?.commands[place.key][place.index]
       if (command !== undefined && isDrainCommand(command) && controlPid !== undefined) signal(-controlPid, 9)
     },
-    adopt: (kept) => {
+    /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
+    adopt: (kept: ServiceProcessesSnapshot): void => {
       const before = state
       state = kept.state
       leaders = kept.leaders
@@ -200,7 +189,8 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       armDeadline()
       armPoll(before)
     },
-    close: () => {
+    /** Cancels the timers. The processes keep running. */
+    close: (): void => {
       clearTimeout(deadline)
       clearTimeout(poll)
       definition = undefined

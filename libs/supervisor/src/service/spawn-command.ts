@@ -8,6 +8,7 @@ import { closeSync, constants, openSync, readFileSync } from 'node:fs'
 import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
 import { describeError } from '@cluster/prelude'
+import { messageOf } from '@cluster/prelude/internal'
 import type { ExecCommand } from '@cluster/unit-file'
 import {
   type Environment,
@@ -107,7 +108,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
     // Node throws some exec errors synchronously, such as E2BIG.
     const isProgram = error instanceof Error && 'syscall' in error && error.syscall === 'spawn'
     const status = isProgram ? spawnExitCodes.exec : spawnExitCodes.output
-    return failed(status, error instanceof Error ? error.message : String(error))
+    return failed(status, messageOf(error))
   } finally {
     for (const descriptor of new Set(opened)) closeSync(descriptor)
   }
@@ -129,9 +130,7 @@ function readEnvironment({ service, baseEnvironment }: SpawnRequest): Environmen
     try {
       files.push(parseEnvironmentFile(readFileSync(path)).environment)
     } catch (error) {
-      if (!isOptional) {
-        return `environment file ${path} cannot be read: ${error instanceof Error ? error.message : String(error)}`
-      }
+      if (!isOptional) return `environment file ${path} cannot be read: ${messageOf(error)}`
     }
   }
   const variables = new Map(

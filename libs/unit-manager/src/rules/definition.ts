@@ -3,13 +3,7 @@
  * process supervisor and the fake systemd use.
  */
 
-import type {
-  ExecCommand,
-  SpecifierContext,
-  UnitCondition,
-  UnitEnvironmentFile,
-  UnitEvaluation,
-} from '@cluster/unit-file'
+import type { SpecifierContext, UnitCondition, UnitEvaluation } from '@cluster/unit-file'
 import {
   exitStatuses,
   logLevels,
@@ -44,32 +38,7 @@ export type OutputTarget =
   | { readonly kind: 'null' }
   | { readonly kind: 'file'; readonly path: string; readonly mode: 'keep' | 'append' | 'truncate' }
 
-export type ServiceDefinition = {
-  readonly rules: ServiceLifecycleSettings
-  readonly commands: Readonly<Record<ExecKey, readonly ExecCommand[]>>
-  /** The `NAME=value` assignments of `Environment=`. */
-  readonly environment: readonly string[]
-  readonly environmentFiles: readonly UnitEnvironmentFile[]
-  /** `LoadCredential=`: the files to copy, and the unit's `$CREDENTIALS_DIRECTORY`. Absent without any. */
-  readonly credentials?:
-    | { readonly directory: string; readonly files: readonly { readonly id: string; readonly path: string }[] }
-    | undefined
-  readonly passEnvironment: readonly string[]
-  /** `UnsetEnvironment=`: variable names, or `NAME=value` assignments that must match exactly. */
-  readonly unsetEnvironment: readonly string[]
-  readonly searchPath: readonly string[]
-  /** A path of `~` means the user's home directory. */
-  readonly workingDirectory: { readonly path: string; readonly isOptional: boolean }
-  readonly umask: number
-  readonly user: string | undefined
-  readonly group: string | undefined
-  readonly standardOutput: OutputTarget
-  readonly standardError: OutputTarget
-  readonly identifier: string | undefined
-  /** `SyslogLevel=`: the priority of output lines without a `<N>` prefix. */
-  readonly level: number
-  readonly hasLevelPrefix: boolean
-}
+export type ServiceDefinition = Readonly<ReturnType<typeof readService>>
 
 export type TimerDefinition = { readonly rules: TimerSettings; readonly unit: string }
 
@@ -148,7 +117,7 @@ function millisecondsOf(text: string): number | undefined {
 const defaultTimeoutMs = 90_000
 const signals = { kill: 9, term: 15 } as const
 
-function readService(evaluation: UnitEvaluation, credentialsDirectory: string): ServiceDefinition {
+function readService(evaluation: UnitEvaluation, credentialsDirectory: string) {
   const service = settingsOf(evaluation, 'Service')
   const unit = settingsOf(evaluation, 'Unit')
   const commands = recordOf((key) => evaluation.commands.get(key) ?? [])
@@ -165,39 +134,44 @@ function readService(evaluation: UnitEvaluation, credentialsDirectory: string): 
     const [, id, path] = /^([^:]+):(.+)$/s.exec(value) ?? []
     return id === undefined || path === undefined ? [] : [{ id, path }]
   })
-  return {
-    rules: {
-      type: isOneshot ? 'oneshot' : written === 'exec' ? 'exec' : 'simple',
-      remainAfterExit: service.flag('RemainAfterExit', false),
-      restart: restartPolicies.find((policy) => policy === restart) ?? 'no',
-      restartMs: service.milliseconds('RestartSec') ?? 100,
-      startTimeoutMs: service.timeoutMs('TimeoutStartSec') ?? timeoutMs ?? (isOneshot ? Infinity : defaultTimeoutMs),
-      stopTimeoutMs: service.timeoutMs('TimeoutStopSec') ?? timeoutMs ?? defaultTimeoutMs,
-      runtimeMaxMs: isOneshot ? Infinity : (service.timeoutMs('RuntimeMaxSec') ?? Infinity),
-      killMode: killMode === 'mixed' || killMode === 'process' || killMode === 'none' ? killMode : 'control-group',
-      killSignal: parseSignal(service.text('KillSignal') ?? '') ?? signals.term,
-      finalKillSignal: parseSignal(service.text('FinalKillSignal') ?? '') ?? signals.kill,
-      sendSigkill: service.flag('SendSIGKILL', true),
-      sendSighup: service.flag('SendSIGHUP', false),
-      startTimeoutMode: service.text('TimeoutStartFailureMode') === 'kill' ? 'kill' : 'terminate',
-      startLimit: {
-        burst: burst.ok ? burst.value : 5,
-        intervalMs: unit.milliseconds('StartLimitIntervalSec') ?? unit.milliseconds('StartLimitInterval') ?? 10_000,
-      },
-      successExits: exitSet(service.list('SuccessExitStatus')),
-      restartPreventExits: exitSet(service.list('RestartPreventExitStatus')),
-      restartForceExits: exitSet(service.list('RestartForceExitStatus')),
-      commands: recordOf((key) =>
-        commands[key].map(({ flags }) => ({ ignoreFailure: flags.includes('ignore-failure') })),
-      ),
+  const rules: ServiceLifecycleSettings = {
+    type: isOneshot ? 'oneshot' : written === 'exec' ? 'exec' : 'simple',
+    remainAfterExit: service.flag('RemainAfterExit', false),
+    restart: restartPolicies.find((policy) => policy === restart) ?? 'no',
+    restartMs: service.milliseconds('RestartSec') ?? 100,
+    startTimeoutMs: service.timeoutMs('TimeoutStartSec') ?? timeoutMs ?? (isOneshot ? Infinity : defaultTimeoutMs),
+    stopTimeoutMs: service.timeoutMs('TimeoutStopSec') ?? timeoutMs ?? defaultTimeoutMs,
+    runtimeMaxMs: isOneshot ? Infinity : (service.timeoutMs('RuntimeMaxSec') ?? Infinity),
+    killMode: killMode === 'mixed' || killMode === 'process' || killMode === 'none' ? killMode : 'control-group',
+    killSignal: parseSignal(service.text('KillSignal') ?? '') ?? signals.term,
+    finalKillSignal: parseSignal(service.text('FinalKillSignal') ?? '') ?? signals.kill,
+    sendSigkill: service.flag('SendSIGKILL', true),
+    sendSighup: service.flag('SendSIGHUP', false),
+    startTimeoutMode: service.text('TimeoutStartFailureMode') === 'kill' ? 'kill' : 'terminate',
+    startLimit: {
+      burst: burst.ok ? burst.value : 5,
+      intervalMs: unit.milliseconds('StartLimitIntervalSec') ?? unit.milliseconds('StartLimitInterval') ?? 10_000,
     },
+    successExits: exitSet(service.list('SuccessExitStatus')),
+    restartPreventExits: exitSet(service.list('RestartPreventExitStatus')),
+    restartForceExits: exitSet(service.list('RestartForceExitStatus')),
+    commands: recordOf((key) =>
+      commands[key].map(({ flags }) => ({ ignoreFailure: flags.includes('ignore-failure') })),
+    ),
+  }
+  return {
+    rules,
     commands,
+    /** The `NAME=value` assignments of `Environment=`. */
     environment: evaluation.environment,
     environmentFiles: evaluation.environmentFiles,
+    /** `LoadCredential=`: the files to copy, and the unit's `$CREDENTIALS_DIRECTORY`. Absent without any. */
     credentials: files.length === 0 ? undefined : { directory: credentialsDirectory, files },
     passEnvironment: service.list('PassEnvironment'),
+    /** `UnsetEnvironment=`: variable names, or `NAME=value` assignments that must match exactly. */
     unsetEnvironment: service.list('UnsetEnvironment'),
     searchPath: service.list('ExecSearchPath').flatMap((paths) => paths.split(':')),
+    /** A path of `~` means the user's home directory. */
     workingDirectory: { path: workingDirectory.replace(/^-/, ''), isOptional: workingDirectory.startsWith('-') },
     umask: parseMode(service.text('UMask') ?? '') ?? 0o022,
     user: service.text('User'),
@@ -205,6 +179,7 @@ function readService(evaluation: UnitEvaluation, credentialsDirectory: string): 
     standardOutput: output,
     standardError: outputTarget(service.text('StandardError'), output, output),
     identifier: service.text('SyslogIdentifier'),
+    /** `SyslogLevel=`: the priority of output lines without a `<N>` prefix. */
     level: logLevels.includes(level) ? logLevels.indexOf(level) : Number(level),
     hasLevelPrefix: service.flag('SyslogLevelPrefix', true),
   }

@@ -3,14 +3,7 @@ import type { Clock } from '@cluster/prelude'
 import type { AtMostOneSettings } from '@cluster/unit-file/internal'
 import type { FencingDeadline, UnitRuntimeState } from '../unit-manager.ts'
 
-export type Fencer = {
-  /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
-  readonly define: (name: string, rules: AtMostOneSettings | undefined) => void
-  readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Whether a unit may start: false if it has `AtMostOne=true` and its fencing deadline has passed or is not set. */
-  readonly admit: (name: string) => boolean
-  readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
-}
+export type Fencer = ReturnType<typeof createFencer>
 
 export type FencerOptions = {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>
@@ -24,7 +17,7 @@ type FencedUnit = { rules: AtMostOneSettings; stopAtMs: number; wasInterrupted: 
 /** The kill is repeated, because a stopping unit may spawn further `ExecStop=` and `ExecStopPost=` commands. */
 const killEveryMs = 200
 
-export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fencer {
+export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions) {
   const units = new Map<string, FencedUnit>()
 
   async function enforce(name: string, unit: FencedUnit, deadline: FencingDeadline, signal: AbortSignal) {
@@ -44,7 +37,8 @@ export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fe
   }
 
   return {
-    define(name, rules) {
+    /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
+    define(name: string, rules: AtMostOneSettings | undefined): void {
       const unit = units.get(name)
       if (rules === undefined) {
         unit?.timer?.abort()
@@ -53,7 +47,7 @@ export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fe
         units.set(name, { rules, stopAtMs: Number.NEGATIVE_INFINITY, wasInterrupted: false })
       else unit.rules = rules
     },
-    setDeadline(name, deadline) {
+    setDeadline(name: string, deadline: FencingDeadline): void {
       const unit = units.get(name)
       if (unit === undefined) return
       unit.timer?.abort()
@@ -61,13 +55,14 @@ export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fe
       unit.stopAtMs = deadline.stopAtMs
       void enforce(name, unit, deadline, unit.timer.signal)
     },
-    admit(name) {
+    /** Whether a unit may start: false if it has `AtMostOne=true` and its fencing deadline has passed or is not set. */
+    admit(name: string): boolean {
       const unit = units.get(name)
       if (unit === undefined) return true
       unit.wasInterrupted = clock.monotonicMs() >= unit.stopAtMs
       return !unit.wasInterrupted
     },
-    stateOf(name) {
+    stateOf(name: string): UnitRuntimeState['atMostOne'] {
       const unit = units.get(name)
       return unit && { graceMs: unit.rules.graceMs, wasInterrupted: unit.wasInterrupted }
     },
