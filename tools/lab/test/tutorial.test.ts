@@ -82,12 +82,9 @@ it.each(['fleet', 'nomad', 'swarm', 'quadlet'])('the examples for users of %s pa
   const units = saveFiles(`coming-from/${tool}.md`, createTestDirectory()).filter((path) => path.includes('@.'))
   expect(units).not.toEqual([])
   for (const unit of units) {
-    const findings = await runOrThrow(process.execPath, [
-      programs.fleetctl,
-      'lint',
-      '--output=json',
-      `${dirname(unit)}/`,
-    ])
+    // The classic unit is started by its file. The others are applied with their directory.
+    const path = unit.includes('/classic/') ? unit : `${dirname(unit)}/`
+    const findings = await runOrThrow(process.execPath, [programs.fleetctl, 'lint', '--output=json', path])
     expect(JSON.parse(findings)).toEqual([])
   }
 })
