@@ -4,13 +4,12 @@ import { randomBytes } from 'node:crypto'
 import { choiceFlag, type FlagValues, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import { type KeyType, keyTypes, PkiError, type Subject } from '@cluster/pki'
 
+/** A flag whose help lists its choices. */
+export const listedChoiceFlag = <Choice extends string>(title: string, choices: readonly Choice[], initial: Choice) =>
+  choiceFlag({ choices, default: initial, placeholder: 'VALUE', help: `${title}: ${choices.join(', ')}` })
+
 export const keyFlags = {
-  keyType: choiceFlag({
-    choices: keyTypes,
-    default: 'ecdsa-p256',
-    placeholder: 'VALUE',
-    help: `Kind of key: ${keyTypes.join(', ')}`,
-  }),
+  keyType: listedChoiceFlag('Kind of key', keyTypes, 'ecdsa-p256'),
   keyBits: integerFlag({ help: 'The same as --key-type rsa-N' }),
 }
 
@@ -24,12 +23,7 @@ export const lifetimeFlags = {
   years: integerFlag({ help: 'Valid for so many years' }),
 }
 
-export const reportFormatFlag = choiceFlag({
-  choices: ['text', 'json'],
-  default: 'text',
-  placeholder: 'VALUE',
-  help: 'Output format: text, json',
-})
+export const reportFormatFlag = listedChoiceFlag('Output format', ['text', 'json'], 'text')
 
 export const dayMs = 24 * 60 * 60 * 1000
 

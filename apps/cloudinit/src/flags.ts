@@ -97,18 +97,10 @@ const oems: Readonly<Record<string, readonly DataSource[]>> = {
   packet: [createPacketSource('https://metadata.packet.net/')],
 }
 
-export type CloudinitSettings = {
-  readonly sources: readonly DataSource[]
-  readonly workspace: string
-  readonly keyLabel: string
-  readonly mode: 'apply' | 'dry-run' | 'validate' | 'version' | 'help'
-  readonly ignoreFailure: boolean
-  /** `Infinity` for no limit. */
-  readonly timeoutMs: number
-}
+export type CloudinitSettings = ReturnType<typeof readFlags>
 
 /** @throws Error for an unknown flag, an invalid value or an operand */
-export function readFlags(argv: readonly string[], kernelCommandLine: () => string): CloudinitSettings {
+export function readFlags(argv: readonly string[], kernelCommandLine: () => string) {
   const parsed = parseFlags(flags, argv, goSyntax)
   if (!parsed.ok) throw new Error(describeFlagError(parsed.error).message)
   const { flags: values, given, args } = createInvocation(flags, parsed.value)
@@ -144,9 +136,10 @@ export function readFlags(argv: readonly string[], kernelCommandLine: () => stri
       ...oem,
     ],
     workspace: resolve(values.workspace),
+    /** `Infinity` for no limit. */
     timeoutMs: values.timeout || Infinity,
     keyLabel: values.sshKeyName,
-    mode: modes.find(([, isOn]) => isOn)?.[0] ?? 'apply',
+    mode: modes.find(([, isOn]) => isOn)?.[0] ?? ('apply' as const),
     ignoreFailure: values.ignoreFailure,
   }
 }

@@ -1,6 +1,5 @@
 /** The client of the control socket of the flanneld on this machine. */
 
-import { resolve } from 'node:path'
 import { createHttpClient, readJson } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
@@ -29,8 +28,8 @@ export async function queryDaemon(
   path: string,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const socket = resolve(controlSocketPath(networks))
-  const client = createHttpClient()
+  const socket = controlSocketPath(networks)
+  await using client = createHttpClient()
   try {
     const response = await client.fetch({ url: `http://flanneld${path}`, socketPath: socket, signal })
     const answer = await readJson(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
@@ -44,8 +43,6 @@ export async function queryDaemon(
     if (!isDaemonAbsent(cause)) throw cause
     const hint = 'start it, or name its subnet file with --subnet-file: the socket is in the same directory'
     throw new FlanneldError('flanneld/not-running', `no flanneld answers at ${socket}`, { hint, cause })
-  } finally {
-    await client[Symbol.asyncDispose]()
   }
 }
 

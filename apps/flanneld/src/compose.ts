@@ -4,11 +4,12 @@
  */
 
 import { rm } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions } from '@cluster/flannel'
 import { createOtherApiGuard, runNetworks } from '@cluster/flannel/internal'
 import { ensureDirectory } from '@cluster/fs'
+import { serve } from '@cluster/http'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
 import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -23,24 +24,17 @@ import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { controlSocketPath } from './socket-path.ts'
 import { createDiskSubnetFile, createEtcdApiVersionFile, readPreviousSubnet } from './subnet-file.ts'
 
-/** The process's environment and identity. */
-export type ProcessEnvironment = {
-  readonly environment: Readonly<Record<string, string | undefined>>
-  readonly pid: number
-  /** The directory of the program's bundled files. */
-  readonly programFolder: string
-}
-
 /**
  * Runs flanneld until the context's signal fires.
  *
+ * @param programFolder the directory of the program's bundled files
  * @throws FlanneldError `flanneld/already-running`, `flanneld/lease-lost`; FlannelError; errors from opening the
  *   adapters
  */
 export async function runFlanneld(
   config: FlanneldConfig,
   { signal, onClose }: DaemonLifecycle,
-  process: ProcessEnvironment,
+  programFolder: string,
   log: Logger,
 ): Promise<void> {
   const { networks, store } = config
@@ -71,7 +65,7 @@ export async function runFlanneld(
   const shared = {
     kv: guard.kv,
     prefix: store.prefix,
-    openUdpTunnel: lazyUdpTunnel(process.programFolder),
+    openUdpTunnel: lazyUdpTunnel(programFolder),
     findExternal: createInterfaceFinder(config, log),
     storeAddresses: kv.addresses,
     storeApi: kv.api,
@@ -87,19 +81,13 @@ export async function runFlanneld(
 
   const handled = { services, metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }) }
   if (config.health !== undefined) {
-    const { serve } = await import('@cluster/http')
     log.info(`Start healthz server on ${config.health.host}:${config.health.port}`)
     const listener = await serve(createHealthHandler(handled), { listen: { kind: 'tcp', ...config.health }, log })
     onClose('health', () => listener.close(200))
   }
   await openControl(networks, handled, onClose, log)
 
-  const notifier = createSystemdNotifier({
-    environment: process.environment,
-    pid: process.pid,
-    clock: systemClock,
-    log,
-  })
+  const notifier = createSystemdNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })
   const alive = notifier.keepAlive(signal)
   signal.addEventListener('abort', () => void notifier.stopping(), { once: true })
   void Promise.all(services.map((service) => service.ready(signal))).then((ready) =>
@@ -142,8 +130,7 @@ async function openControl(
   onClose: DaemonLifecycle['onClose'],
   log: Logger,
 ): Promise<void> {
-  const { serve } = await import('@cluster/http')
-  const path = resolve(controlSocketPath(networks))
+  const path = controlSocketPath(networks)
   try {
     ensureDirectory(dirname(path), 0o755)
     const listener = await serve(createControlHandler(handled), { listen: { kind: 'unix', path, mode: 0o600 }, log })

@@ -4,7 +4,6 @@ import { readReloadableTlsFiles } from '@cluster/http'
 import { defaultCrlFileForCa } from '@cluster/http/internal'
 import { connectEtcd, type EtcdApiVersionFile, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { StoreConfig } from './config.ts'
 import { FlanneldError } from './errors.ts'
 
@@ -18,17 +17,7 @@ export async function connectStore(config: StoreConfig, log: Logger, memory?: Et
   const files = { ...config.tls, crlFile: config.tls.crlFile ?? defaultCrlFileForCa(config.tls.caFile) }
   const [tls, password] = await Promise.all([readReloadableTlsFiles(files), passwordOf(config)])
   const { endpoints, usesLocalStore, username } = config
-  return connectEtcd({
-    endpoints,
-    usesLocalStore,
-    memory,
-    username,
-    password,
-    tls,
-    clock: systemClock,
-    random: systemRandom,
-    log,
-  })
+  return connectEtcd({ endpoints, usesLocalStore, memory, username, password, tls, log })
 }
 
 async function passwordOf({ password, passwordFile }: StoreConfig): Promise<string> {

@@ -20,7 +20,7 @@ export async function runAsDaemon(settings: FlanneldFlagValues, warnings: readon
     name: 'flanneld',
     log,
     stoppingMessage: config.logForm === 'glog' ? upstreamShutdownMessage : undefined,
-    main: (context) => runFlanneld(config, context, { environment: process.env, pid: process.pid, programFolder }, log),
+    main: (context) => runFlanneld(config, context, programFolder, log),
   })
 }
 

@@ -1,5 +1,5 @@
 /** Prevents two daemons from sharing a subnet file: they would overwrite each other's file, lease and kernel state. */
-import { resolve } from 'node:path'
+
 import { createHttpClient } from '@cluster/http'
 import { isDaemonAbsent } from './ask-daemon.ts'
 import type { NetworkSubnetFile } from './config.ts'
@@ -13,7 +13,7 @@ import { controlSocketPath } from './socket-path.ts'
  * @throws FlanneldError `flanneld/already-running`
  */
 export async function refuseSecondDaemon(networks: readonly NetworkSubnetFile[]): Promise<void> {
-  const path = resolve(controlSocketPath(networks))
+  const path = controlSocketPath(networks)
   if (!(await isServed(path))) return
   throw new FlanneldError('flanneld/already-running', `another flanneld answers at ${path}`, {
     hint: 'stop it first, or give each one its own --etcd-prefix and --subnet-file',
@@ -22,14 +22,12 @@ export async function refuseSecondDaemon(networks: readonly NetworkSubnetFile[])
 
 /** An accepted connection means that a daemon is running, even if it is too busy to answer. */
 async function isServed(socketPath: string): Promise<boolean> {
-  const client = createHttpClient()
+  await using client = createHttpClient()
   try {
     const { body } = await client.fetch({ url: 'http://flanneld/v1/status', socketPath, timeToHeadersMs: 2000 })
     for await (const _ of body) break
     return true
   } catch (error) {
     return !isDaemonAbsent(error)
-  } finally {
-    await client[Symbol.asyncDispose]()
   }
 }

@@ -1,6 +1,6 @@
 /** The path of the control socket, which the daemon and its commands must agree on. */
 
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { defaultSubnetFile } from '@cluster/subnet/internal'
 import type { NetworkSubnetFile } from './config.ts'
 
@@ -12,5 +12,5 @@ import type { NetworkSubnetFile } from './config.ts'
 export function controlSocketPath(networks: readonly NetworkSubnetFile[]): string {
   const [first] = networks
   const file = first?.subnetFile ?? defaultSubnetFile
-  return first?.name === undefined ? `${file.replace(/\.env$/, '')}.sock` : `${dirname(file)}/flanneld.sock`
+  return resolve(first?.name === undefined ? `${file.replace(/\.env$/, '')}.sock` : `${dirname(file)}/flanneld.sock`)
 }

@@ -88,11 +88,10 @@ function show({ io }: SystemAdapters, text: string): number {
 }
 
 /** etcdctl exits with 0 after a usage error, and scripts rely on that: tools/vectors/sets/etcdctl-v2/set-get.json. */
-function incorrectUsage({ io }: SystemAdapters, error: FlagError, page: string): number {
+function incorrectUsage(surroundings: SystemAdapters, error: FlagError, page: string): number {
   const first =
     error.kind === 'mixed-aliases'
       ? `Cannot use two forms of the same flag: ${error.flag} ${error.other}`
       : 'Incorrect Usage.'
-  io.stdout.write(`${first}\n\n${page}`)
-  return exitCode.done
+  return show(surroundings, `${first}\n\n${page}`)
 }

@@ -1,6 +1,12 @@
-/** The error handling that all commands share. */
-import { type Command, type CommandDeclaration, defineCommand, type Flags } from '@cluster/cli'
+/** The error handling that all commands share, and their groups. */
+import { type Command, type CommandDeclaration, type CommandGroup, defineCommand, type Flags } from '@cluster/cli'
 import { exitCode, type KvctlContext } from './command.ts'
+
+/** Declares a group that prints its help if no subcommand is named, as those of etcdctl do. */
+export const defineGroup = <Context>(subcommands: CommandGroup<Context>['subcommands']): CommandGroup<Context> => ({
+  defaultSubcommand: 'help',
+  subcommands,
+})
 
 /** Declares a command whose errors are printed as etcdctl prints them, with its exit codes. */
 export const defineKvctlCommand = <F extends Flags = Record<never, never>>(

@@ -3,6 +3,7 @@
  *
  * @see docs/rules/etcd-v2.md §7.1
  */
+import type { Io } from '@cluster/cli'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { GlobalFlags } from './flags.ts'
 
@@ -16,10 +17,8 @@ const rows = [
   ['peers', 'ETCDCTL_PEERS'],
 ] as const
 
-type Environment = Readonly<Record<string, string | undefined>>
-
 /** Returns the configured endpoints, unparsed; undefined if none is configured. */
-export function configuredEndpoints(globals: GlobalFlags, env: Environment): readonly string[] | undefined {
+export function configuredEndpoints(globals: GlobalFlags, env: Io['env']): readonly string[] | undefined {
   for (const [flag, variable] of rows) {
     const words = globals[flag] || (env[variable] ?? '')
     if (words !== '') return words.split(',')

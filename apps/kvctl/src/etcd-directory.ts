@@ -18,7 +18,7 @@ import { describeFileError } from './file-errors.ts'
 import { bytesField, numberField, readProtoMessage } from './protobuf.ts'
 
 /** The tree, with the index and term of the last applied entry. */
-export type ImportedEtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
+type ImportedEtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
 
 /** Rebuilds the v2 tree from etcd's snapshot and WAL. @throws KvctlError for a foreign or damaged directory */
 export function readEtcdDirectory(directory: string): ImportedEtcdStore {

@@ -6,6 +6,7 @@
  */
 
 import { existsSync } from 'node:fs'
+import { printError } from '@cluster/cli'
 import { statusText } from '@cluster/http/internal'
 import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { localStoreDirectory } from '@cluster/kv-client/internal'
@@ -55,10 +56,7 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
     io.stderr.write(`${prefix}${error.message}\n${error.hint === undefined ? '' : `${error.hint}\n`}`)
     return error.exit
   }
-  if (!isV2ApiError(error)) {
-    for (const line of describeError(error)) io.stderr.write(`${line}\n`)
-    return exitCode.badArgument
-  }
+  if (!isV2ApiError(error)) return printError(io, error)
   io.stderr.write(`Error:  ${describeFailure(error)}\n`)
   if (error.failure.kind === 'unavailable' && error.failure.attempts.length > 0) {
     const lines = error.failure.attempts.map((attempt, turn) => `error #${turn}: ${describeAttempt(attempt)}\n`)

@@ -1,4 +1,5 @@
 /** Builds a running server from the configuration: adapters, listeners and metrics. */
+
 import { readFile } from 'node:fs/promises'
 import { DaemonError, type Metrics } from '@cluster/daemon'
 import {
@@ -17,6 +18,7 @@ import {
   type ServerOptions,
   type StoreProxy,
 } from '@cluster/kv-server'
+import { proposalTimeoutMsFor } from '@cluster/kv-server/internal'
 import type { Clock, Logger } from '@cluster/prelude'
 import { ensureAutoTlsCertificate } from './auto-tls.ts'
 import type { KvdConfig } from './config.ts'
@@ -81,7 +83,7 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
       keep: config.snapshotsMax === 0 ? Number.MAX_SAFE_INTEGER : config.snapshotsMax,
     },
     timing: { heartbeatMs: config.heartbeatMs, electionMs: config.electionTimeoutMs },
-    proposalTimeoutMs: 5000 + 2 * config.electionTimeoutMs,
+    proposalTimeoutMs: proposalTimeoutMsFor(config.electionTimeoutMs),
     clock,
     setLogLevel: (level) => setDebug(level === 'debug' || level === 'trace'),
     processFacts,

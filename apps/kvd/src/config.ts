@@ -1,4 +1,5 @@
 /** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
+
 import { flagName } from '@cluster/cli'
 import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
 import {
@@ -9,6 +10,7 @@ import {
   peerUrlsByMember,
 } from '@cluster/kv-server/internal'
 import { err, ok } from '@cluster/prelude'
+import { flags as flagTable } from './flag-table.ts'
 import type { KvdFlagValues } from './flags.ts'
 import { parseV3Flags } from './v3-config.ts'
 
@@ -139,10 +141,10 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   return ok({
     name,
     dataDirectory,
-    snapshotCount: values.snapshotCount || 10_000,
+    snapshotCount: values.snapshotCount || flagTable.snapshotCount.default,
     /** Number of snapshots to keep; 0 keeps all. */
     snapshotsMax: values.maxSnapshots,
-    heartbeatMs: heartbeatInterval || 100,
+    heartbeatMs: heartbeatInterval || flagTable.heartbeatInterval.default,
     electionTimeoutMs: electionTimeout,
     listenClientUrls,
     localSocket: isBesideOtherStore(listenClientUrls, values.localSocket) ? undefined : unlessEmpty(values.localSocket),

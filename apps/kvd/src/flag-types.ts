@@ -1,6 +1,6 @@
 /** Flag types whose error messages match etcd's. */
 
-import { defineFlag, type Flag, stringFlag } from '@cluster/cli'
+import { booleanFlag, defineFlag, type Flag, numberFlag, stringFlag } from '@cluster/cli'
 import { parseGoBoolean, parseGoDuration, renderGoDuration } from '@cluster/go-text'
 import { parseListenAddress } from '@cluster/http'
 import { findUrlProblem } from '@cluster/kv-server/internal'
@@ -8,28 +8,17 @@ import { err, ok, type Result } from '@cluster/prelude'
 
 export const textFlag = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
-export const toggleFlag = (help: string, initial = false): Flag<boolean> =>
-  defineFlag(
-    { default: initial, help },
-    {
-      placeholder: 'BOOLEAN',
-      parse: (given) => orParseError(parseGoBoolean(given)),
-      render: String,
-      isSwitch: true,
-    },
-  )
+export const toggleFlag = (help: string, initial = false): Flag<boolean> => ({
+  ...booleanFlag({ default: initial, help }),
+  parse: (given) => orParseError(parseGoBoolean(given)),
+})
 
 /** A non-negative integer. */
-export const countFlag = (initial: number, help: string): Flag<number> =>
-  defineFlag(
-    { default: initial, help },
-    {
-      placeholder: 'NUMBER',
-      parse: (given) =>
-        orParseError(/^\d+$/.test(given) && Number.isSafeInteger(Number(given)) ? Number(given) : undefined),
-      render: String,
-    },
-  )
+export const countFlag = (initial: number, help: string): Flag<number> => ({
+  ...numberFlag({ default: initial, help }),
+  parse: (given) =>
+    orParseError(/^\d+$/.test(given) && Number.isSafeInteger(Number(given)) ? Number(given) : undefined),
+})
 
 /** A duration as Go writes it, such as `1m30s`, in ms. */
 export const durationFlag = (initialMs: number, help: string): Flag<number> =>

@@ -72,31 +72,23 @@ const endingBySignal = (): EndingHost => {
   }
 }
 
+/** Logs why kvd cannot go on, and sets the exit code. */
+function failWith(level: 'C' | 'E', ...lines: readonly string[]): void {
+  for (const line of lines) startLog.say(level, `etcdmain: ${line}`)
+  process.exitCode = 1
+}
+
 async function main(): Promise<void> {
   const outcome = readFlags(process.argv.slice(2), process.env, versionText(process))
-  switch (outcome.kind) {
-    case 'print':
-      io.stdout.write(outcome.text)
-      return
-    case 'usage':
-      process.stderr.write(`${outcome.message}\n${outcome.remedy}\n`)
-      process.exitCode = 2
-      return
-    case 'refused':
-      startLog.say('C', `etcdmain: ${outcome.message}`)
-      process.exitCode = 1
-      return
-    case 'run':
-      break
-    default:
-      outcome satisfies never
-  }
-  const read = parseKvdConfig(outcome.settings, hasRaftLog)
-  if (!read.ok) {
-    startLog.say('E', `etcdmain: error verifying flags, ${read.error}. See 'kvd --help'.`)
-    process.exitCode = 1
+  if (outcome.kind === 'print') return io.stdout.write(outcome.text)
+  if (outcome.kind === 'refused') return failWith('C', outcome.message)
+  if (outcome.kind === 'usage') {
+    process.stderr.write(`${outcome.message}\n${outcome.remedy}\n`)
+    process.exitCode = 2
     return
   }
+  const read = parseKvdConfig(outcome.settings, hasRaftLog)
+  if (!read.ok) return failWith('E', `error verifying flags, ${read.error}. See 'kvd --help'.`)
   const config = read.value
   const log = await logOf(config)
   for (const { level, text } of outcome.notes) log.say(level === 'warn' ? 'W' : 'I', `flags: ${text}`)
@@ -199,7 +191,4 @@ function announce(config: KvdConfig, { replica, restoredIndex }: Server, log: Kv
   log.say('I', `etcdserver: published {Name:${config.name} ClientURLs:[${urls}]} to cluster ${clusterId}`)
 }
 
-main().catch((error: unknown) => {
-  for (const line of describeError(error)) startLog.say('C', `etcdmain: ${line}`)
-  process.exitCode = 1
-})
+main().catch((error: unknown) => failWith('C', ...describeError(error)))

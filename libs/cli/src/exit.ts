@@ -1,5 +1,7 @@
 /** Exit codes, and printing the error that ends a command. */
+
 import { describeError } from '@cluster/prelude'
+import { errnoOf } from '@cluster/prelude/internal'
 import type { Io } from './io.ts'
 
 /** Exit codes of our own programs. A program that imitates another one uses that program's codes. */
@@ -13,6 +15,4 @@ export function printError(io: Io, error: unknown): number {
 
 /** Whether `error` comes from an aborted wait or request. */
 export const isInterruption = (error: unknown): boolean =>
-  error instanceof Error &&
-  (error.name === 'AbortError' ||
-    ('code' in error && typeof error.code === 'string' && error.code.endsWith('/aborted')))
+  error instanceof Error && (error.name === 'AbortError' || errnoOf(error)?.endsWith('/aborted') === true)

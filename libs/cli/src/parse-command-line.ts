@@ -1,4 +1,5 @@
 /** Finds the command that the arguments name, loads it, and parses the flags. */
+
 import { nearestWords } from '@cluster/prelude/internal'
 import {
   aliasesBelow,
@@ -16,6 +17,7 @@ import {
   visibleCommands,
 } from './command.ts'
 import { type Flags, flagEnvVariableName, type ParsedFlags } from './flags.ts'
+import type { Io } from './io.ts'
 import {
   collectFlagOccurrences,
   convertFlagValues,
@@ -25,8 +27,6 @@ import {
 } from './parse-flags.ts'
 import { gnuSyntax, scanArguments } from './scan.ts'
 import type { UsageError } from './usage.ts'
-
-type Environment = Readonly<Record<string, string | undefined>>
 
 /** The action that a command line asks for. */
 export type ParsedCommandLine<Context, Globals extends Flags> =
@@ -50,7 +50,7 @@ const defaultDialect: CommandLineDialect = { ...gnuSyntax, abbreviations: true, 
 export async function parseCommandLine<Context, Globals extends Flags>(
   line: CommandLine<Context, Globals>,
   argv: readonly string[],
-  env: Environment = {},
+  env: Io['env'] = {},
 ): Promise<ParsedCommandLine<Context, Globals>> {
   if (argv[0] === '-v' || argv[0] === '--version') return { kind: 'version' }
   const { dialect = defaultDialect } = line
@@ -192,7 +192,7 @@ const defaultSubcommandOf = <Context>(group: CommandSummary & CommandGroup<Conte
 function fromEnvironment(
   { flags, environmentPrefix }: Pick<CommandLine<never>, 'flags' | 'environmentPrefix'>,
   occurrences: readonly FlagOccurrence[],
-  env: Environment,
+  env: Io['env'],
 ): readonly FlagOccurrence[] {
   if (environmentPrefix === undefined) return []
   return Object.keys(flags).flatMap((key): readonly FlagOccurrence[] => {

@@ -15,7 +15,7 @@ import {
   scanArguments,
   withFlagDefaults,
 } from '@cluster/cli'
-import { nearestWord } from '@cluster/prelude/internal'
+import { errnoOf, nearestWord } from '@cluster/prelude/internal'
 import { type ConfigDeclaration, type ConfigInput, configKeyToFlag, snakeCase } from './config-declaration.ts'
 import { type ConfigProblem, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'
@@ -152,7 +152,7 @@ async function readConfigText(path: string, isOptional: boolean): Promise<string
   try {
     return await readFile(path, 'utf8')
   } catch (cause) {
-    if (isOptional && cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
+    if (isOptional && errnoOf(cause) === 'ENOENT') return undefined
     throw new DaemonError('daemon/config-file', `cannot read the configuration file ${path}`, {
       hint: 'set --config to a file that this user can read, or remove the flag',
       cause,

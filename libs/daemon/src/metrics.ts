@@ -1,6 +1,7 @@
 /** Implements the Meter port with prom-client, which is loaded only by programs that collect metrics. */
+
 import type { Counter, Gauge, Histogram, Meter } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude/internal'
 
 /** A registry of metrics, which can render them for a Prometheus scrape. */
 export type Metrics = {
@@ -37,9 +38,8 @@ export async function createMetrics(): Promise<Metrics> {
       assert(known === signature, `metric ${name} is already declared as ${known}`)
       assert(/^[a-z_][a-z0-9_]*$/.test(name), `a metric's name has only lower-case letters, digits and _: ${name}`)
       assert((type === 'counter') === name.endsWith('_total'), `counters end in _total, other metrics do not: ${name}`)
-      const metric = metrics.get(name) ?? create({ name, help, labelNames, registers: [registry] })
+      const metric = getOrCreate(metrics, name, () => create({ name, help, labelNames, registers: [registry] }))
       signatures.set(name, signature)
-      metrics.set(name, metric)
       return metric
     }
   }

@@ -40,6 +40,7 @@ import {
   entryBytesMaxForSegment,
   openPipeline,
   type PeerListenerOptions,
+  proposalTimeoutMsFor,
   randomLogIncarnationId,
   type SnapshotLimits,
   systemTimers,
@@ -201,7 +202,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       beforeForcing: (view, lastIndex) =>
         assertQuorumIsLost(view, lastIndex, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
       membershipPolicy: { isStrict: options.isStrictReconfiguration, isStandalone: options.peerPort === undefined },
-      proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
+      proposalTimeoutMs: options.proposalTimeoutMs ?? proposalTimeoutMsFor(),
       signal: options.signal,
       loopDelaySeconds: loopDelay.takeSeconds,
       onFatal: (error) => {

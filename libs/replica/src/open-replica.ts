@@ -1,4 +1,5 @@
 /** Starts a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
+
 import { existsSync } from 'node:fs'
 import { type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
@@ -14,6 +15,7 @@ import {
   resolveClusterSettings,
 } from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
+import { proposalTimeoutMsFor } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { createForceNewClusterMarker } from './force-marker.ts'
 import { randomLogIncarnationId } from './incarnation.ts'
@@ -175,7 +177,7 @@ async function start<Command, Outcome>(
     snapshotLimits: applySnapshotLimitDefaults(options.snapshots ?? {}),
     waitingLimits: { waitingWritesMax: 16_384, waitingBytesMax: 64 * 2 ** 20 },
     entryBytesMax: entryBytesMaxForSegment(segmentSizeBytes),
-    proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
+    proposalTimeoutMs: options.proposalTimeoutMs ?? proposalTimeoutMsFor(),
     isForcedNewCluster: options.isForcedNewCluster,
     forceMarker: createForceNewClusterMarker(directory),
     beforeForcing: (view, lastIndex) => assertQuorumIsLost(view, lastIndex, options.tls),

@@ -78,36 +78,31 @@ export async function readTrustStatus(
   )
   const rotation = next && { signer: signs ? next : first, next }
 
-  const certificates = records.flatMap(([machineId, { current }]): readonly CertificateStatus[] => {
+  const certificates = records.flatMap(([machineId, { current }]): CertificateStatus | readonly [] => {
     if (current === undefined) return []
     const { role, address, hostName, joinedAtMs, token, renewAtMs } = current
     const report = parseReport(values.get(keys.report(machineId)))
     const isBehind = report !== undefined && !usesLatest(current, report)
     const used = isBehind ? current.issued.find(({ serial }) => serial === report.serial) : undefined
     const notAfterMs = used?.notAfterMs ?? expiryOf(current)
-    // Renewal begins when a third of the lifetime is left, so less than a quarter left means that it failed.
-    const status = {
+    return {
+      machineId,
+      role,
+      address,
+      hostName,
+      joinedAtMs,
+      token,
       notAfterMs,
+      // Renewal begins when a third of the lifetime is left, so less than a quarter left means that it failed.
       isOverdue: notAfterMs - nowMs < current.lifetimeMs / 4,
       isRenewing: renewAtMs === 0 || isBehind,
       hasCurrentCrl: report?.crlNumber === undefined ? undefined : report.crlNumber >= crlNumber,
       hasLostAddress: report?.lostAddress === address,
       holdsUpRotation: rotation !== undefined && holdsUpRotation(current, report, rotation, nowMs),
+      ...memberStatus(current, said.get(machineId), nowMs),
+      // Without a ledger there is no CA in the store, so a member that lacks the key is not merely new.
+      ...(recorded.has(machineId) ? {} : { hasCaKey: said.get(machineId)?.hasKey }),
     }
-    return [
-      {
-        machineId,
-        role,
-        address,
-        hostName,
-        joinedAtMs,
-        token,
-        ...status,
-        ...memberStatus(current, said.get(machineId), nowMs),
-        // Without a ledger there is no CA in the store, so a member that lacks the key is not merely new.
-        ...(recorded.has(machineId) ? {} : { hasCaKey: said.get(machineId)?.hasKey }),
-      },
-    ]
   })
   const { fingerprint, notAfter } = next ?? first
   return {

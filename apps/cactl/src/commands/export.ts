@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
-import { booleanFlag, choiceFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
-import { nameArgument } from '../arguments.ts'
+import { listedChoiceFlag, nameArgument } from '../arguments.ts'
 import { type CactlContext, defineCactlCommand } from '../context.ts'
 import { renderTar } from '../tar.ts'
 
@@ -20,12 +20,7 @@ export const exportCommand = defineCactlCommand({
   flags: {
     insecure: booleanFlag({ help: 'Write the private key without encryption' }),
     p12: stringFlag({ placeholder: 'FILE', help: 'Write a PKCS#12 file for a browser' }),
-    output: choiceFlag({
-      choices: ['tar', 'json'],
-      default: 'tar',
-      placeholder: 'VALUE',
-      help: 'Output format: tar, json',
-    }),
+    output: listedChoiceFlag('Output format', ['tar', 'json'], 'tar'),
   },
   argsMax: 1,
   async run(context, { flags, args }) {

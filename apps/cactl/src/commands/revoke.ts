@@ -1,7 +1,9 @@
-import { choiceFlag, confirm, confirmationFlags } from '@cluster/cli'
+import { confirm, confirmationFlags } from '@cluster/cli'
 import { joinPem } from '@cluster/pki/internal'
-import { nameArgument } from '../arguments.ts'
+import { listedChoiceFlag, nameArgument } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
+
+const reasons = ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'] as const
 
 export const revokeCommand = defineCactlCommand({
   usage: '[--reason REASON] NAME',
@@ -10,12 +12,7 @@ export const revokeCommand = defineCactlCommand({
   examples: [{ line: 'cactl revoke --reason keyCompromise core-01', about: 'after a machine was stolen' }],
   flags: {
     ...confirmationFlags,
-    reason: choiceFlag({
-      choices: ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'],
-      default: 'unspecified',
-      placeholder: 'VALUE',
-      help: 'Why: unspecified, keyCompromise, superseded, cessationOfOperation, affiliationChanged',
-    }),
+    reason: listedChoiceFlag('Why', reasons, 'unspecified'),
   },
   argsMax: 1,
   async run({ io, depot, passphrases, now }, { flags, args }) {

@@ -6,7 +6,9 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
+import { writeStoreDirectory } from '@cluster/kv-server/internal/restore'
 import { exitCode, type KvctlContext } from '../command.ts'
+import { createDataDirectory } from '../create-data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { parseEtcd04SnapshotKeys } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
@@ -14,7 +16,6 @@ import { asServerErrorResponse, kvctlError } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
 import { type ImportedKey, walkNodeKeys, walkStoreKeys } from '../imported-keys.ts'
 import { requestTimeoutMsFromFlags, totalTimeoutSignal, withEtcdV2Client } from '../open-api.ts'
-import { writeDataDirectory } from '../write-data-directory.ts'
 
 const importFlags = {
   dataDir: stringFlag({ placeholder: 'DIR', help: 'Read this data directory of an etcd 2.x or 3.x' }),
@@ -55,10 +56,14 @@ export const importCommand = defineKvctlCommand({
   },
 })
 
+/**
+ * Writes an etcd's tree as a kvd data directory: keys with their indexes and TTLs, users, roles and the auth flag. The
+ * membership is not copied, so the directory starts a new cluster.
+ */
 async function takeOver({ io, clock }: KvctlContext, directory: string, to: string): Promise<number> {
   const found = readEtcdDirectory(directory)
   const count = [...walkStoreKeys(found.store)].filter(({ value }) => value !== undefined).length
-  await writeDataDirectory(to, found, clock.nowMs())
+  await createDataDirectory(to, (aside) => writeStoreDirectory(aside, found, clock.nowMs()))
   io.stdout.write(`${count} keys copied from ${directory} to ${to}, with users, roles and indexes\n`)
   if (count === 0) io.stderr.write(noKeys)
   return exitCode.done

@@ -4,10 +4,10 @@
  * @see docs/rules/etcd-v2.md §7.5
  */
 
-import { booleanFlag, type CommandGroup, type Flags } from '@cluster/cli'
+import { booleanFlag, type Flags } from '@cluster/cli'
 import { isV2ApiError, type V2Member } from '@cluster/kv-client'
 import { type AdminCommandDeclaration, defineAdminCommand } from '../admin-command.ts'
-import type { KvctlContext } from '../command.ts'
+import { defineGroup } from '../define-command.ts'
 import { asServerErrorResponse, describeFailure, kvctlError } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
@@ -95,7 +95,4 @@ const update = memberCommand('update', 'Change the peer URLs of a member', {
   },
 })
 
-export const member: CommandGroup<KvctlContext> = {
-  defaultSubcommand: 'help',
-  subcommands: [list, add, remove, update],
-}
+export const member = defineGroup([list, add, remove, update])

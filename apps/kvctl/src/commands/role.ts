@@ -4,11 +4,11 @@
  * @see docs/rules/etcd-v2.md §7.6
  */
 
-import { booleanFlag, type CommandGroup, type FlagValues, stringFlag } from '@cluster/cli'
+import { booleanFlag, type FlagValues, stringFlag } from '@cluster/cli'
 import type { V2Permissions } from '@cluster/kv-client'
 import { canonicalKey } from '@cluster/kv-client/internal'
 import { defineAdminCommand, userOrRoleExists } from '../admin-command.ts'
-import type { KvctlContext } from '../command.ts'
+import { defineGroup } from '../define-command.ts'
 import { asServerErrorResponse, kvctlError } from '../failure.ts'
 
 const permissionFlags = {
@@ -42,38 +42,35 @@ function permissionsOf({ path, read, write, readwrite: both }: FlagValues<typeof
   return { read: read || both ? [path] : [], write: write || both ? [path] : [] }
 }
 
-export const role: CommandGroup<KvctlContext> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    defineAdminCommand('add', 'Add a role', {
-      ...takesName,
-      run: async ({ auth, deadline }, [name = '']) => {
-        if (await userOrRoleExists(auth.role(name, deadline()))) throw kvctlError(`Role ${name} already exists`)
-        await auth.addRole(name, deadline())
-        return [`Role ${name} created`]
-      },
-    }),
-    defineAdminCommand('get', 'Print the rights of a role', {
-      ...takesName,
-      run: async ({ auth, deadline }, [name = '']) => {
-        const role = await auth.role(name, deadline())
-        const indented = (right: 'read' | 'write') => role.permissions[right].map((pattern) => `\t${pattern}`)
-        return [`Role: ${role.name}`, 'KV Read:', ...indented('read'), 'KV Write:', ...indented('write')]
-      },
-    }),
-    defineAdminCommand('list', 'List the roles', {
-      run: ({ auth, deadline }) =>
-        auth.roles(deadline()).catch((error: unknown) => {
-          // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
-          const refusal = asServerErrorResponse(error)
-          throw refusal === undefined ? error : kvctlError(`unexpected status code ${refusal.status}`)
-        }),
-    }),
-    defineAdminCommand('remove', 'Remove a role', {
-      ...takesName,
-      run: ({ auth, deadline }, [name = '']) => auth.removeRole(name, deadline()).then(() => [`Role ${name} removed`]),
-    }),
-    changePermissions('grant', 'Give a right to a role'),
-    changePermissions('revoke', 'Take a right from a role'),
-  ],
-}
+export const role = defineGroup([
+  defineAdminCommand('add', 'Add a role', {
+    ...takesName,
+    run: async ({ auth, deadline }, [name = '']) => {
+      if (await userOrRoleExists(auth.role(name, deadline()))) throw kvctlError(`Role ${name} already exists`)
+      await auth.addRole(name, deadline())
+      return [`Role ${name} created`]
+    },
+  }),
+  defineAdminCommand('get', 'Print the rights of a role', {
+    ...takesName,
+    run: async ({ auth, deadline }, [name = '']) => {
+      const role = await auth.role(name, deadline())
+      const indented = (right: 'read' | 'write') => role.permissions[right].map((pattern) => `\t${pattern}`)
+      return [`Role: ${role.name}`, 'KV Read:', ...indented('read'), 'KV Write:', ...indented('write')]
+    },
+  }),
+  defineAdminCommand('list', 'List the roles', {
+    run: ({ auth, deadline }) =>
+      auth.roles(deadline()).catch((error: unknown) => {
+        // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
+        const refusal = asServerErrorResponse(error)
+        throw refusal === undefined ? error : kvctlError(`unexpected status code ${refusal.status}`)
+      }),
+  }),
+  defineAdminCommand('remove', 'Remove a role', {
+    ...takesName,
+    run: ({ auth, deadline }, [name = '']) => auth.removeRole(name, deadline()).then(() => [`Role ${name} removed`]),
+  }),
+  changePermissions('grant', 'Give a right to a role'),
+  changePermissions('revoke', 'Take a right from a role'),
+])

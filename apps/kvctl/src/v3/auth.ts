@@ -1,27 +1,14 @@
 /** `auth`, `user` and `role`. */
-import { booleanFlag, type Command, type CommandGroup, stringFlag } from '@cluster/cli'
+
+import { booleanFlag, type Command, stringFlag } from '@cluster/cli'
 import { type EtcdApi, type EtcdResponse, isEtcdError, prefixRangeEnd } from '@cluster/etcd-api'
+import { defineGroup } from '../define-command.ts'
 import { splitCredentials } from '../open-api.ts'
 import { badArguments, defineV3Command, operands, type V3Context } from './command.ts'
-import { connect } from './connection.ts'
+import { connect, perform } from './connection.ts'
 import { readable, readLines } from './input.ts'
 import { rangeFlags, selectRange, toBytes } from './operations.ts'
-import {
-  acknowledgement,
-  bare,
-  checkFormat,
-  type Field,
-  headerFields,
-  type Output,
-  print,
-  printLines,
-} from './output.ts'
-
-async function perform(context: V3Context, call: (api: EtcdApi) => Promise<Output>): Promise<void> {
-  checkFormat(context)
-  await using api = await connect(context)
-  print(context, await call(api))
-}
+import { acknowledgement, bare, type Field, headerFields, type Output, print, printLines } from './output.ts'
 
 /** A command that takes the operands of `usage`, and makes one call. */
 const plain = (
@@ -49,35 +36,32 @@ async function enable(api: EtcdApi): Promise<Output> {
   return acknowledgement(response, 'Authentication Enabled')
 }
 
-export const auth: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    {
-      name: 'enable',
-      summary: 'Require a login; the user root must exist',
-      ...plain('', 'auth enable command does not accept any arguments', enable),
-    },
-    {
-      name: 'disable',
-      summary: 'Allow everything to everyone',
-      ...plain('', 'auth disable command does not accept any arguments', async (api) =>
-        acknowledgement(await api.authDisable({}), 'Authentication Disabled'),
-      ),
-    },
-    {
-      name: 'status',
-      summary: 'Print whether authentication is enabled',
-      ...plain('', 'auth status command does not accept any arguments', async (api) => {
-        const response = await api.authStatus({})
-        return acknowledgement(
-          response,
-          `Authentication Status: ${response.enabled}`,
-          `AuthRevision: ${response.authRevision}`,
-        )
-      }),
-    },
-  ],
-}
+export const auth = defineGroup([
+  {
+    name: 'enable',
+    summary: 'Require a login; the user root must exist',
+    ...plain('', 'auth enable command does not accept any arguments', enable),
+  },
+  {
+    name: 'disable',
+    summary: 'Allow everything to everyone',
+    ...plain('', 'auth disable command does not accept any arguments', async (api) =>
+      acknowledgement(await api.authDisable({}), 'Authentication Disabled'),
+    ),
+  },
+  {
+    name: 'status',
+    summary: 'Print whether authentication is enabled',
+    ...plain('', 'auth status command does not accept any arguments', async (api) => {
+      const response = await api.authStatus({})
+      return acknowledgement(
+        response,
+        `Authentication Status: ${response.enabled}`,
+        `AuthRevision: ${response.authRevision}`,
+      )
+    }),
+  },
+])
 
 const interactive = booleanFlag({
   default: true,
@@ -158,49 +142,46 @@ const listOutput = (
   fields: [...headerFields(response), [title, bare(names.map((name) => JSON.stringify(name)).join(' '))]],
 })
 
-export const user: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'add', summary: 'Add a user', ...userAdd },
-    { name: 'get', summary: 'Print the roles of a user', ...userGet },
-    { name: 'passwd', summary: 'Change the password of a user', ...passwd },
-    {
-      name: 'list',
-      summary: 'List the users',
-      ...plain('', 'user list command requires no arguments', async (api) => {
-        const response = await api.userList({})
-        return listOutput(response, 'Users', response.users)
-      }),
-    },
-    {
-      name: 'delete',
-      summary: 'Delete a user',
-      ...plain('NAME', 'user delete command requires user name as its argument', async (api, name) =>
-        acknowledgement(await api.userDelete({ name }), `User ${name} deleted`),
-      ),
-    },
-    {
-      name: 'grant-role',
-      summary: 'Give a role to a user',
-      ...plain(
-        'NAME ROLE',
-        'user grant command requires user name and role name as its argument',
-        async (api, user, role) =>
-          acknowledgement(await api.userGrantRole({ user, role }), `Role ${role} is granted to user ${user}`),
-      ),
-    },
-    {
-      name: 'revoke-role',
-      summary: 'Take a role from a user',
-      ...plain(
-        'NAME ROLE',
-        'user revoke-role requires user name and role name as its argument',
-        async (api, name, role) =>
-          acknowledgement(await api.userRevokeRole({ name, role }), `Role ${role} is revoked from user ${name}`),
-      ),
-    },
-  ],
-}
+export const user = defineGroup([
+  { name: 'add', summary: 'Add a user', ...userAdd },
+  { name: 'get', summary: 'Print the roles of a user', ...userGet },
+  { name: 'passwd', summary: 'Change the password of a user', ...passwd },
+  {
+    name: 'list',
+    summary: 'List the users',
+    ...plain('', 'user list command requires no arguments', async (api) => {
+      const response = await api.userList({})
+      return listOutput(response, 'Users', response.users)
+    }),
+  },
+  {
+    name: 'delete',
+    summary: 'Delete a user',
+    ...plain('NAME', 'user delete command requires user name as its argument', async (api, name) =>
+      acknowledgement(await api.userDelete({ name }), `User ${name} deleted`),
+    ),
+  },
+  {
+    name: 'grant-role',
+    summary: 'Give a role to a user',
+    ...plain(
+      'NAME ROLE',
+      'user grant command requires user name and role name as its argument',
+      async (api, user, role) =>
+        acknowledgement(await api.userGrantRole({ user, role }), `Role ${role} is granted to user ${user}`),
+    ),
+  },
+  {
+    name: 'revoke-role',
+    summary: 'Take a role from a user',
+    ...plain(
+      'NAME ROLE',
+      'user revoke-role requires user name and role name as its argument',
+      async (api, name, role) =>
+        acknowledgement(await api.userRevokeRole({ name, role }), `Role ${role} is revoked from user ${name}`),
+    ),
+  },
+])
 
 type Range = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
@@ -259,39 +240,36 @@ const revokePermission = defineV3Command({
   },
 })
 
-export const role: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    {
-      name: 'add',
-      summary: 'Add a role',
-      ...plain('ROLE', 'role add command requires role name as its argument', async (api, name) =>
-        acknowledgement(await api.roleAdd({ name }), `Role ${name} created`),
-      ),
-    },
-    {
-      name: 'get',
-      summary: 'Print the permissions of a role',
-      ...plain('ROLE', 'role get command requires role name as its argument', async (api, role) =>
-        roleOutput(role, await api.roleGet({ role })),
-      ),
-    },
-    {
-      name: 'list',
-      summary: 'List the roles',
-      ...plain('', 'role list command requires no arguments', async (api) => {
-        const response = await api.roleList({})
-        return listOutput(response, 'Roles', response.roles)
-      }),
-    },
-    {
-      name: 'delete',
-      summary: 'Delete a role',
-      ...plain('ROLE', 'role delete command requires role name as its argument', async (api, role) =>
-        acknowledgement(await api.roleDelete({ role }), `Role ${role} deleted`),
-      ),
-    },
-    { name: 'grant-permission', summary: 'Allow a role to read or write keys', ...grantPermission },
-    { name: 'revoke-permission', summary: 'Take a permission from a role', ...revokePermission },
-  ],
-}
+export const role = defineGroup([
+  {
+    name: 'add',
+    summary: 'Add a role',
+    ...plain('ROLE', 'role add command requires role name as its argument', async (api, name) =>
+      acknowledgement(await api.roleAdd({ name }), `Role ${name} created`),
+    ),
+  },
+  {
+    name: 'get',
+    summary: 'Print the permissions of a role',
+    ...plain('ROLE', 'role get command requires role name as its argument', async (api, role) =>
+      roleOutput(role, await api.roleGet({ role })),
+    ),
+  },
+  {
+    name: 'list',
+    summary: 'List the roles',
+    ...plain('', 'role list command requires no arguments', async (api) => {
+      const response = await api.roleList({})
+      return listOutput(response, 'Roles', response.roles)
+    }),
+  },
+  {
+    name: 'delete',
+    summary: 'Delete a role',
+    ...plain('ROLE', 'role delete command requires role name as its argument', async (api, role) =>
+      acknowledgement(await api.roleDelete({ role }), `Role ${role} deleted`),
+    ),
+  },
+  { name: 'grant-permission', summary: 'Allow a role to read or write keys', ...grantPermission },
+  { name: 'revoke-permission', summary: 'Take a permission from a role', ...revokePermission },
+])

@@ -1,8 +1,10 @@
 /** `check perf`: writes at a fixed rate for a minute, and judges the result by etcdctl's limits. */
+
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
-import { type CommandGroup, choiceFlag, stringFlag } from '@cluster/cli'
+import { choiceFlag, stringFlag } from '@cluster/cli'
 import type { EtcdApi } from '@cluster/etcd-api'
+import { defineGroup } from '../define-command.ts'
 import { defineV3Command, failure, reasonOf, type V3Context, v3Exit } from './command.ts'
 import { connect } from './connection.ts'
 import { selectRange } from './operations.ts'
@@ -107,7 +109,6 @@ export function judgePerformance({ seconds, latenciesSeconds: all, errors }: Mea
   return { lines, hasPassed }
 }
 
-export const check: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [{ name: 'perf', summary: 'Check that the cluster sustains a rate of writes', ...perf }],
-}
+export const check = defineGroup([
+  { name: 'perf', summary: 'Check that the cluster sustains a rate of writes', ...perf },
+])

@@ -1,5 +1,5 @@
 /** The commands of the v3 API, as etcdctl 3.5 has them. @see docs/compatibility/etcdctl-v3.md */
-import { type CommandEntry, type CommandLine, defineCommand, gnuSyntax } from '@cluster/cli'
+import { type CommandEntry, type CommandLine, defineCommand } from '@cluster/cli'
 import { etcdctlV3Version, version } from '../version.ts'
 import type { V3Context } from './command.ts'
 import { v3Flags } from './flags.ts'
@@ -47,7 +47,6 @@ export const v3CommandLine: CommandLine<V3Context, typeof v3Flags> = {
   ],
   flags: v3Flags,
   environmentPrefix: 'ETCDCTL_',
-  dialect: { ...gnuSyntax, abbreviations: true, helpCommands: ['help'] },
   usageExitCode: 1,
   commands: rows.map(([name, summary, load]) => ({ name, summary, load })),
 }

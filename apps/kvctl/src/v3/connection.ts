@@ -1,14 +1,17 @@
 /** A client for the v3 API from the global flags, with failover, deadlines and login. */
+
 import { createEtcdApi, type EtcdApi, isEtcdError } from '@cluster/etcd-api'
 import { type CallOptions, createGrpcClient, type GrpcChannel, type GrpcClient, GrpcError } from '@cluster/grpc'
 import { readTlsFiles } from '@cluster/http'
 import { defaultCrlFileForCa } from '@cluster/http/internal'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { parseEndpoint } from '../endpoints.ts'
 import { splitCredentials } from '../open-api.ts'
 import { failure, reasonOf, type V3Context, v3Exit } from './command.ts'
 import { defaultEndpoint } from './flags.ts'
+import { checkFormat, type Output, print } from './output.ts'
 
 /** A call without `timeoutMs` has the deadline `--command-timeout`; pass `Infinity` for none. */
 export type Connection = EtcdApi & AsyncDisposable
@@ -29,12 +32,7 @@ async function credentialsOf({ globals, readPassword }: V3Context) {
   const { user, password } = globals
   if (user === '') return undefined
   if (password !== '') return { username: user, password }
-  if (!credentials.has(globals))
-    credentials.set(
-      globals,
-      splitCredentials(user, () => readPassword('Password: ')),
-    )
-  return await credentials.get(globals)
+  return await getOrCreate(credentials, globals, () => splitCredentials(user, () => readPassword('Password: ')))
 }
 
 /** Creates a client, which connects at its first call. @throws KvctlError for a bad endpoint or TLS file */
@@ -98,6 +96,13 @@ export async function connect(context: V3Context, endpoints = endpointsOf(contex
   }
   const dispose = async (): Promise<void> => void (await Promise.all(clients.map((one) => one[Symbol.asyncDispose]())))
   return { ...createEtcdApi(channel), [Symbol.asyncDispose]: dispose }
+}
+
+/** Checks the output format, connects, and prints the result of `call`. */
+export async function perform(context: V3Context, call: (api: EtcdApi) => Promise<Output>): Promise<void> {
+  checkFormat(context)
+  await using api = await connect(context)
+  print(context, await call(api))
 }
 
 /** Returns the token, which is empty if authentication is disabled. */

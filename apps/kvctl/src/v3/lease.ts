@@ -1,6 +1,8 @@
 /** `lease`: grants, renews, lists and revokes leases. */
-import { booleanFlag, type CommandGroup } from '@cluster/cli'
+
+import { booleanFlag } from '@cluster/cli'
 import { type EtcdResponse, etcdErrors, type ResponseHeader } from '@cluster/etcd-api'
+import { defineGroup } from '../define-command.ts'
 import {
   badArguments,
   defineV3Command,
@@ -12,7 +14,7 @@ import {
   type V3Context,
   v3Exit,
 } from './command.ts'
-import { connect } from './connection.ts'
+import { connect, perform } from './connection.ts'
 import { Struct } from './go-json.ts'
 import { keepAlive, renew } from './keep-alive.ts'
 import { acknowledgement, checkFormat, type Field, headerFields, print, printLines } from './output.ts'
@@ -55,10 +57,7 @@ const revoke = defineV3Command({
   usage: 'ID',
   async run(context, { args }) {
     const id = idOf(args, 'revoke')
-    checkFormat(context)
-    await using api = await connect(context)
-    print(
-      context,
+    await perform(context, async (api) =>
       acknowledgement(await api.leaseRevoke({ id }).catch(failedTo('revoke')), `lease ${hexOf(id)} revoked`),
     )
   },
@@ -125,13 +124,10 @@ const keepAliveCommand = defineV3Command({
   },
 })
 
-export const lease: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'grant', summary: 'Create a lease', ...grant },
-    { name: 'revoke', summary: 'End a lease, and delete its keys', ...revoke },
-    { name: 'timetolive', summary: 'Print the remaining time of a lease', ...timetolive },
-    { name: 'list', summary: 'List the leases', ...list },
-    { name: 'keep-alive', summary: 'Renew a lease until interrupted', ...keepAliveCommand },
-  ],
-}
+export const lease = defineGroup([
+  { name: 'grant', summary: 'Create a lease', ...grant },
+  { name: 'revoke', summary: 'End a lease, and delete its keys', ...revoke },
+  { name: 'timetolive', summary: 'Print the remaining time of a lease', ...timetolive },
+  { name: 'list', summary: 'List the leases', ...list },
+  { name: 'keep-alive', summary: 'Renew a lease until interrupted', ...keepAliveCommand },
+])

@@ -1,7 +1,9 @@
 /** `endpoint`, `defrag`, `move-leader` and `alarm`. */
-import { booleanFlag, type CommandGroup, integerFlag } from '@cluster/cli'
+
+import { booleanFlag, integerFlag } from '@cluster/cli'
 import { type EtcdApi, type EtcdResponse, isEtcdError } from '@cluster/etcd-api'
 import { renderGoDuration } from '@cluster/go-text'
+import { defineGroup } from '../define-command.ts'
 import { badArguments, defineV3Command, failure, operands, parseId, reasonOf, type V3Context } from './command.ts'
 import { connect, endpointsOf } from './connection.ts'
 import { Struct } from './go-json.ts'
@@ -156,14 +158,11 @@ const hashkv = defineV3Command({
     ),
 })
 
-export const endpoint: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'health', summary: 'Check that each endpoint has a quorum and no alarm', ...health },
-    { name: 'status', summary: 'Print the version, size and Raft state of each endpoint', ...status },
-    { name: 'hashkv', summary: 'Print a hash of the history of each endpoint', ...hashkv },
-  ],
-}
+export const endpoint = defineGroup([
+  { name: 'health', summary: 'Check that each endpoint has a quorum and no alarm', ...health },
+  { name: 'status', summary: 'Print the version, size and Raft state of each endpoint', ...status },
+  { name: 'hashkv', summary: 'Print a hash of the history of each endpoint', ...hashkv },
+])
 
 export const defrag = defineV3Command({
   flags: { cluster },
@@ -223,10 +222,7 @@ const alarmCommand = (isDisarming: boolean) =>
     },
   })
 
-export const alarm: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'list', summary: 'List the active alarms', ...alarmCommand(false) },
-    { name: 'disarm', summary: 'Clear all alarms', ...alarmCommand(true) },
-  ],
-}
+export const alarm = defineGroup([
+  { name: 'list', summary: 'List the active alarms', ...alarmCommand(false) },
+  { name: 'disarm', summary: 'Clear all alarms', ...alarmCommand(true) },
+])

@@ -1,8 +1,10 @@
 /** `member`: lists and changes the membership. */
-import { booleanFlag, type CommandGroup, listFlag } from '@cluster/cli'
+
+import { booleanFlag, listFlag } from '@cluster/cli'
 import { type EtcdApi, type EtcdResponse, etcdMethods } from '@cluster/etcd-api'
+import { defineGroup } from '../define-command.ts'
 import { badArguments, defineV3Command, failure, operands, parseId, type V3Context } from './command.ts'
-import { connect } from './connection.ts'
+import { connect, perform } from './connection.ts'
 import { acknowledgement, checkFormat, type Field, headerFields, print, printLines } from './output.ts'
 
 const peerUrls = listFlag({ placeholder: 'URL,...', help: 'Where the other members reach this one' })
@@ -87,26 +89,17 @@ async function change(
   [id, verb]: readonly [bigint, string],
   call: (api: EtcdApi) => Promise<EtcdResponse<'memberRemove'>>,
 ): Promise<void> {
-  checkFormat(context)
-  await using api = await connect(context)
-  const response = await call(api)
-  print(
-    context,
-    acknowledgement(response, `Member ${padded(id)} ${verb} cluster ${padded(response.header?.clusterId)}`),
-  )
+  await perform(context, async (api) => {
+    const response = await call(api)
+    return acknowledgement(response, `Member ${padded(id)} ${verb} cluster ${padded(response.header?.clusterId)}`)
+  })
 }
 
-const remove = defineV3Command({
-  usage: 'ID',
-  run: (context, { args }) =>
-    change(context, [idOf(args), 'removed from'], (api) => api.memberRemove({ id: idOf(args) })),
-})
-
-const promote = defineV3Command({
-  usage: 'ID',
-  run: (context, { args }) =>
-    change(context, [idOf(args), 'promoted in'], (api) => api.memberPromote({ id: idOf(args) })),
-})
+const changeById = (method: 'memberRemove' | 'memberPromote', verb: string) =>
+  defineV3Command({
+    usage: 'ID',
+    run: (context, { args }) => change(context, [idOf(args), verb], (api) => api[method]({ id: idOf(args) })),
+  })
 
 const update = defineV3Command({
   usage: 'ID --peer-urls URL',
@@ -117,13 +110,10 @@ const update = defineV3Command({
   },
 })
 
-export const member: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'list', summary: 'List the members', ...list },
-    { name: 'add', summary: 'Add a member', ...add },
-    { name: 'remove', summary: 'Remove a member', ...remove },
-    { name: 'update', summary: 'Change the peer URLs of a member', ...update },
-    { name: 'promote', summary: 'Give a learner its vote', ...promote },
-  ],
-}
+export const member = defineGroup([
+  { name: 'list', summary: 'List the members', ...list },
+  { name: 'add', summary: 'Add a member', ...add },
+  { name: 'remove', summary: 'Remove a member', ...changeById('memberRemove', 'removed from') },
+  { name: 'update', summary: 'Change the peer URLs of a member', ...update },
+  { name: 'promote', summary: 'Give a learner its vote', ...changeById('memberPromote', 'promoted in') },
+])

@@ -1,9 +1,10 @@
 /** `snapshot save`, `status` and `restore`. A snapshot holds the keys of both APIs. */
+
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { booleanFlag, type CommandGroup, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import {
   decodeSnapshotFile,
   defaultMember,
@@ -17,8 +18,9 @@ import {
 } from '@cluster/kv-server/internal/restore'
 import { isClusterError } from '@cluster/prelude'
 import { createDataDirectory } from '../create-data-directory.ts'
+import { defineGroup } from '../define-command.ts'
 import { describeFileError } from '../file-errors.ts'
-import { defineV3Command, failure, operands, type V3Context, v3Exit } from './command.ts'
+import { defineV3Command, failure, operands, v3Exit } from './command.ts'
 import { connect, endpointsOf } from './connection.ts'
 import { Struct } from './go-json.ts'
 import { print, printLines, renderSize } from './output.ts'
@@ -166,11 +168,8 @@ const restore = defineV3Command({
   },
 })
 
-export const snapshot: CommandGroup<V3Context> = {
-  defaultSubcommand: 'help',
-  subcommands: [
-    { name: 'save', summary: 'Write the content of the store to a file', ...save },
-    { name: 'status', summary: 'Verify a snapshot, and print its size', ...status },
-    { name: 'restore', summary: 'Make a data directory from a snapshot', ...restore },
-  ],
-}
+export const snapshot = defineGroup([
+  { name: 'save', summary: 'Write the content of the store to a file', ...save },
+  { name: 'status', summary: 'Verify a snapshot, and print its size', ...status },
+  { name: 'restore', summary: 'Make a data directory from a snapshot', ...restore },
+])

@@ -22,6 +22,9 @@ type Single = Exclude<Operation, TxnRequest>
 /** An operation whose comparisons are decided. */
 type Step = Single | { readonly kind: 'txn'; readonly succeeded: boolean; readonly steps: readonly Step[] }
 
+// These three limits are evaluated when an entry is applied, so they are part of the format (docs/formats/mvcc.md).
+// If one changed, members of different versions would disagree about a transaction, and their states would diverge.
+
 /** A transaction may read this many keys, or twice the store's. Every member runs it, and must survive it. */
 const txnReadsMax = 1_000_000
 /** Low enough that a transaction of 128 ranges may read at any revision. */

@@ -7,3 +7,6 @@ export type ElectionTiming = {
 }
 
 export const defaultTiming: ElectionTiming = { heartbeatMs: 100, electionMs: 1000 }
+
+/** How long a write waits for its commit, by etcd's formula. */
+export const proposalTimeoutMsFor = (electionMs = defaultTiming.electionMs): number => 5000 + 2 * electionMs
