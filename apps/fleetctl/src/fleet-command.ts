@@ -10,11 +10,11 @@ import {
   type Invocation,
   runUntilStdoutCloses,
 } from '@cluster/cli'
-import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
-import { quadletSuffix } from '@cluster/fleet-ops/internal'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { ifSupported, quadletSuffix } from '@cluster/fleet-ops/internal'
+import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/internal/quadlet'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
-import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files.ts'
 import { unitCompletionArgs } from './flags.ts'
 import { printFailure, printHint, printSourceProblems, printStderr } from './print/messages.ts'
 
@@ -108,8 +108,7 @@ async function withQuadlet(
 ): Promise<Omit<QuadletArguments, 'problems'> | undefined> {
   if (use === undefined || !args.some((arg) => quadletSuffix.test(arg))) return { args, files }
   const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
-  const listed = await catchUnsupportedRoute(fleet.listApplications(signal))
-  const applications = listed === 'unsupported' ? [] : listed
+  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
   const owners = new Map(applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)))
   const { expandQuadletArguments } = await import('./files/quadlet-files.ts')
   const found = await expandQuadletArguments(args, files, use, { cluster, owners })

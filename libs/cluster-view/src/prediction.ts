@@ -9,6 +9,7 @@ import {
   type Remark,
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
+import { type Bounded, bounded } from './list-view.ts'
 import type { Tone } from './status.ts'
 import { capitalize, countOf, shortUnitName } from './text.ts'
 
@@ -29,9 +30,6 @@ type PredictedWait = {
   readonly reasons: readonly { readonly text: string; readonly line: string | undefined }[]
 }
 
-/** The first entries of a list, and its length. */
-type Bounded<Item> = { readonly count: number; readonly items: readonly Item[] }
-
 export type PredictionView = Pick<Prediction, 'isSafe'> & {
   /** The most important consequence, as a clause: `2 units have no place`. */
   readonly verdict: string
@@ -47,11 +45,6 @@ export type PredictionView = Pick<Prediction, 'isSafe'> & {
 
 /** Each explanation checks every machine, and is made again after each change. */
 export const explainedMax = 6
-
-const bounded = <Item>(all: readonly Item[], limit: number): Bounded<Item> => ({
-  count: all.length,
-  items: all.slice(0, limit),
-})
 
 export const note = (text: string, tone: Tone = 'idle'): Effect => ({ tone, text })
 

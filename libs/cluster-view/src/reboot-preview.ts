@@ -1,10 +1,9 @@
 /** What a reboot does beyond the drain with which it begins, and what its cancellation does. */
-import { isFleetApiError } from '@cluster/fleet-api/browser'
+
 import type { OpsContext } from '@cluster/fleet-ops'
-import { describeReboots, predictReboots } from '@cluster/fleet-ops/internal'
+import { conflictReason, describeReboots, predictReboots, requestReboots } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
 import { note, toEffect } from './prediction.ts'
-import { requestReboots } from './request-reboots.ts'
 import { holdsRebootSlot } from './status.ts'
 import { countOf } from './text.ts'
 
@@ -13,11 +12,7 @@ const simulatedMax = 30
 
 /** Why fleetd would refuse these reboots, as for a machine whose fleetd is too old. @throws FleetApiError */
 export const findRebootRefusal = (context: OpsContext, machines: readonly string[]): Promise<string | undefined> =>
-  requestReboots(context, machines, { isDryRun: true }).then(
-    () => undefined,
-    (error: unknown) =>
-      isFleetApiError(error) && error.answer?.status === 409 ? error.answer.message : Promise.reject(error),
-  )
+  requestReboots(context, machines, { isDryRun: true }).then(() => undefined, conflictReason)
 
 /** `headline` is set for several machines, which have no single prediction. */
 export function remarksOnReboot(cluster: Cluster, machines: readonly string[]) {

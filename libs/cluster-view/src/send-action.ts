@@ -20,6 +20,7 @@ import {
   joinTruncated,
   leaveDataCommand,
   parseLabelChanges,
+  requestReboots,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
@@ -45,7 +46,6 @@ import {
 import { predictAction } from './action-prediction.ts'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
-import { requestReboots } from './request-reboots.ts'
 
 type ActionOf<Kind> = Extract<Action, { kind: Kind }>
 type Sent = { readonly kind: 'accepted'; readonly check: EffectCheck } | Exclude<ActionResult, { kind: 'accepted' }>

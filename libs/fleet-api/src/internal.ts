@@ -38,7 +38,7 @@ export {
 } from './route.ts'
 export { type RouteName, type Routes, routes } from './routes.ts'
 export { agentUnitReportSchema, toApiUnitExplanation } from './schema.ts'
-export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
+export { renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
 export { isOneshot, isPlainOneshot } from './unit-status.ts'
 export { encodeWarningHeader, errorCodeHeader } from './warning.ts'

@@ -1,5 +1,5 @@
 /** The first argument of every operation that talks to a cluster. */
-import { catchUnsupportedRoute, type FleetClient } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
 import { type Clock, isClusterError } from '@cluster/prelude'
 
 /** The first argument of every operation: the client to use, and the signal that cancels it. */
@@ -25,3 +25,14 @@ export const emptyOnError = async <Item>(request: Promise<readonly Item[]>) => (
 /** Awaits a request, or returns `undefined` if the daemon lacks its route. */
 export const ifSupported = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
   catchUnsupportedRoute(request).then((answer) => (answer === 'unsupported' ? undefined : answer))
+
+/** fleetd's reason for a refusal with status 409. @throws any other error */
+export function conflictReason(error: unknown): string {
+  if (isFleetApiError(error) && error.answer?.status === 409) return error.answer.message
+  throw error
+}
+
+/** fleetd answers 404 for a store that has no members. */
+export function undefinedIfNotFound(error: unknown): undefined {
+  if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
+}

@@ -15,7 +15,12 @@ export {
   rotateAuthority,
   waitForRevocations,
 } from './cluster/certificates.ts'
-export { accessVerbs, areRolesEnforced, checkAccess, rolesOffText } from './cluster/check-access.ts'
+export {
+  accessVerbs,
+  areRolesEnforced,
+  checkAccess,
+  rolesOffText,
+} from './cluster/check-access.ts'
 export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
@@ -37,7 +42,8 @@ export { stepWaitsOf } from './cluster/step-progress.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
-export { type RebootEvent, waitForReboots } from './cluster/wait-for-reboots.ts'
+export { type RebootEvent, requestReboots, waitForReboots } from './cluster/wait-for-reboots.ts'
+export { conflictReason, ifSupported, undefinedIfNotFound } from './context.ts'
 export { checkHost } from './doctor/check-host.ts'
 export {
   checkNameServerStatus,
@@ -72,8 +78,7 @@ export {
 export { leaveDataFix } from './explain/why.ts'
 export { quadletSuffix } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
-export type { LineLocator } from './files/unit-argument.ts'
-export { isTemplate } from './files/unit-argument.ts'
+export { isTemplate, type LineLocator } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'

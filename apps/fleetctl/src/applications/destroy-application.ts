@@ -1,8 +1,7 @@
 /** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
 import { exitCodes } from '@cluster/cli'
-import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import type { ResolvedName } from '@cluster/fleet-ops'
-import { instancesOf, pluralize, unknownNameError } from '@cluster/fleet-ops/internal'
+import { ifSupported, instancesOf, pluralize, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
 import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'
@@ -18,8 +17,8 @@ export async function describeDeletions(context: FleetContext, { name, exists }:
 }
 
 async function listSecretNames({ fleet, signal }: FleetContext, name: string): Promise<readonly string[]> {
-  const list = await catchUnsupportedRoute(fleet.listSecrets(signal))
-  return list === 'unsupported' ? [] : list.secrets.flatMap((each) => (each.application === name ? each.name : []))
+  const { secrets = [] } = (await ifSupported(fleet.listSecrets(signal))) ?? {}
+  return secrets.flatMap((each) => (each.application === name ? each.name : []))
 }
 
 /** Returns the exit code. */

@@ -88,8 +88,8 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
 function printPreviousMachine({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
-  const machine = machines.get(machineId)
-  const where =
-    machine !== undefined && isMachineUp(machine) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
+  const where = isMachineUp(machines.get(machineId))
+    ? `: fleetctl journal --machine ${cell} ${unit}`
+    : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)
 }

@@ -39,10 +39,9 @@ async function previewRevocation(
   token = '',
 ): Promise<Preview> {
   printStderr(context, ...(await describeHomesOn(context, ids, machines)))
-  const effects = ids.map((id) => {
-    const machine = machines.get(id)
-    return `Revokes ${machineLabel(id, machines)}${machine && isMachineUp(machine) ? ', which is still up' : ''}.`
-  })
+  const effects = ids.map(
+    (id) => `Revokes ${machineLabel(id, machines)}${isMachineUp(machines.get(id)) ? ', which is still up' : ''}.`,
+  )
   return {
     effects: token === '' ? effects : [`Cancels the token ${token}.`, ...effects],
     question: 'A revoked machine cannot come back. Revoke?',
@@ -59,9 +58,7 @@ async function revokeMachines(
 ): Promise<number> {
   const { io, fleet, signal } = context
   const namesOf = (some: readonly string[]): string => some.map((id) => machineLabel(id, machines)).join(', ')
-  const running = [...machines.values()].flatMap((machine) =>
-    ids.includes(machine.id) && isMachineUp(machine) ? machine.id : [],
-  )
+  const running = [...machines.keys()].filter((id) => ids.includes(id) && isMachineUp(machines.get(id)))
   // Machines that are down go first: the store may need the vote of one that is up.
   for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
     await fleet.revokeMachine(id, { keep }, signal)

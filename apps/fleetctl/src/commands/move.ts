@@ -11,6 +11,7 @@ import {
 } from '@cluster/cli'
 import { type ClusterMirror, type MoveResult, moveUnit, predict, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
+  conflictReason,
   describePrediction,
   findUnitsWithData,
   findUpMachine,
@@ -29,7 +30,6 @@ import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
-  conflictReason,
   printDone,
   printErrorLines,
   printStderr,

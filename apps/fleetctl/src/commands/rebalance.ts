@@ -13,6 +13,7 @@ import {
 import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import { type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
+  conflictReason,
   defaultRebalanceMoves,
   followRebalance,
   machineLabel,
@@ -29,7 +30,7 @@ import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { conflictReason, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
 

@@ -12,6 +12,7 @@ import {
 import type { FleetReboot } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
+  conflictReason,
   describeReboots,
   describeRemedy,
   findMachines,
@@ -24,6 +25,7 @@ import {
   predictReboots,
   type RebootEvent,
   readKnownMachines,
+  requestReboots,
   waitForReboots,
   withMachineArguments,
   withMachineLabels,
@@ -32,7 +34,6 @@ import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, noBlockFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
-  conflictReason,
   printErrorLines,
   printHint,
   printList,
@@ -150,10 +151,9 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
       continue
     }
     cancelled.push(machineId)
-    const machine = machines.get(machineId)
     const notes = [
       state !== 'wanted' && 'its slot is free',
-      state === 'cleared' && machine !== undefined && isMachineUp(machine) && 'it may have begun to reboot',
+      state === 'cleared' && isMachineUp(machines.get(machineId)) && 'it may have begun to reboot',
       source === 'reboot-required' && (state === 'wanted' || state === 'leaving') && 'it asks again in 24 hours',
     ].filter((note) => note !== false)
     if (flags.output !== 'json')
@@ -168,23 +168,17 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
 
 async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<number> {
   const { context, flags } = call
-  const { io, fleet, signal } = context
+  const { io } = context
   const ownBootId = await context.host.bootId()
   const own = targets.find(({ bootId }) => bootId === ownBootId)?.id
   // This machine goes as late as possible, so that the command sees most of the reboots.
   const ids = targets.map(({ id }) => id).sort((one, other) => Number(one === own) - Number(other === own))
-  const [first = '', second] = ids
-  // An agent's own API may queue only that agent.
-  const request = (options: { readonly isForced: boolean; readonly isDryRun?: boolean }) =>
-    second === undefined
-      ? fleet.requestReboot(first, options, signal)
-      : fleet.requestReboots({ machineIds: ids, ...options }, signal)
   try {
-    const { warnings } = await request({ isForced: flags.force, isDryRun: true })
+    const { warnings } = await requestReboots(context, ids, { isForced: flags.force, isDryRun: true })
     printStderr(context, ...warnings.map((warning) => `Warning: ${warning}`))
     const ended = await confirm(context, flags, () => previewReboots(call, ids, warnings))
     if (ended !== undefined) return ended
-    await request({ isForced: flags.force })
+    await requestReboots(context, ids, { isForced: flags.force })
   } catch (error) {
     return printErrorLines(context, conflictReason(error).replace(/^/gm, 'Nothing done: '))
   }

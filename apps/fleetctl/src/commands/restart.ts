@@ -1,7 +1,6 @@
 /** `fleetctl restart`: a rolling restart of units. */
 
 import { booleanFlag, confirmationFlags, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
-import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import {
   parseUnitArguments,
   type RestartEvent,
@@ -10,8 +9,8 @@ import {
   restartUnits,
   selectUnitsToRun,
 } from '@cluster/fleet-ops'
-import { chooseUnitSource, instancesOf, localFileDiffers } from '@cluster/fleet-ops/internal'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { chooseUnitSource, ifSupported, instancesOf, localFileDiffers } from '@cluster/fleet-ops/internal'
+import { groupOf } from '@cluster/rollout/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -100,10 +99,8 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
 
 /** The application that has this unit as an instance, if any. */
 async function findApplicationOf({ fleet, signal }: FleetContext, unit: string): Promise<string | undefined> {
-  const applications = await catchUnsupportedRoute(fleet.listApplications(signal))
-  if (applications === 'unsupported') return undefined
-  const group = parseFleetName(unit)?.template || unit
-  const name = applications.find(({ groups }) => groups.some((each) => each.name === group))?.name
+  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
+  const name = applications.find(({ groups }) => groups.some((each) => each.name === groupOf(unit)))?.name
   const status = name === undefined ? 'no-such-application' : await fleet.getApplication(name, signal)
   return status !== 'no-such-application' && instancesOf(status).some((each) => each.unit === unit) ? name : undefined
 }

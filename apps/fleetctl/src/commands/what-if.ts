@@ -266,7 +266,7 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences, lef
     question: { kind: question.kind, text: title },
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
-    leftBehind: leftBehind.map(({ unit, machine, data }) => ({ unit, machine, data })),
+    leftBehind,
     worst: setJson(worst),
     consequences: whatIfReportToJson(consequences, snapshot.machines),
   }

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
 import { classifyFileError, unreadable } from './file-error.ts'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
@@ -12,11 +12,8 @@ export const unitFileBytesMax = 4 * 1024 * 1024
 export function createFileReader(folder: string): UnitFileReader {
   const listings = new Map<string, readonly string[]>()
   /** Lists a directory; empty if unreadable. Cached, because all units of a folder need the same listing. */
-  const list = (path: string): readonly string[] => {
-    const known = listings.get(path) ?? tryOrUndefined(() => readdirSync(path)) ?? []
-    listings.set(path, known)
-    return known
-  }
+  const list = (path: string): readonly string[] =>
+    getOrCreate(listings, path, () => tryOrUndefined(() => readdirSync(path)) ?? [])
   return {
     read: async (path) => readUnit(resolve(folder, path)),
     dropIns: (path) => readDropIns(resolve(folder, path), path, list),

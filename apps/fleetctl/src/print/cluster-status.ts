@@ -1,8 +1,7 @@
 /** `fleetctl status` without a unit: the health of the whole cluster on one screen. Not in the original. */
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
-import type { FleetStoreMembership } from '@cluster/fleet-api'
-import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import { type FleetStoreMembership, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
 import { type ClusterStatus, type MachinesById, type Remedy, readClusterStatus } from '@cluster/fleet-ops'
 import {
   describeRemedy,

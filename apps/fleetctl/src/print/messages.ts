@@ -28,12 +28,6 @@ export const settingsError = (message: string, hint?: string): FleetctlError =>
 /** A reason why the command cannot go on. It is printed as it is, without the command's prefix. */
 export const refusal = (...lines: readonly string[]) => new FleetctlError('fleetctl/refused', lines.join('\n'))
 
-/** fleetd's reason for a refusal with status 409. @throws any other error */
-export function conflictReason(error: unknown): string {
-  if (isFleetApiError(error) && error.answer?.status === 409) return error.answer.message
-  throw error
-}
-
 /** The value of a successful result. @throws FleetctlError `fleetctl/refused`, with `prefix` and the result's error */
 export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, string>): Value {
   if (result.ok) return result.value
@@ -154,3 +148,6 @@ export function printLogLine(
 ): void {
   io.stderr.write(`${formatLocalTime(clock.nowMs()).replaceAll('-', '/')} ${level} fleetctl: ${text}\n`)
 }
+
+export const nothingChanged = (message: string, remedy: string) =>
+  settingsError(message, `nothing was changed; ${remedy}`)

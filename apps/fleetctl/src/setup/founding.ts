@@ -17,12 +17,11 @@ import { type ClusterBackup, decodeBackup } from '@cluster/trust'
 import { foundCluster, readLocalKeyring } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { joinLine } from '../print/join-line.ts'
-import { settingsError } from '../print/messages.ts'
+import { nothingChanged, printDone, settingsError } from '../print/messages.ts'
 import { chooseHostAddress } from './host-address.ts'
 import type { MachineFlags } from './local-command.ts'
 import {
   moveAside,
-  nothingChanged,
   readThisMachine,
   refuseConfiguredStore,
   type ThisMachine,
@@ -155,7 +154,7 @@ export async function restore(
     io.stdout.write(`The CA in this backup has the SHA-256 fingerprint ${certificate.fingerprint}\n`)
   const ended = await confirm(context, flags, {
     effects: [
-      `Restores the cluster as of ${backupTime(backup)}, and revokes its former members.`,
+      `Restores the cluster as of ${formatUtcMinute(backup.createdAtMs)}, and revokes its former members.`,
       ...(isInUse ? ['The present store is moved aside. Units that the backup does not have stop.'] : []),
     ],
     question: 'Restore?',
@@ -183,8 +182,6 @@ export async function restore(
   await fleetd.restart()
   return await printNextSteps(context, machine, backup, id)
 }
-
-const backupTime = ({ createdAtMs }: ClusterBackup): string => formatUtcMinute(new Date(createdAtMs).toISOString())
 
 async function readBackup(
   context: CommandContext,
@@ -257,7 +254,7 @@ async function printNextSteps(
       })
     : undefined
   const lines = [
-    `The cluster is restored as of ${backupTime(backup)}. This machine has taken the place of ${own.map(nameOf).join()}.`,
+    `The cluster is restored as of ${formatUtcMinute(backup.createdAtMs)}. This machine has taken the place of ${own.map(nameOf).join()}.`,
   ]
   if (token === undefined) lines.push('Start fleetd next.')
   lines.push('Agents that still run find the cluster again by a line of "fleetctl token create".')
@@ -270,6 +267,5 @@ async function printNextSteps(
       lines.push('Paste this line on each new member, one after the other. It is valid for a day:', joinLine(token))
     else lines.push(`The line for the new members: fleetctl token create --replace ${replaces.join()}`)
   }
-  io.stdout.write(`${lines.join('\n')}\n`)
-  return exitCodes.done
+  return printDone({ io }, ...lines)
 }

@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { findPublicIp } from '@cluster/daemon/system'
 import { nameServerAddress } from '@cluster/dns/internal/zone'
-import { type FleetctlError, settingsError } from '../print/messages.ts'
+import { type FleetctlError, nothingChanged } from '../print/messages.ts'
 
 /**
  * @param given an IP address or host name; by default, the source address of the default route
@@ -16,7 +16,7 @@ export async function chooseHostAddress(given: string | undefined): Promise<stri
     internal || scopeid || address === nameServerAddress ? [] : [address],
   )
   const refusal = (message: string): FleetctlError =>
-    settingsError(message, `nothing was changed; name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`)
+    nothingChanged(message, `name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`)
   const chosen = given || (await findPublicIp()) || (outer.length === 1 ? outer[0] : undefined)
   if (chosen === undefined) throw refusal('this machine has no default route that tells its address')
   const { address } = await lookup(chosen).catch(() => ({ address: '' }))

@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
-import { exitCodes } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import { newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { holdTcpPorts, isIpAddress, urlHostname } from '@cluster/http/internal'
@@ -27,17 +26,10 @@ import {
 } from '@cluster/trust/files'
 import { askJoinEndpoint } from '@cluster/trust/internal'
 import type { CommandContext } from '../context.ts'
-import { settingsError } from '../print/messages.ts'
+import { nothingChanged, printDone, settingsError } from '../print/messages.ts'
 import { chooseHostAddress } from './host-address.ts'
 import type { MachineFlags } from './local-command.ts'
-import {
-  nothingChanged,
-  readThisMachine,
-  refuseConfiguredStore,
-  type ThisMachine,
-  toBeginAnew,
-  urlsAt,
-} from './this-machine.ts'
+import { readThisMachine, refuseConfiguredStore, type ThisMachine, toBeginAnew, urlsAt } from './this-machine.ts'
 
 /** Clocks that differ by more than this are reported. */
 const skewMsMax = 60_000
@@ -92,8 +84,7 @@ export async function join(
     ...(needsRestart && !machine.fleetd.isManaged ? ['Restart its fleetd.'] : []),
     ...(isMember ? [] : ['It runs units. Start and stop them on a machine that keeps the store.']),
   ]
-  io.stdout.write(`${lines.join('\n')}\n`)
-  return exitCodes.done
+  return printDone({ io }, ...lines)
 }
 
 async function refuseOtherStore(machine: ThisMachine): Promise<void> {

@@ -21,20 +21,18 @@ import {
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { createLocalHostProbe } from '../machines/host-probe.ts'
-import { settingsError } from '../print/messages.ts'
+import { nothingChanged, settingsError } from '../print/messages.ts'
 
 const script = '/usr/lib/cluster/names-setup'
 const seeLog = "see journalctl -u 'fleet-dns*'"
 
-const refusal = (message: string, remedy: string) => settingsError(message, `nothing was changed; ${remedy}`)
-
 function requirePackagedMachine({ isRoot }: HostProbe): void {
   if (!existsSync(script) || !existsSync('/run/systemd/system'))
-    throw refusal(
+    throw nothingChanged(
       'this computer lacks systemd or the package "cluster"',
       'run this command on each machine of the cluster',
     )
-  if (!isRoot) throw refusal('only root can change how this machine resolves names', 'run this command as root')
+  if (!isRoot) throw nothingChanged('only root can change how this machine resolves names', 'run this command as root')
 }
 
 async function run({ runProgram, signal }: CommandContext, ...argv: [string, ...string[]]): Promise<void> {
@@ -46,9 +44,9 @@ export async function setUpNames(context: CommandContext, method: 'auto' | 'reso
   const probe = createLocalHostProbe(context)
   requirePackagedMachine(probe)
   if ((await probe.run('ip', '-V')) === undefined)
-    throw refusal('the program "ip" is missing', 'apt-get install iproute2')
+    throw nothingChanged('the program "ip" is missing', 'apt-get install iproute2')
   const conflict = await findNameServerPortConflict(probe)
-  if (conflict !== undefined) throw refusal(conflict.message, conflict.hint ?? '')
+  if (conflict !== undefined) throw nothingChanged(conflict.message, conflict.hint ?? '')
 
   const servers = parseNameServers((await probe.read(resolvConfPath)) ?? '')
   const hasResolved = (await probe.run('systemctl', 'is-active', 'systemd-resolved.service'))?.trim() === 'active'
@@ -102,7 +100,7 @@ export async function undoNames(context: CommandContext): Promise<number> {
   requirePackagedMachine(probe)
   const servers = parseNameServers((await probe.read(resolvConfPath)) ?? '')
   if (servers.includes(nameServerAddress) && (await probe.read(upstreamConfPath)) === undefined)
-    throw refusal(
+    throw nothingChanged(
       `the former ${resolvConfPath} is gone`,
       `write your name servers into ${upstreamConfPath}, and try again`,
     )

@@ -13,7 +13,7 @@ import { describeError, isClusterError } from '@cluster/prelude'
 import { readdressMember } from '@cluster/trust/files'
 import { joinUrlBeside } from '@cluster/trust/internal'
 import type { CommandContext } from '../context.ts'
-import { settingsError } from '../print/messages.ts'
+import { nothingChanged, printDone } from '../print/messages.ts'
 import { chooseHostAddress } from './host-address.ts'
 import {
   cloneRefusal,
@@ -25,7 +25,7 @@ import {
   refuseKeptOutClone,
 } from './joining.ts'
 import type { MachineFlags } from './local-command.ts'
-import { nothingChanged, readThisMachine, readUrls, type ThisMachine, urlsAt, urlsIn } from './this-machine.ts'
+import { readThisMachine, readUrls, type ThisMachine, urlsAt, urlsIn } from './this-machine.ts'
 
 async function readMember(context: CommandContext, flags: MachineFlags): Promise<ThisMachine> {
   const machine = await readThisMachine(context, flags)
@@ -73,14 +73,10 @@ async function restartAndWait(
   done: string,
   isReady: (fleet: FleetClient) => Promise<boolean>,
 ): Promise<number> {
-  if (!fleetd.isManaged) {
-    io.stdout.write('Restart fleetd to finish.\n')
-    return exitCodes.done
-  }
+  if (!fleetd.isManaged) return printDone({ io }, 'Restart fleetd to finish.')
   await fleetd.restart()
   await fleetd.waitFor('get ready', async (fleet) => (await isReady(fleet)) || undefined)
-  io.stdout.write(`${done}\n`)
-  return exitCodes.done
+  return printDone({ io }, done)
 }
 
 /** Whether this machine serves, and votes in the store at this peer URL. */
@@ -147,7 +143,7 @@ export async function recover(context: CommandContext, flags: MachineFlags & Con
     '  if it comes back, on that machine: fleetctl cluster rejoin'
   return await restartAndWait(context, machine, done, async (fleet) => {
     const [reason, ...remedy] = (await readFile(files.refusal, 'utf8').catch(() => '')).split('\n')
-    if (reason) throw settingsError(reason, `nothing was changed; ${remedy.join('; ')}`)
+    if (reason) throw nothingChanged(reason, remedy.join('; '))
     const isPending = await readFile(files.request).then(
       () => true,
       () => false,

@@ -11,13 +11,10 @@ import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import { timeoutMsOf } from '../flags.ts'
-import { settingsError } from '../print/messages.ts'
+import { nothingChanged, settingsError } from '../print/messages.ts'
 import type { MachineFlags } from './local-command.ts'
 
 export type ThisMachine = Awaited<ReturnType<typeof readThisMachine>>
-
-export const nothingChanged = (message: string, remedy: string) =>
-  settingsError(message, `nothing was changed; ${remedy}`)
 
 export const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 

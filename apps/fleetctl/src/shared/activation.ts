@@ -70,14 +70,10 @@ export const defineLoadOrStartCommand = (
       for (const path of directories) {
         printStderr(context, `A directory is deployed as an application: fleetctl apply ${path}`)
         const exitCode = await (await import('../commands/apply.ts')).applyDirectory(context, path, {
+          ...flags,
           ...applyDefaults,
           isCreationConfirmed: true,
-          yes: flags.yes,
-          force: flags.force,
-          dryRun: flags.dryRun,
-          noBlock: flags.noBlock,
           output: flags.output === 'json' ? 'json' : 'text',
-          timeout: (timeoutMs ?? 0) / 1000,
         })
         if (exitCode !== exitCodes.done) return exitCode
       }

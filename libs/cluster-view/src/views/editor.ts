@@ -1,15 +1,9 @@
 /** A draft of a unit file: its lint findings, its diff, and whether it can be saved. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
+import { isTemplate, pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { groupOf, isResolvedByApply } from '@cluster/rollout/internal'
 import { hashOptions, type LintFinding, lintUnit, parseUnitFile, renderOptions } from '@cluster/unit-file'
-import {
-  checkStandaloneUnit,
-  checkUnitName,
-  parseFleetName,
-  readOptions,
-  withDefaultServiceSuffix,
-} from '@cluster/unit-file/internal'
+import { checkStandaloneUnit, checkUnitName, readOptions, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { applyPatch, createTwoFilesPatch, structuredPatch } from 'diff'
 import type { Cluster } from '../cluster.ts'
 import { submitCommand } from '../describe-action.ts'
@@ -133,7 +127,6 @@ function review(subject: Subject, { name, draft }: EditorQuery, command: string)
   const errors = findings.filter(({ severity }) => severity === 'error').length
   const checked = application === undefined ? checkStandaloneUnit(path, [{ path, text }]) : undefined
   const refusal = checked?.ok === false ? checked.error : undefined
-  const isTemplate = parseFleetName(unit)?.isTemplate === true
   const headline = (): string => {
     if (nameProblem !== undefined) return nameProblem
     if (conflict !== undefined) return conflict.headline
@@ -174,7 +167,7 @@ function review(subject: Subject, { name, draft }: EditorQuery, command: string)
     diff: before === undefined || text === before ? undefined : diffTexts(before, text),
     conflict,
     /** The label of the button that saves; absent for a unit of an application. */
-    verb: application === undefined ? (stored === undefined && !isTemplate ? 'Start' : 'Save') : undefined,
+    verb: application === undefined ? (stored === undefined && !isTemplate(unit) ? 'Start' : 'Save') : undefined,
     /** Why there is nothing to predict. */
     obstacle:
       nameProblem !== undefined || refusal !== undefined

@@ -1,6 +1,5 @@
 /** What the palette finds for a text: `web`, `why search`, `drain fra-b1`. */
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { compareNames, isTemplate } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'
@@ -83,7 +82,7 @@ function findSubjects(subjects: readonly Subject[], words: readonly string[]): r
 
 function statusOf(cluster: Cluster, { kind, name }: Omit<Subject, 'title'>): Status | undefined {
   const machine = kind === 'machine' ? cluster.machines.get(name) : undefined
-  return kind === 'unit' && isRunnable(name) ? cluster.unitStatus(name) : machine && machineStatus(machine)
+  return kind === 'unit' && !isTemplate(name) ? cluster.unitStatus(name) : machine && machineStatus(machine)
 }
 
 type Verb = {
@@ -94,7 +93,6 @@ type Verb = {
   readonly target: (cluster: Cluster, name: string) => SearchResult['target'] | undefined
 }
 
-const isRunnable = (name: string): boolean => parseFleetName(name)?.isTemplate !== true
 const isLaunched = ({ units }: Cluster, name: string): boolean => units.get(name)?.targetState === 'launched'
 
 const unitVerb = (kind: 'start' | 'restart' | 'stop' | 'destroy', applies: typeof isLaunched): Verb =>
@@ -119,7 +117,7 @@ const actionVerb = (kind: Subject['kind'], title: string, actionFor: ActionFor):
 })
 
 const canStart = (cluster: Cluster, name: string): boolean =>
-  isRunnable(name) && cluster.unitStatus(name)?.kind !== 'running'
+  !isTemplate(name) && cluster.unitStatus(name)?.kind !== 'running'
 const applicationOf = ({ details }: Cluster, name: string) => details.applications.find((each) => each.name === name)
 
 const verbs: readonly Verb[] = [
@@ -128,7 +126,7 @@ const verbs: readonly Verb[] = [
     word: 'logs',
     kind: 'unit',
     title: 'Log of',
-    target: (_, name) => (isRunnable(name) ? { kind: 'unit', name, tab: 'log' } : undefined),
+    target: (_, name) => (isTemplate(name) ? undefined : { kind: 'unit', name, tab: 'log' }),
   },
   unitVerb('start', canStart),
   unitVerb('restart', isLaunched),

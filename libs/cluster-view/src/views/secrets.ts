@@ -6,6 +6,7 @@ import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { guides } from '../guides.ts'
+import { bounded } from '../list-view.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { joinedView } from '../view.ts'
 
@@ -75,7 +76,9 @@ function describeSecret(cluster: Cluster, secret: Secret) {
   const { application, name, version, atMs, user, only, key } = secret
   // A template stands for its instances.
   const units = [...new Set(secret.units.map((unit) => (cluster.units.has(groupOf(unit)) ? groupOf(unit) : unit)))]
+  const unitLinks = units.sort(compareNames).map((unit) => ({ id: unit, text: shortUnitName(unit) }))
   const machines = secret.machines.map((id) => ({ id, text: cluster.label(id) }))
+  machines.sort((one, other) => compareNames(one.text, other.text))
   return {
     application,
     name,
@@ -83,16 +86,7 @@ function describeSecret(cluster: Cluster, secret: Secret) {
     change: `${formatAge(cluster.nowMs - atMs)} ago by ${user}`,
     only: only.length === 0 ? undefined : `only ${only.join(', ')}`,
     problem: key === 'unknown' ? 'Its key is gone: set it again' : undefined,
-    units: {
-      count: units.length,
-      items: units
-        .sort(compareNames)
-        .slice(0, linksMax)
-        .map((unit) => ({ id: unit, text: shortUnitName(unit) })),
-    },
-    machines: {
-      count: machines.length,
-      items: machines.sort((one, other) => compareNames(one.text, other.text)).slice(0, linksMax),
-    },
+    units: bounded(unitLinks, linksMax),
+    machines: bounded(machines, linksMax),
   }
 }

@@ -1,17 +1,14 @@
 /** The store: how many members may fail, and the certificates and backups that go with it. */
-import {
-  catchUnsupportedRoute,
-  type FleetStoreMember,
-  type FleetStoreMembership,
-  isFleetApiError,
-} from '@cluster/fleet-api/browser'
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import { canAcknowledge } from '@cluster/fleet-api/internal'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import {
   describeFaultTolerance,
   describeStoreMember,
   formatUtcMinute,
+  ifSupported,
   storeMemberAddress,
+  undefinedIfNotFound,
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
@@ -34,11 +31,8 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
   for await (const { kind } of connections()) {
     if (kind === 'loading' || kind === 'paused' || kind === 'disconnected' || kind === 'refused') continue
     if (kind === 'live') for await (cluster of clusters()) break
-    const store = await catchUnsupportedRoute(fleet.store(signal)).catch((error: unknown) => {
-      // fleetd answers 404 for a store that has no members.
-      if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
-    })
-    yield describeStore(typeof store === 'object' ? store : undefined, cluster)
+    const store = await ifSupported(fleet.store(signal).catch(undefinedIfNotFound))
+    yield describeStore(store, cluster)
     await clock.sleep(pollMs, signal)
   }
 }

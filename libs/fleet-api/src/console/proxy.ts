@@ -11,6 +11,7 @@ import {
   readText,
 } from '@cluster/http/internal/portable'
 import { describeError } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { isFleetApiError } from '../errors.ts'
 import type { FleetRequest, FleetTransport } from '../transport.ts'
 import { encodeWarningHeader } from '../warning.ts'
@@ -166,10 +167,6 @@ const notJson = (): HttpResponse => errorResponse(415, 'send the body as applica
 
 /** The JSON object in a text; `undefined` if the text is anything else. */
 function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? { ...value } : undefined
-  } catch {
-    return undefined
-  }
+  const value: unknown = tryOrUndefined(() => JSON.parse(text))
+  return typeof value === 'object' && value !== null ? { ...value } : undefined
 }

@@ -80,13 +80,8 @@ export async function waitForRevocations(
   const lacksCrl = ({ hasCurrentCrl }: FleetCertificate) => !hasCurrentCrl
   return await waitForAuthority(context, timeoutMs, lacksCrl, (pending, { revoking }, elapsedMs) => {
     if (revoking.some((id) => revoked.includes(id))) return false
-    return elapsedMs > confirmationMs || !pending.some((id) => isUp(id, machines))
+    return elapsedMs > confirmationMs || !pending.some((id) => isMachineUp(machines.get(id)))
   })
-}
-
-function isUp(id: string, machines: MachinesById): boolean {
-  const machine = machines.get(id)
-  return machine !== undefined && isMachineUp(machine)
 }
 
 /** Renews all certificates, and waits for the machines that are up. The others get theirs when they return. */
@@ -97,7 +92,8 @@ export async function renewCertificates(
 ): Promise<AuthorityOutcome> {
   await context.fleet.renewCertificates(context.signal)
   const isPending = ({ isRenewing }: FleetCertificate) => isRenewing
-  return await waitForAuthority(context, timeoutMs, isPending, (pending) => !pending.some((id) => isUp(id, machines)))
+  const isDone = (pending: readonly string[]) => !pending.some((id) => isMachineUp(machines.get(id)))
+  return await waitForAuthority(context, timeoutMs, isPending, isDone)
 }
 
 /**

@@ -12,7 +12,8 @@ export const machinesById = (machines: readonly MachineDetails[]): MachinesById 
   new Map(machines.map((machine) => [machine.id, machine]))
 
 /** Whether the machine is registered, which it is unless it is lost or shut down. */
-export const isMachineUp = ({ state }: MachineDetails): boolean => state !== 'lost' && state !== 'shut-down'
+export const isMachineUp = (machine: MachineDetails | undefined): boolean =>
+  machine !== undefined && machine.state !== 'lost' && machine.state !== 'shut-down'
 
 /** The first eight characters of a machine ID, or the whole ID with `full`. */
 export const shortMachineId = (id: string, { full = false } = {}): string => (full ? id : `${id.slice(0, 8)}...`)

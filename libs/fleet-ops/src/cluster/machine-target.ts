@@ -39,7 +39,7 @@ export async function resolveSshTarget(
   const { name } = isMachine ? parseName(either) : await requireOneUnit(context, either ?? unitName)
   const unit = await context.fleet.getUnit(name, context.signal)
   const placedOn = machines.get(unit?.machineId ?? '')
-  const ofUnit = placedOn !== undefined && isMachineUp(placedOn) ? placedOn : undefined
+  const ofUnit = isMachineUp(placedOn) ? placedOn : undefined
   if (either === undefined) {
     if (unit === undefined) return refuse('Unable to proceed: unit does not exist')
     if (isGlobalUnit(name, unit.options)) {

@@ -95,3 +95,15 @@ export async function* waitForReboots(
   })
   return { ...ended, pending: [...pending.keys()], hasReached, problem }
 }
+
+/** A role for one machine may use only the route for one machine. @throws FleetApiError */
+export function requestReboots(
+  { fleet, signal }: OpsContext,
+  machineIds: readonly string[],
+  options: { readonly isDryRun?: boolean; readonly isForced?: boolean } = {},
+): Promise<{ readonly warnings: readonly string[] }> {
+  const [first = '', second] = machineIds
+  return second === undefined
+    ? fleet.requestReboot(first, options, signal)
+    : fleet.requestReboots({ machineIds, ...options }, signal)
+}

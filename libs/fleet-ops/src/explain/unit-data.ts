@@ -77,7 +77,7 @@ export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: Mach
 
 function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: MachinesById): ProblemText | undefined {
   const known = machines.get(home)
-  if (known !== undefined && isMachineUp(known)) return undefined
+  if (isMachineUp(known)) return undefined
   const waits = `waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
   const successor = [...machines.values()].find(({ id }) => replacedMachineId(id) === home)
   if (successor !== undefined) {

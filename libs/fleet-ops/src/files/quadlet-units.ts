@@ -15,8 +15,7 @@ import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
-import type { LineLocator } from './unit-argument.ts'
-import { type FileReadResult, isTemplate } from './unit-argument.ts'
+import { type FileReadResult, isTemplate, type LineLocator } from './unit-argument.ts'
 
 export type QuadletArguments = {
   /** The arguments, with unit paths in place of Quadlet files. */

@@ -1,23 +1,22 @@
 /** Reads everything from fleetd that the health of a cluster depends on. */
-import {
-  type ApplicationStatus,
-  type FleetAnomalies,
-  type FleetCertificate,
-  type FleetEngineLeader,
-  type FleetHomes,
-  type FleetKnownMachine,
-  type FleetSecrets,
-  type FleetSteps,
-  type FleetStoreMembership,
-  type FleetUnit,
-  type FleetUnitState,
-  isFleetApiError,
-  type RescheduleBrakeStatus,
+import type {
+  ApplicationStatus,
+  FleetAnomalies,
+  FleetCertificate,
+  FleetEngineLeader,
+  FleetHomes,
+  FleetKnownMachine,
+  FleetSecrets,
+  FleetSteps,
+  FleetStoreMembership,
+  FleetUnit,
+  FleetUnitState,
+  RescheduleBrakeStatus,
 } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
-import { ifSupported, isAborted, type OpsContext } from '../context.ts'
+import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound } from '../context.ts'
 
 /** A request that failed. `subject` completes "cannot read …". */
 export type UnansweredQuestion = { readonly subject: string; readonly error: string }
@@ -102,9 +101,4 @@ async function awaitFields<Fields extends object>(
 ): Promise<{ [Key in keyof Fields]: Awaited<Fields[Key]> }> {
   const entries = Object.entries(fields).map(async ([key, value]) => [key, await value])
   return Object.fromEntries(await Promise.all(entries))
-}
-
-/** fleetd answers 404 for a store that has no members. */
-export function undefinedIfNotFound(error: unknown): undefined {
-  if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
 }

@@ -4,8 +4,7 @@ import { getOrCreate } from '@cluster/prelude/internal'
 import { type ClusterState, createPlanner, defaultPolicy, type Planner, type Policy } from '@cluster/scheduler'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
-import { ifSupported, isAborted, type OpsContext } from '../context.ts'
-import { undefinedIfNotFound } from '../health/facts.ts'
+import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound } from '../context.ts'
 import type { ClusterDetails } from './event-mirror.ts'
 
 /** Everything besides the scheduler's input that decides whether a unit moves. */

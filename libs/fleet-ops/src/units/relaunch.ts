@@ -2,8 +2,8 @@
  * Starts or restarts a unit whose target state is already `launched`. Our agents accept a one-time command (an order).
  * The original fleetd does not, so there the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
  */
-import { catchUnsupportedRoute, isFleetApiError, type OneTimeUnitCommand } from '@cluster/fleet-api/browser'
-import type { OpsContext } from '../context.ts'
+import { catchUnsupportedRoute, type OneTimeUnitCommand } from '@cluster/fleet-api/browser'
+import { conflictReason, type OpsContext } from '../context.ts'
 import type { StartEvent } from '../events.ts'
 import { pollUnits } from '../wait/poll-units.ts'
 import { isStopped } from '../wait/unit-status.ts'
@@ -23,8 +23,7 @@ export async function* relaunch(
     const id = takesOrders ? await catchUnsupportedRoute(fleet.order(name, order, signal)) : 'unsupported'
     if (id !== 'unsupported') return { ...unit, order: id }
   } catch (error) {
-    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    yield { kind: 'order-refused', unit: name, order: order.kind, message: error.answer.message }
+    yield { kind: 'order-refused', unit: name, order: order.kind, message: conflictReason(error) }
     return undefined
   }
   await fleet.setTargetState(name, 'loaded', signal)

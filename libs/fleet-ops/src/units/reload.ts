@@ -4,12 +4,11 @@ import {
   type FleetUnit,
   type FleetUnitState,
   hasAgentAcceptedOrder,
-  isFleetApiError,
   isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api/browser'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import type { OpsContext } from '../context.ts'
+import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'
 import { pollUnits, type WaitProgressEvent } from '../wait/poll-units.ts'
 import { deriveUnitFailureReason } from '../wait/unit-status.ts'
@@ -81,8 +80,7 @@ async function* reloadOn(
   try {
     order = await catchUnsupportedRoute(context.fleet.order(name, { kind: 'reload', machineId }, context.signal))
   } catch (error) {
-    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    return { kind: 'refused', text: error.answer.message }
+    return { kind: 'refused', text: conflictReason(error) }
   }
   if (order === 'unsupported') return { kind: 'unsupported', text: 'the original fleetd cannot reload units' }
   let reason: UnitFailureReason | undefined

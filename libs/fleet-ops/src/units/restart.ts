@@ -6,7 +6,7 @@ import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import type { OpsContext } from '../context.ts'
+import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
@@ -112,8 +112,7 @@ async function* restartInSteps(
     } catch (error) {
       if (!isFleetApiError(error)) throw error
       if (error.answer?.status === 412) return 'no-steps'
-      if (error.answer?.status !== 409) throw error
-      yield { kind: 'order-refused', unit: unit.name, order: 'restart', message: error.answer.message }
+      yield { kind: 'order-refused', unit: unit.name, order: 'restart', message: conflictReason(error) }
     }
   }
   for (const { name, stored } of requested) {

@@ -5,7 +5,7 @@
  */
 
 import type { AgentUnitReport, OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
-import { encodeAgentUnitReport } from '@cluster/fleet-api/internal'
+import { agentUnitReportSchema, encodeWire } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { ok, type Result } from '@cluster/prelude'
 import { map } from '@cluster/prelude/internal'
@@ -257,7 +257,10 @@ export function encodeUnitState({ loadState, activeState, subState, machine, has
   const machineState = { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' }
   const fields = { loadState, activeState, subState, machineState, unitHash: hash }
   if (report === undefined) return renderGoJson(fields)
-  return encodeWithReport(report, (fitted) => renderGoJson({ ...fields, report: encodeAgentUnitReport(fitted) }))
+  // The registry stores a report in the same form as the API sends it.
+  return encodeWithReport(report, (fitted) =>
+    renderGoJson({ ...fields, report: encodeWire(agentUnitReportSchema, fitted) }),
+  )
 }
 
 export const unitStateSchema = caseInsensitiveObjectSchema({
@@ -310,7 +313,7 @@ export const encodeCompletionRecord = ({ machine, bootId, hostId, hash, ...repor
   report.reason === undefined && report.order === undefined
     ? renderGoJson({ bootId, hash, hostId, machine })
     : encodeWithReport(report, (fitted) =>
-        renderGoJson({ bootId, hash, hostId, machine, report: encodeAgentUnitReport(fitted) }),
+        renderGoJson({ bootId, hash, hostId, machine, report: encodeWire(agentUnitReportSchema, fitted) }),
       )
 
 export const endedRunSchema = caseInsensitiveObjectSchema({

@@ -4,7 +4,7 @@
  */
 
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
-import { decodeAgentUnitReport } from '@cluster/fleet-api/internal'
+import { agentUnitReportSchema, decodeWire } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, excerpt } from '@cluster/prelude/internal'
 import * as v from 'valibot'
@@ -119,7 +119,8 @@ export const metadataSchema = lenientSchema((json) => {
 
 /** A field as a sanitized unit report; `undefined` if it is not one. */
 export const unitReportSchema = lenientSchema((json) => {
-  const report = json === undefined ? undefined : decodeAgentUnitReport(json)
+  const decoded = json === undefined ? undefined : decodeWire(agentUnitReportSchema, json)
+  const report = decoded?.ok ? decoded.value : undefined
   return report && sanitizeUnitReport(report)
 })
 
