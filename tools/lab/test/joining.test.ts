@@ -65,7 +65,8 @@ it('machines join by a token, get new certificates and a new authority while the
   await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--yes', '--timeout', '3'])).toMatchObject(waiting)
   stopSecond = second.start()
   const rotated = await third.fleetctl(['cluster', 'rotate-ca', '--yes'])
-  expect([rotated.exit, rotated.stdout.match(/\d{32}/g)?.sort()]).toEqual([0, [1, 2, 3].map(idOf)])
+  expect(rotated.exit, [rotated.stderr, first.log(), second.log(), third.log()].join('\n')).toBe(0)
+  expect(rotated.stdout.match(/\d{32}/g)?.sort()).toEqual([1, 2, 3].map(idOf))
   await expect.poll(() => trusted().join()).not.toContain(old)
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
 
