@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { FleetApiError } from '@cluster/fleet-api'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type FleetctlOptions, fleetctlWith } from './run-fleetctl.ts'
 import { first, fleetctlIn, readOnlyEmptyWorld, second, third, worldAround } from './world.ts'
@@ -83,19 +84,26 @@ it('auth password reads the password without echo', async () =>
   expect(await changesBy('auth password --yes ann', { stdin: 'echoed', password: 'hidden' })).toEqual(['ann:hidden']))
 
 describe('rotate-ca during an earlier rotation', () => {
-  async function rotate(isHeldUp: boolean) {
+  async function rotate(isHeldUp: boolean, failsEvery = Infinity) {
     const { cluster } = await readOnlyEmptyWorld()
     let rotations = 0
+    let requests = 0
+    const flaky =
+      <Value>(answer: () => Value) =>
+      async () => {
+        if (++requests % failsEvery === 0) throw new FleetApiError('fleet-api/unavailable', 'the store has no leader')
+        return answer()
+      }
     const certificates = [{ machineId: second, notAfter, isOverdue: false, holdsUpRotation: isHeldUp }]
     const world = worldAround(cluster, {
       ...cluster.client,
-      rotateAuthority: async () => String(++rotations),
-      authority: async () => ({
+      rotateAuthority: flaky(() => String(++rotations)),
+      authority: flaky(() => ({
         fingerprint: String(rotations),
         isRotating: isHeldUp || rotations === 0,
         revoking: [],
         certificates,
-      }),
+      })),
     })
     const outcome = await fleetctlWith(world, ['cluster', 'rotate-ca', '--yes'], { passTime: async () => undefined })
     return { ...outcome, rotations }
@@ -103,6 +111,9 @@ describe('rotate-ca during an earlier rotation', () => {
 
   it('makes another CA, because a member that was revoked meanwhile knows the earlier one', async () =>
     expect(await rotate(false)).toMatchObject({ exit: 0, rotations: 2 }))
+
+  it('goes on if the store is unavailable for a moment between its steps', async () =>
+    expect(await rotate(false, 2)).toMatchObject({ exit: 0, rotations: 2 }))
 
   it('names a machine that is off after two minutes, and fails', async () => {
     const outcome = await rotate(true)

@@ -1,6 +1,7 @@
 /** Operations on the cluster's CA: finding machines by their certificates, revoking, renewing and rotating. */
-import type { FleetAuthority, FleetCertificate } from '@cluster/fleet-api/browser'
+import { type FleetAuthority, type FleetCertificate, isTransientError } from '@cluster/fleet-api/browser'
 import { ok, type Result } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 import { poll, runOperation } from '../wait/poll.ts'
 import { findMachine, findMachines } from './find-machine.ts'
@@ -10,12 +11,25 @@ import { readKnownMachines } from './read-snapshot.ts'
 /** The machines that hold a certificate, with the address that it proves in place of the one that they report. */
 export type CertifiedMachines = { readonly certificates: readonly FleetCertificate[]; readonly machines: MachinesById }
 
+/** Repeats an idempotent request that fleetd could not serve, as while the members change their certificates. */
+async function retryWhileUnavailable<Value>(context: OpsContext, request: () => Promise<Value>): Promise<Value> {
+  const { clock = systemClock, signal } = context
+  const deadlineMs = clock.monotonicMs() + 20_000
+  for (;;) {
+    try {
+      return await request()
+    } catch (error) {
+      if (!isTransientError(error) || error.code === 'fleet-api/unreachable') throw error
+      if (clock.monotonicMs() > deadlineMs) throw error
+      await clock.sleep(1000, signal)
+    }
+  }
+}
+
 /** @throws FleetApiError */
 export async function readCertifiedMachines(context: OpsContext): Promise<CertifiedMachines> {
-  const [{ certificates }, known] = await Promise.all([
-    context.fleet.authority(context.signal),
-    readKnownMachines(context),
-  ])
+  const read = () => Promise.all([context.fleet.authority(context.signal), readKnownMachines(context)])
+  const [{ certificates }, known] = await retryWhileUnavailable(context, read)
   const machines = certificates.map(({ machineId: id, address = '', hostName }) => {
     const machine = known.get(id) ?? ({ id, metadata: {}, state: 'lost' } as const)
     return { ...machine, primaryIp: address, hostName: known.get(id)?.hostName ?? hostName }
@@ -103,10 +117,11 @@ export async function renewCertificates(
 export async function rotateAuthority(context: OpsContext, timeoutMs: number | undefined): Promise<AuthorityOutcome> {
   const { fleet, signal } = context
   const rotate = async (): Promise<AuthorityOutcome> => {
-    const next = await fleet.rotateAuthority(signal)
+    const next = await retryWhileUnavailable(context, () => fleet.rotateAuthority(signal))
     const isDone = (_: unknown, { fingerprint, isRotating }: FleetAuthority) => fingerprint === next && !isRotating
     return await waitForAuthority(context, timeoutMs, ({ holdsUpRotation }) => holdsUpRotation, isDone)
   }
-  const earlier = (await fleet.authority(signal)).isRotating ? await rotate() : undefined
+  const before = await retryWhileUnavailable(context, () => fleet.authority(signal))
+  const earlier = before.isRotating ? await rotate() : undefined
   return earlier?.isDone === false ? earlier : await rotate()
 }
