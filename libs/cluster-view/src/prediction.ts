@@ -8,8 +8,8 @@ import {
   joinTruncated,
   type Remark,
 } from '@cluster/fleet-ops/internal'
+import { type Bounded, bounded } from './bounded.ts'
 import type { Cluster } from './cluster.ts'
-import { type Bounded, bounded } from './list-view.ts'
 import type { Tone } from './status.ts'
 import { capitalize, countOf, shortUnitName } from './text.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Who is in a name. Every group with `Port=` has one. An instance leaves it only on evidence, so planning reads the
- * stored instances too: without data, they stay as they are.
+ * Plans the instances of DNS names. Every group with `Port=` has a name. An instance leaves it only on evidence, so
+ * planning reads the stored instances too: without data, they stay as they are.
  */
 import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'

@@ -2,11 +2,11 @@
 import type { FleetSecrets } from '@cluster/fleet-api/browser'
 import { compareNames } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
+import { bounded } from '../bounded.ts'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { guides } from '../guides.ts'
-import { bounded } from '../list-view.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { joinedView } from '../view.ts'
 

@@ -107,7 +107,7 @@ function applicationNameOf({ kind, typed, name }: ParsedName, named: NameFacts['
 const isGroupName = ({ kind, typed, name }: ParsedName, includesTemplates: boolean): boolean =>
   kind === 'pattern' || (kind === 'template' && !(includesTemplates && typed.endsWith(name)))
 
-/** What was looked up for an argument. `paths` are the local files that a pattern with a directory matches. */
+/** The lookup results for an argument. `paths` are the local files that a pattern with a directory matches. */
 type NameFacts = {
   readonly named: ReadonlyMap<string, FleetUnit>
   readonly listed: Iterable<FleetUnit> | undefined

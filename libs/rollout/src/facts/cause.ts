@@ -1,4 +1,4 @@
-/** What has caused a revision or a step. */
+/** The causes of revisions and steps. */
 import * as v from 'valibot'
 import { fact, factUnion, type MachineNamer, unknownFactText } from './fact.ts'
 import { describeInstanceFailure, instanceFailureSchema } from './failure.ts'

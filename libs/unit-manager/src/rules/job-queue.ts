@@ -39,14 +39,37 @@ export type ActiveStateChange = {
   readonly hasFailed: boolean
 }
 
-export type JobQueue = ReturnType<typeof createJobQueue>
+export type JobQueue = {
+  /**
+   * Enqueues a job that a client of the manager requested.
+   *
+   * @throws SystemdError `systemd/refused` if the transaction is rejected; no job is queued then
+   */
+  readonly ask: (name: string, kind: JobKind) => void
+  /** Enqueues a start triggered by another unit, such as a timer or `OnFailure=`. Throws like `ask`. */
+  readonly pull: (name: string) => void
+  /** Handles a restart by `Restart=`: running units that depend on this one are restarted too. */
+  readonly autoRestart: (name: string) => void
+  readonly changed: (name: string, change: ActiveStateChange) => void
+  /** Completes a job without a state change of its unit, as after an unmet condition. */
+  readonly finish: (name: string, result: string, why?: string) => void
+  /** The unit's pending or running job. Compare by identity to detect that a job was replaced. */
+  readonly of: (name: string) => Job | undefined
+  /** The last job requested through `ask`, with its result. */
+  readonly lastRequested: (name: string) => UnitJob | undefined
+  /** Why the last requested job failed, if the unit's state does not show it. */
+  readonly failureReasonOf: (name: string) => string | undefined
+  /** As `UnitManager.findStoppedRequirements`. */
+  readonly findStoppedRequirements: (name: string, requirements: readonly string[]) => readonly StoppedRequirement[]
+  readonly forget: (name: string) => void
+}
 
 type RequestedJob = { readonly job: UnitJob; readonly why?: string | undefined }
 
 /** Whether a start job with this result counts as failed, which also fails the starts of units that require it. */
 const isFailure = (result: string): boolean => result !== 'done' && result !== 'skipped' && result !== 'canceled'
 
-export function createJobQueue(target: JobQueueCallbacks) {
+export function createJobQueue(target: JobQueueCallbacks): JobQueue {
   const jobs = new Map<string, Job>()
   const requested = new Map<string, RequestedJob>()
 
@@ -94,11 +117,6 @@ export function createJobQueue(target: JobQueueCallbacks) {
     for (const other of plan.value.starts) if (activity(other) !== 'running' || jobs.has(other)) queue(other, 'start')
   }
 
-  /**
-   * Enqueues a job that a client of the manager requested.
-   *
-   * @throws SystemdError `systemd/refused` if the transaction is rejected; no job is queued then
-   */
   function ask(name: string, kind: JobKind): void {
     if (kind === 'stop') queueStop(name)
     else queueStart(name, kind, kind === 'start' ? [] : planStop(target.graph(), name, isUp))
@@ -168,36 +186,29 @@ export function createJobQueue(target: JobQueueCallbacks) {
 
   return {
     ask,
-    /** Enqueues a start triggered by another unit, such as a timer or `OnFailure=`. Throws like `ask`. */
-    pull: (name: string): void => {
+    pull: (name) => {
       if (isUp(name) && !jobs.has(name)) return
       queueStart(name, 'start', [])
       run()
     },
-    /** Handles a restart by `Restart=`: running units that depend on this one are restarted too. */
-    autoRestart: (name: string): void => {
+    autoRestart: (name) => {
       for (const other of planStop(target.graph(), name, isUp)) if (other !== name) queue(other, 'restart')
       jobs.set(name, { phase: 'start', isRunning: true, startsAgain: false })
       run()
     },
     changed,
-    /** Completes a job without a state change of its unit, as after an unmet condition. */
-    finish: (name: string, result: string, why?: string): void => {
+    finish: (name, result, why) => {
       finish(name, result, why)
       run()
     },
-    /** The unit's pending or running job. Compare by identity to detect that a job was replaced. */
-    of: (name: string): Job | undefined => jobs.get(name),
-    /** The last job requested through `ask`, with its result. */
-    lastRequested: (name: string): UnitJob | undefined => requested.get(name)?.job,
-    /** Why the last requested job failed, if the unit's state does not show it. */
-    failureReasonOf: (name: string): string | undefined => requested.get(name)?.why,
-    /** As `UnitManager.findStoppedRequirements`. */
-    findStoppedRequirements: (name: string, requirements: readonly string[]): readonly StoppedRequirement[] =>
+    of: (name) => jobs.get(name),
+    lastRequested: (name) => requested.get(name)?.job,
+    failureReasonOf: (name) => requested.get(name)?.why,
+    findStoppedRequirements: (name, requirements) =>
       requirements
         .filter((unit) => stoppedWith.get(name)?.includes(unit))
         .map((unit) => ({ unit, isActive: activity(unit) === 'running' && !jobs.has(unit) })),
-    forget: (name: string): void => {
+    forget: (name) => {
       stoppedWith.delete(name)
       jobs.delete(name)
       requested.delete(name)

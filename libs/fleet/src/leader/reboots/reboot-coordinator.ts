@@ -59,7 +59,7 @@ export function createRebootCoordinator(leader: LeaderContext) {
     // In a large, busy cluster the plans take at most a fifth of the time.
     notBeforeMs = startMs + 5 * (clock.monotonicMs() - startMs)
     for (const write of writes ?? []) {
-      // What was known of the store before a machine's change of state must not decide the next one.
+      // The leader reads the store's health again after a machine's change of state, before it decides the next one.
       if (write.events.some(({ kind }) => kind !== 'reboot-waits')) [answer, asking] = [undefined, undefined]
       if ((await registry.reboots.execute(write, signal)) === undefined) break
       for (const { machine, ...fact } of write.events) {
