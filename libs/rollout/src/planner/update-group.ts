@@ -194,9 +194,10 @@ function planStarts(round: Round, { application, cause }: ApplicationContext, gr
   return { writes, candidates, started }
 }
 
-/** Whether `apply` starts an instance of a launched unit again. */
-export const needsStart = ({ run, failing, availability }: Instance): boolean =>
-  run?.status === 'stopped' || (failing !== undefined && availability === 'unready')
+/** Whether `apply` starts an instance again. A unit that is only loaded, such as the job of a timer, is never started. */
+export const needsStart = ({ unit, run, failing, availability }: Instance): boolean =>
+  unit.targetState === 'launched' &&
+  (run?.status === 'stopped' || (failing !== undefined && availability === 'unready'))
 
 /** Repairs and deletes keys that no longer mean anything: an invalid target state, `text-MACHINE`, the owner of no unit. */
 function leftovers({ cluster }: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
