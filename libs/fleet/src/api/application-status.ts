@@ -165,7 +165,11 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
   return groups.every(({ steps, waitsFor, readyTimeoutMs, instances }) => {
     const isBusy = ({ unit, machine = '', status, role }: ApplicationInstance): boolean =>
       status.kind === 'pulling' ||
-      (role === 'spare' && !status.isReady && status.endedBy === undefined && machine !== '') ||
+      (role === 'spare' &&
+        !status.isReady &&
+        status.kind !== 'waiting' &&
+        status.endedBy === undefined &&
+        machine !== '') ||
       (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
     return hasWaited && !instances.some(isBusy)

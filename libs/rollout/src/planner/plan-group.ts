@@ -116,7 +116,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const steps = [...going.values()]
   round.plannedSteps.set(group, steps)
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
-  const isProgressing = [...going.keys()].some(({ run }) => run !== undefined && run.status !== 'held')
+  // A start that the agent holds back has no deadline, also while the old process still serves.
+  const isProgressing = [...going.keys()].some(({ run }) => run !== undefined && run.status !== 'held' && !run.isHeld)
   const created = spareWrites.flatMap((write) =>
     write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
   )
