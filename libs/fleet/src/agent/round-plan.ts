@@ -268,6 +268,6 @@ function stillElsewhere(unit: string, other: string, { id, hostName }: RegistryM
   return {
     kind: 'still-elsewhere',
     text: `waits until ${what} has ended on ${hostName ?? `machine ${id}`}`,
-    hint: `see what keeps it there: fleetctl status ${other}`,
+    hint: `see what keeps it there: fleetctl list-units ${other}`,
   }
 }
