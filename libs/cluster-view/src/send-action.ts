@@ -233,8 +233,6 @@ async function stop(given: OpsContext, cluster: Cluster, names: readonly string[
   return accepted(...names.map((name) => stopped(cluster, name, orders.get(name))))
 }
 
-const restartTimeoutMs = 300_000
-
 /** A restart is accepted with its first request. It goes on to the next group only while the session is open. */
 function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
   return new Promise((resolve) => {
@@ -242,7 +240,7 @@ function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
     let remaining: readonly string[] = []
     const check: EffectCheck = (cluster) => result ?? inSteps(cluster, names)
     const { context, onEvent, lines } = observe(given, () => resolve(accepted(check)))
-    const options = { timeoutMs: restartTimeoutMs, onlyIfRunning: new Set(names.length > 1 ? names : []) }
+    const options = { onlyIfRunning: new Set(names.length > 1 ? names : []) }
     const run = async (): Promise<readonly string[] | undefined> => {
       const isDone = await runOperation(restartUnits(context, await readUnits(context, names), options), (event) => {
         onEvent(event)

@@ -71,6 +71,18 @@ it('says "Requested" while only the old run is active, until a state has the has
   })
 })
 
+it('follows a restart for as long as it takes', async () => {
+  await using test = await openActing()
+  const { systemd } = test.cluster.machine(2)
+  await test.start('db.service', service('[X-Fleet]', `MachineID=${test.idOf(2)}`))
+  await test.cluster.settle(3000)
+  systemd.slowStop('db.service')
+  await test.act({ kind: 'restart', units: ['db.service'] })
+  expect(await test.latest(330_000)).toMatchObject({ tone: 'progress' })
+  systemd.finishStop('db.service')
+  expect(await test.latest(5000)).toMatchObject({ tone: 'ok' })
+})
+
 it('previews what moves or stops, notices a new answer, and reports what a drain leaves behind', async () => {
   await using test = await openActing()
   await test.start('db.service', service('[X-Fleet]', 'Sticky=yes'))

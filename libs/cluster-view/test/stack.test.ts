@@ -168,6 +168,7 @@ it('previews a rebalance with the loads that the machines have after it', async 
     headline: expect.stringMatching(/under way/),
     action: { kind: 'cancel-rebalance' },
   })
+  rebalance.stop()
   while ((await activity(2000)).at(-1)?.word === 'Requested');
   expect((await activity(0)).at(-1)).toMatchObject({ word: 'Done' })
   await control({ kind: 'wait', ms: 30_000 })
