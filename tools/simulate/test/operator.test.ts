@@ -153,6 +153,32 @@ it('a restart of a folder does not run a job that is only loaded', async () => {
   expect(succeeded).toEqual(['start', 'restart'])
 })
 
+it('an update does not run the job of a timer that was stopped', () =>
+  expectNoFailure(`
+    write shop/dump.service work=10
+    write shop/dump.timer OnCalendar=*:*:5
+    fleetctl apply --yes shop/
+    fleetctl stop dump.service
+    edit shop/dump.service version=2
+    fleetctl apply --yes shop/
+    sleep 2
+  `))
+
+it.each(['MaxSurge=0', 'MaxSurge=1'])(
+  'status reports an update with %s that waits for an unloaded unit',
+  async (surge) => {
+    await expectNoFailure(`
+    write shop/web@.service Replicas=2 StartAfter=db.service ReadyTimeoutSec=20 ${surge}
+    write shop/db.service
+    fleetctl apply --yes shop/
+    edit shop/web@.service version=2
+    fleetctl apply --yes --no-block shop/
+    fleetctl unload db.service
+    settle
+  `)
+  },
+)
+
 it('a restart that overtakes a stop leaves the unit running', async () => {
   const { succeeded } = await expectNoFailure(`
     write shop/web.service Port=auto

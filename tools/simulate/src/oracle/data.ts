@@ -34,7 +34,9 @@ function checkConsent(observation: Observation, process: Process, writer: Proces
   const { unit, machine, data } = process
   // The command may name a companion of the unit.
   const isInFolder = (word: string): boolean =>
-    foldersOf(word.replace('-volume', '')).some((folder) => foldersOf(unit).includes(folder))
+    [...foldersOf(word.replace('-volume', '')), word.replace('-data-home.service', '/')].some((folder) =>
+      foldersOf(unit).includes(folder),
+    )
   if (
     commandsSince(observation, sinceMs, 'move').some(
       ({ argv }) => argv.includes('--leave-data') && argv.some(isInFolder),

@@ -57,7 +57,11 @@ async function findUnappliedFile(
     const own = alive.filter((each) => each.unit === unit)
     const outdated = own.find((each) => isServing(each) && (each.flags.version ?? 0) !== Number(file['version'] ?? 0))
     if (outdated !== undefined) return describe(outdated)
-    if (!observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined))
+    // With `--force`, an instance may wait for a machine.
+    if (
+      !argv.includes('--force') &&
+      !observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined)
+    )
       return `${unit} has never been ready`
   }
   return undefined

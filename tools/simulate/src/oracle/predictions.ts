@@ -25,7 +25,12 @@ export async function verifyPrediction(operator: Operator, argv: readonly string
       verifyMoves(operator, kind, whatIf, () => type('destroy', ...units)),
     )
     .with(['what-if', 'all', 'relabel', ...rest], ([, , kind, ...words]) =>
-      verifyMoves(operator, kind, whatIf, () => type('machine', 'label', '--yes', ...words)),
+      verifyMoves(operator, kind, whatIf, async () => {
+        const hasEnded = await type('machine', 'label', '--yes', ...words)
+        // The command does not wait for the moves, and the first spare has yet to start.
+        await operator.sleep(2000)
+        return hasEnded
+      }),
     )
     .with(['rebalance', '--dry-run'], ([kind, flag]) =>
       verifyMoves(

@@ -100,9 +100,17 @@ async function hasLastingTrouble(operator: Operator): Promise<boolean> {
 /** The commands that a remedy names to explain a problem, not to end it. */
 const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events)/
 
-/** The remedy for a halted update asks to correct the cause first, and the operator does not. */
-async function isRefusedForItsFiles(operator: Operator, line: string): Promise<boolean> {
+/**
+ * The operator corrects no cause that a refusal names: neither the files of a halted update, nor the labels without
+ * which the revision of a rollback fits on no machine.
+ */
+async function isRightlyRefused(operator: Operator, line: string): Promise<boolean> {
   const [name, ...words] = splitWords(line)
+  if (name === 'rollback') {
+    const isAccepted = async (...flags: string[]) =>
+      (await operator.wait(operator.query([name, '--dry-run', ...flags, ...words]))).exit === 0
+    return !(await isAccepted()) && (await isAccepted('--force'))
+  }
   if (name !== 'apply') return false
   const plan = await operator.wait(queryJson(operator, 'diff', ...words.slice(-1)))
   return (
@@ -116,7 +124,7 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
   const typed = new Set<string>()
   for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
     for (const line of /^fleetctl (.*)/.exec(trouble.remedy.command ?? '')?.[1]?.split(' && fleetctl ') ?? []) {
-      if (!explaining.test(line) && !(await isRefusedForItsFiles(operator, line))) treated.push(trouble)
+      if (!explaining.test(line) && !(await isRightlyRefused(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)
       const { exit } = await operator.type(splitWords(line.replace(' < FILE', '')), 'remedy', 'correct')

@@ -1,5 +1,5 @@
 /** Compares the verdict of each `apply` with what the new processes have done. */
-import { readSetting } from '../operator/unit-files.ts'
+import { readSetting, stemOf } from '../operator/unit-files.ts'
 import {
   type Command,
   hasFaultSince,
@@ -19,8 +19,15 @@ export async function checkVersions(observation: Observation, command: Command):
   const application = await queryApplication(observation, folder)
   if (application === undefined || application.newest.atMs < startMs || !ranAlone(observation, command)) return
   if (application.state === 'done') checkAccepted(observation, application, own)
-  else checkRejected(observation, application, own)
+  else if (!failsForItsCondition(command, application)) checkRejected(observation, application, own)
 }
+
+/** A condition that no machine meets is a defect. A rollback has replaced that text, so only the files still show it. */
+const failsForItsCondition = ({ files }: Command, { newest }: ApplicationReport): boolean =>
+  [...files].some(
+    ([path, file]) =>
+      stemOf(path) === stemOf(newest.failure?.unit ?? '') && file['ConditionPathExists'] === '/etc/missing',
+  )
 
 function checkAccepted({ report }: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
   const isNew = ({ flags }: Process): boolean =>
@@ -49,7 +56,12 @@ function checkRejected(observation: Observation, { newest }: ApplicationReport, 
   if ([...involved, ...(last ? [last] : [])].some((each) => each.isFaulty || wasKilled(each))) return
   const isSlow = (each: Process, fromMs: number | undefined, toMs = nowMs): boolean =>
     fromMs !== undefined && toMs - fromMs >= readyTimeoutMs(each)
-  const stopsSlowly = involved.some((each) =>
+  // An instance that has yet to become ready keeps its deadline from the revision before.
+  const previous =
+    last && (last.readyMs ?? Infinity) > atMs - 5000
+      ? processes.filter(({ unit, startMs }) => unit === last.unit && startMs < last.startMs).slice(-1)
+      : []
+  const stopsSlowly = [...involved, ...previous].some((each) =>
     isSlow(each, each.stopMs, each.endMs && each.endMs + 1000 * (each.flags.start ?? 0)),
   )
   const worksLong = involved.some((each) => isSlow(each, each.startMs, each.readyMs ?? each.endMs))

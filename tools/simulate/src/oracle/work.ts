@@ -1,4 +1,5 @@
 /** Looks for the command that justifies each stop of a process. */
+import { readSetting, stemOf } from '../operator/unit-files.ts'
 import {
   affects,
   type Command,
@@ -18,9 +19,17 @@ export function checkServerStop(
   const { commands, nowMs, detectionMs, report } = observation
   // The spare of a canary leaves after `apply` has ended.
   const isTied = /^(AtMostOne|Canary|BindsTo|Requires|MachineOf)=/m.test(text)
+  // `Recover=move` of a follower takes its main unit along.
+  const hasFaultyFollower = observation.processes.some(
+    (each) =>
+      each.status !== 0 &&
+      each.endMs !== undefined &&
+      stemOf(readSetting(each.text, 'MachineOf') ?? '') === stemOf(unit),
+  )
   if (
     isFaulty ||
     isTied ||
+    hasFaultyFollower ||
     readyMs > nowMs() - 5000 ||
     (findMachine(observation, machine)?.unreachableMs ?? 0) > startMs - detectionMs
   )
