@@ -9,7 +9,7 @@ import type { FleetCertificate } from '@cluster/fleet-api'
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
 import { problemKinds } from '@cluster/fleet-ops/internal'
 import { createFakeAgeCipher, testMachineId } from '@cluster/testing'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { type FaultyCluster, openFaultyCluster, registryPrefix } from './faulty-cluster.ts'
 import { service } from './running-world.ts'
 
@@ -590,8 +590,8 @@ async function readProblems({ fleetctlOn }: FaultyCluster): Promise<readonly Clu
 }
 
 /** Runs a printed remedy, and returns its output. The log of a test machine stands in for its journal. */
-async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string, file?: unknown): Promise<string> {
-  const [command = '', redirection] = (remedy.split(': ').at(-1) ?? '').split(' < ')
+async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: ClusterProblem['remedy'], file?: unknown) {
+  const [command = '', redirection] = (remedy.command ?? '').split(' < ')
   const [program, ...args] = command.split(' ')
   if (program === 'fleetctl') {
     const { stdout, stderr } = await fleetctlOn(
@@ -602,7 +602,7 @@ async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string, file
     return stdout + stderr
   }
   expect([program, ...args].join(' ')).toBe('journalctl -u fleetd -n 50')
-  const { log } = cluster.machine(Number(/^on m(\d):/.exec(remedy)?.[1] ?? 1) - 1)
+  const { log } = cluster.machines.find(({ id }) => id === remedy.machine) ?? cluster.machine(0)
   const lines = log.filter(({ level }) => level !== 'debug').slice(-50)
   return lines.map(({ message, fields }) => `${message} ${JSON.stringify(fields)}`).join('\n')
 }
@@ -628,28 +628,47 @@ async function expectReasonsInWhy(faulty: FaultyCluster): Promise<void> {
 
 const cases = problemKinds.flatMap((kind) => scenarios[kind].map((scenario) => ({ kind, ...scenario })))
 
-it.each(cases)('status reports $kind when $when, and its remedy helps', async ({ kind, ...scenario }) => {
+/** Causes the problem, and types its remedy. It reads only fields, and returns the texts. */
+async function runScenario({ kind, ...scenario }: (typeof cases)[number]) {
   await using faulty = await openFaultyCluster()
   const file = await scenario.cause(faulty)
   await faulty.cluster.clock.advance(2000)
-  const { exit, stdout } = await faulty.fleetctlOn(0, ['status'])
-  const printed = stdout.split('\n\n').find((paragraph) => scenario.says.test(paragraph))
-  expect([exit, printed], stdout).toEqual([1, expect.stringContaining('\n  -> ')])
-  expect((await readProblems(faulty)).map((problem) => problem.kind)).toContain(kind)
+  const { exit, stdout: status } = await faulty.fleetctlOn(0, ['status'])
+  const problem = (await readProblems(faulty)).find((each) => each.kind === kind) ?? expect.unreachable(status)
+  expect(exit).toBe(1)
   await expectReasonsInWhy(faulty)
   if ('typedIn' in scenario) {
     const test = readFileSync(new URL(`../../../tools/lab/${scenario.typedIn}`, import.meta.url), 'utf8')
-    return expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
+    expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
+    return { status }
   }
-  const output = await type(faulty, /-> (.*)/.exec(printed ?? '')?.[1] ?? '', file)
-  if (scenario.result !== 'gone') return expect(output).toMatch(scenario.result)
+  // The printed command has the names of machines in place of their IDs.
+  const words = problem.remedy.command?.split(' ') ?? []
+  const command =
+    [...status.matchAll(/-> (.*)/g)]
+      .map(([, line = '']) => line.split(' ').slice(-words.length))
+      .find((printed) => words.every((word, at) => word === printed[at] || /^[\da-f]{32}$/.test(word)))
+      ?.join(' ') ?? expect.unreachable(status)
+  const output = await type(faulty, { ...problem.remedy, command }, file)
+  if (scenario.result !== 'gone') return { status, output }
   await faulty.cluster.clock.advance(5000)
-  const left = await readProblems(faulty)
   // A drain leaves its machine cordoned.
-  expect(
-    left.filter((problem) => problem.kind === kind || problem.kind !== 'machine'),
-    output,
-  ).toEqual([])
+  const left = (await readProblems(faulty)).filter((each) => each.kind === kind || each.kind !== 'machine')
+  expect(left, output).toEqual([])
+  return { status }
+}
+
+describe.each(cases)('status reports $kind when $when', (scenario) => {
+  let run: ReturnType<typeof runScenario> | undefined
+  const runOnce = () => (run ??= runScenario(scenario))
+
+  it('the remedy ends or explains the problem', async () => void (await runOnce()))
+
+  it('the wording names the problem and its remedy', async () => {
+    const { status, output } = await runOnce()
+    expect(status.split('\n\n').find((paragraph) => scenario.says.test(paragraph))).toContain('\n  -> ')
+    if ('result' in scenario && scenario.result !== 'gone') expect(output).toMatch(scenario.result)
+  })
 })
 
 it.each([
