@@ -18,5 +18,5 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Compact JSON with `<`, `>`, `&`, U+2028 and U+2029 escaped; members keep their order. */
 export const renderGoJson = (value: JsonValue): string =>
-  // Match escapes as pairs, so that the `b` after an escaped backslash is not mistaken for `\b`.
-  JSON.stringify(value).replace(/\\.|[<>&\u2028\u2029]/g, (found) => escapes[found] ?? found)
+  // An escaped backslash is matched too, so that a `b` after it is not mistaken for `\b`.
+  JSON.stringify(value).replace(/\\[\\bf]|[<>&\u2028\u2029]/g, (found) => escapes[found] ?? found)

@@ -9,7 +9,6 @@ import {
   ancestorKeys,
   checkKey,
   checkPrefix,
-  compareEntries,
   isKeyUnderPrefix,
   parseDeleteOptions,
   parsePutOptions,
@@ -18,6 +17,7 @@ import {
   validateWatchArguments,
 } from '@cluster/kv/internal'
 import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { compareUtf8, getOrCreate } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { preconditionHolds } from './precondition.ts'
 
@@ -84,6 +84,8 @@ class Store {
   readonly #entries = new Map<Key, Stored>()
   /** Each directory, with all keys below it at any depth. */
   readonly #directories = new Map<Key, Set<Key>>()
+  /** The keys of each prefix that was read since a key has last been created or removed. */
+  readonly #sortedKeys = new Map<Key, readonly Key[]>()
   readonly #history: KvEvent[] = []
   readonly #overdueWrites: (() => void)[] = []
   #forgotten = 0
@@ -106,15 +108,18 @@ class Store {
 
   range(prefix: Key): KvSnapshot {
     this.#expire()
-    const keys = prefix === '/' ? this.#entries.keys() : (this.#directories.get(prefix) ?? [])
-    const entries = [...keys].flatMap((key) => this.#entries.get(key) ?? [])
-    return { revision: this.revision, entries: entries.map((stored) => this.#shown(stored)).sort(compareEntries) }
+    const keys = getOrCreate(this.#sortedKeys, prefix, () =>
+      [...(prefix === '/' ? this.#entries.keys() : (this.#directories.get(prefix) ?? []))].sort(compareUtf8),
+    )
+    return {
+      revision: this.revision,
+      entries: keys.map((key) => this.#shown(key)).filter((each) => each !== undefined),
+    }
   }
 
   get(key: Key): KvEntry | undefined {
     this.#expire()
-    const stored = this.#entries.get(key)
-    return stored === undefined ? undefined : this.#shown(stored)
+    return this.#shown(key)
   }
 
   put(key: Key, value: string, { onlyIf, ttlSeconds, isRefresh }: PutOptions): Result<Revision, Conflict> {
@@ -127,9 +132,7 @@ class Store {
       throw new KvError('kv/invalid-key', `key ${key} names a directory`)
     }
     if (!preconditionHolds(onlyIf, found)) return conflict(key, found)
-    for (const directory of ancestorKeys(key)) {
-      this.#directories.set(directory, (this.#directories.get(directory) ?? new Set<Key>()).add(key))
-    }
+    if (found === undefined) this.#add(key)
     const put: WithoutRevision<KvEvent> = { type: 'put', key, value: toWellFormed(value), ...onlyTtl(ttlSeconds) }
     const revision = isRefresh === true ? this.#next() : this.#record(put)
     const deadlineMs = ttlSeconds === undefined ? undefined : this.clock.monotonicMs() + ttlSeconds * 1000
@@ -206,14 +209,21 @@ class Store {
     this.#alarm?.abort.abort()
   }
 
+  #add(key: Key): void {
+    this.#sortedKeys.clear()
+    for (const directory of ancestorKeys(key)) getOrCreate(this.#directories, directory, () => new Set()).add(key)
+  }
+
   #remove(key: Key): boolean {
+    this.#sortedKeys.clear()
     for (const directory of ancestorKeys(key)) this.#directories.get(directory)?.delete(key)
     return this.#entries.delete(key)
   }
 
-  #shown({ entry, deadlineMs }: Stored): KvEntry {
-    if (deadlineMs === undefined) return entry
-    return { ...entry, ttlSeconds: Math.ceil((deadlineMs - this.clock.monotonicMs()) / 1000) }
+  #shown(key: Key): KvEntry | undefined {
+    const stored = this.#entries.get(key)
+    if (stored?.deadlineMs === undefined) return stored?.entry
+    return { ...stored.entry, ttlSeconds: Math.ceil((stored.deadlineMs - this.clock.monotonicMs()) / 1000) }
   }
 
   #next(): Revision {
