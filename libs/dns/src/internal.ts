@@ -2,4 +2,4 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { clusterDomain, nameServerAddress, zoneFilePath } from './zone.ts'
+export { zoneFilePath } from './zone.ts'

@@ -13,9 +13,7 @@ export {
   ip4PrefixSize,
   isUnicastHostAddress,
   net4Contains,
-  net6Contains,
   nets4Overlap,
-  nets6Overlap,
   toIp4,
   unsetIp4,
 } from './ip-net.ts'
