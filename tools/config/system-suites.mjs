@@ -199,7 +199,9 @@ export const systemSuites = [
     env: { CLUSTER_TEST_SAMPLE: 'full' },
   },
 
-  { name: 'console', needs: ['chromium'], files: systemFiles('apps/console', '*') },
+  { name: 'console', needs: ['chromium'], files: systemFiles('apps/console', '!(accessibility|keyboard)') },
+  { name: 'console-accessibility', needs: ['chromium'], files: systemFiles('apps/console', 'accessibility') },
+  { name: 'console-keyboard', needs: ['chromium'], files: systemFiles('apps/console', 'keyboard') },
   { name: 'console-live', needs: ['chromium'], files: systemFiles('tools/lab', 'console*') },
   { name: 'browser-libraries', needs: ['chromium'], files: systemFiles('tools/gates', 'browser') },
   { name: 'site', needs: ['chromium'], files: systemFiles('tools/site', 'site') },

@@ -61,13 +61,39 @@ const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chd
  * test soon leaves. Later versions have no `--interrupt-budget`.
  */
 const throughputFlags = process.versions.v8.startsWith('11.')
-  ? ['--interrupt-budget=500000', '--min-semi-space-size=32', '--max-semi-space-size=32', '--no-parallel-scavenge']
+  ? [
+      '--interrupt-budget=500000',
+      '--min-semi-space-size=32',
+      '--max-semi-space-size=32',
+      '--no-parallel-scavenge',
+      // It would collect the whole heap whenever a test waits for a program.
+      '--no-memory-reducer',
+    ]
   : []
 
 /** Those flags make turns of the event loop longer, so a file that measures them runs without. */
 const measuresTurns = /thread-self\/schedstat/
 
-const needsOwnWorker = (source: string): boolean => changesWorker.test(source) || measuresTurns.test(source)
+/**
+ * The files that share workers, by the first pattern that matches. A worker keeps all that it has imported. Its heap is
+ * marked after every 64 MiB of buffers, and its page tables are copied for every child process, so tests of the store
+ * take twice as long in a worker that has also loaded fleet and the TypeScript compiler.
+ */
+const workerGroups = {
+  programs: /^tools\/(chaos|conformance|lab)\//,
+  tools: /^tools\/(?!bench|simulate)/,
+  fleet: /^(tools|apps\/(console|fleetctl)|libs\/(cluster-view|fleet|quadlet|rollout|scheduler|testing|unit-))/,
+  store: /./,
+}
+
+/** The names of the projects, in the order in which they start: those that mostly wait for programs come first. */
+export const projectNames = ['isolated', ...Object.keys(workerGroups)]
+
+function projectNameOf(file: string): string | undefined {
+  const source = readFileSync(`${repository}/${file}`, 'utf8')
+  if (changesWorker.test(source) || measuresTurns.test(source)) return 'isolated'
+  return Object.entries(workerGroups).find(([, pattern]) => pattern.test(file))?.[0]
+}
 
 /**
  * The vitest projects for the packages in these folders, from the repository's root. Test files share their workers,
@@ -77,11 +103,13 @@ const needsOwnWorker = (source: string): boolean => changesWorker.test(source) |
 export function projectsOf(folders: readonly string[], mode = 'test'): TestProjectInlineConfiguration[] {
   const patterns = folders.map((folder) => `${folder}/{src,test}/**/*.test.ts`)
   const files = glob.sync(patterns, { cwd: repository, ignore: mode === 'system' ? [] : ['**/*.system.test.ts'] })
-  return [false, true].map((isolate) => {
+  const names = files.map(projectNameOf)
+  return projectNames.map((name) => {
+    const isolate = name === 'isolated'
     const test = {
       ...testDefaults,
-      name: isolate ? 'isolated' : 'shared',
-      include: files.filter((file) => needsOwnWorker(readFileSync(`${repository}/${file}`, 'utf8')) === isolate),
+      name,
+      include: files.filter((_, index) => names[index] === name),
       isolate,
       execArgv: isolate ? [] : throughputFlags,
       experimental,

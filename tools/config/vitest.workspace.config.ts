@@ -7,14 +7,13 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { packages, repository } from '../bootstrap/prepare.mjs'
 import { reporters } from './suite-reporter.ts'
-import { experimental, projectsOf } from './vitest.config.ts'
+import { experimental, projectNames, projectsOf } from './vitest.config.ts'
 
-/** The tests of tools start first: they are the longest, and wait for programs. Each package's files stay together. */
+/** Runs one project after another, because vitest keeps a worker only if the next file is of the same project. */
 class PackageSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    // vitest keeps a worker only if the next file is of the same project.
     const keyOf = ({ project, moduleId }: TestSpecification): string =>
-      `${project.name} ${moduleId.startsWith(`${repository}/tools/`) ? 0 : 1} ${moduleId}`
+      `${projectNames.indexOf(project.name)} ${moduleId}`
     return files.toSorted((one, other) => keyOf(one).localeCompare(keyOf(other), 'en'))
   }
 }
