@@ -179,6 +179,19 @@ it.each(['MaxSurge=0', 'MaxSurge=1'])(
   },
 )
 
+it('the rollback of a revision that removes a database does not downgrade it', () =>
+  expectNoFailure(`
+    write shop/web@.service Port=auto Replicas=2 Restart=always
+    write shop/db.service StateDirectory=shop Port=5432
+    fleetctl apply --yes shop/
+    edit shop/web@.service crash=0.2
+    edit shop/db.service version=2
+    fleetctl apply --yes shop/
+    sleep 10
+    rm shop/db.service
+    fleetctl apply --yes --prune shop/
+  `))
+
 it('a restart that overtakes a stop leaves the unit running', async () => {
   const { succeeded } = await expectNoFailure(`
     write shop/web.service Port=auto

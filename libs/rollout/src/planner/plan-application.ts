@@ -15,12 +15,12 @@ import {
   instanceNamesOf,
   observeGroup,
 } from './group-progress.ts'
-import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
+import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
 import { planRemoval, setTargetState } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import { heldCompanions } from './spares.ts'
-import { isJob, settingsOf } from './unit-text.ts'
+import { isJob, needsStep, settingsOf } from './unit-text.ts'
 import { companionSpec, needsStart, prepareGroup, updateGroup } from './update-group.ts'
 
 /** The content of an application's newest revision and of its good one. */
@@ -59,7 +59,7 @@ export function planApplication(
   const context = contextOf(name, application)
   // The home unit is created first, so that the engine knows its home when it places the unit that it follows.
   const rankOf = (group: GroupSpecs): number => (group.name === homeUnitOf(name) ? 0 : 1)
-  const specs = groupSpecs(application, contents).toSorted((one, other) => rankOf(one) - rankOf(other))
+  const specs = groupSpecs(round, application, contents).toSorted((one, other) => rankOf(one) - rankOf(other))
   const foreign = new Map(
     specs.flatMap((group) => foreignUnit(round, name, group).map((failure) => [group.name, failure])),
   )
@@ -191,18 +191,26 @@ function contextOf(name: string, application: Application): ApplicationContext {
 }
 
 /** The groups that the application is to have. Its other groups are removed. */
-function groupSpecs(application: Application, contents: Contents): readonly GroupSpecs[] {
+function groupSpecs(round: Round, application: Application, contents: Contents): readonly GroupSpecs[] {
   const { last, good } = contents
   const hasFailed = isBack(application) || application.state === 'halted'
   const names = new Set([...last.groups.keys(), ...((hasFailed && good?.groups.keys()) || [])])
   return [...names].flatMap((name): readonly GroupSpecs[] => {
     const [inLast, inGood] = [last.groups.get(name), good?.groups.get(name)]
     if (!hasFailed) return [{ name, goal: inLast, good: inGood }]
-    if (application.state === 'halted' || !mayRollBack(application, contents, name))
+    const stays = inLast === undefined ? isKeptAhead(round, inGood) : !mayRollBack(application, contents, name)
+    if (application.state === 'halted' || stays)
       return [{ name, goal: undefined, good: inGood, failed: inLast }]
     return inGood === undefined ? [] : [{ name, goal: inGood, good: inGood }]
   })
 }
+
+/** Whether a group with `AutoRollback=no` has a newer text than the good one, from an update that failed earlier. */
+const isKeptAhead = ({ cluster }: Round, good: GroupSpec | undefined): boolean =>
+  [...(good?.instances ?? [])].some(([name, text]) => {
+    const unit = cluster.unit(name)
+    return unit !== undefined && !settingsOf(unit).autoRollback && needsStep(unit, text)
+  })
 
 /** A group that ran before the application took it over has no text to go back to, and must not be removed. */
 function mayRollBack({ revisions, good = 0 }: Application, contents: Contents, group: string): boolean {
