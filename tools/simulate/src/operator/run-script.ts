@@ -91,7 +91,8 @@ function createRun(settings: Settings) {
   ) {
     const [interruption, ended] = [new AbortController(), new AbortController()]
     void clock.sleep(timeoutSeconds * 1000, ended.signal).then(() => ended.signal.aborted || interruption.abort())
-    return await runFleetctl({ ...computer, openFleet: async () => client }, argv, {
+    // A command in the background does not see later edits, which the oracle would not count as submitted.
+    return await runFleetctl({ ...computer, files: new Map(computer.files), openFleet: async () => client }, argv, {
       stdin,
       answer: 'y',
       clock: commandClock,
