@@ -29,6 +29,26 @@ const storedText = async ({ cluster }: Test, name: string): Promise<string> =>
 const baseOf = ({ initial }: ValueOf<'editor'>) => ({ hash: initial.hash ?? '', text: decodeExactText(initial.text) })
 
 describe('applications', () => {
+  it('follows a machine whose states become stale and current again', async () => {
+    await using test = await openTestSession()
+    const { store, machine } = test.cluster
+    // The session is served by the first machine.
+    const host = machine(1)
+    const toneAfter = async (ms: number) =>
+      (await test.read('application', { name: 'shop' }, ms)).application?.groups[0]?.instances.find(
+        (each) => each.machine && each.machine.id === host.id,
+      )?.status.tone
+    await apply(test, web('v1'))
+    expect(await toneAfter(10_000)).toBe('ok')
+    await host.kill()
+    const key = `/_coreos.com/fleet/machines/${host.id}/object`
+    const presence = JSON.parse((await store.get(key))?.value ?? '')
+    await store.put(key, JSON.stringify({ ...presence, Stale: true }))
+    expect(await toneAfter(1000)).toBe('waiting')
+    await store.put(key, JSON.stringify(presence))
+    expect(await toneAfter(1000)).toBe('ok')
+  })
+
   it('shows a spare, the failure and the rollback of a bad version, and the pause of a canary', async () => {
     await using test = await openTestSession({
       health: ({ text }) => (text.includes('bad') ? 'status 500' : undefined),

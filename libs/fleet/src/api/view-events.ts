@@ -99,7 +99,7 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
   function* emitUnits(input: ViewEventsInput): YieldingComputation<ReadonlySet<string>> {
     const [view, before] = [input.view, previous?.view]
     const cameOrWent = changedKeys(before?.machines, view.machines).filter(
-      (id) => view.machines.has(id) !== (before?.machines.has(id) ?? false),
+      (id) => presenceOf(view, id) !== presenceOf(before, id),
     )
     const retimed = new Set([...input.retimed, ...(input.isContinuous ? [] : times.forgetWaits())])
     const touched = new Set([...retimed, ...unitsOnMachines(view, new Set(cameOrWent))])
@@ -212,6 +212,12 @@ function changedKeys<Value>(
   }
   if (before.size + added > after.size) for (const key of before.keys()) if (!after.has(key)) keys.push(key)
   return keys
+}
+
+/** What the status of a unit takes from its machine. */
+function presenceOf(view: ClusterView | undefined, id: string): 'lost' | 'stale' | 'up' {
+  const machine = view?.machines.get(id)
+  return machine === undefined ? 'lost' : machine.isStale ? 'stale' : 'up'
 }
 
 /** The units that are placed on one of these machines, or have a state there. */
