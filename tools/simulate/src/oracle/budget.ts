@@ -54,6 +54,11 @@ function isExcused(observation: Observation, stopped: Process): boolean {
   // docs/reboots.md: a cluster of one machine ignores budgets.
   if (machines.length === 1 && commands.some(({ name }) => name === 'reboot')) return true
   if (commands.some(({ argv }) => argv.includes('--force'))) return true
+  // docs/decisions/039: a global unit leaves a machine that loses its label at once, and is listed until it has ended.
+  const leaving = processes.filter((each) => each.unit === unit && each.endMs === undefined)
+  const firstStopMs = Math.min(...leaving.map(({ stopMs = Infinity }) => stopMs))
+  const isRelabelled = commandsSince(observation, firstStopMs - detectionMs, 'machine label').length > 0
+  if (isGlobal(text) && readSetting(text, 'MachineMetadata') !== undefined && isRelabelled) return true
   // An instance in a restart loop is not ready.
   if (
     processes.filter(

@@ -71,7 +71,9 @@ async function settle(operator: Operator): Promise<boolean> {
   while (!(await waitForRest(operator, troubledMsMax))) {
     if (await hasLastingTrouble(operator)) return false
     const changedMs = Math.max(beganMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
-    const deadlineMs = Math.max(60_000, ...processes.map((each) => (each.isJob ? 0 : 1.5 * readyTimeoutMs(each))))
+    // The step of a job that its timer starts again at once ends only with `ReadyTimeoutSec=`.
+    const timed = processes.filter(({ isJob, endMs }) => !isJob || endMs === undefined)
+    const deadlineMs = Math.max(60_000, ...timed.map((each) => 1.5 * readyTimeoutMs(each)))
     if (nowMs() - changedMs < deadlineMs && nowMs() - beganMs < settleMsMax) continue
     // docs/reboots.md: the queue says what a reboot waits for, and `status` only after 30 minutes.
     if ((await wait(queryJson(operator, 'reboot')))?.some(({ waitsFor }) => waitsFor !== undefined)) return false

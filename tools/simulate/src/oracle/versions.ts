@@ -2,6 +2,7 @@
 import { readSetting, stemOf } from '../operator/unit-files.ts'
 import {
   type Command,
+  commandsSince,
   hasFaultSince,
   isSkipped,
   type Observation,
@@ -29,7 +30,12 @@ const failsForItsCondition = ({ files }: Command, { newest }: ApplicationReport)
       stemOf(path) === stemOf(newest.failure?.unit ?? '') && file['ConditionPathExists'] === '/etc/missing',
   )
 
-function checkAccepted({ report }: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
+function checkAccepted(observation: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
+  // A revision whose units are stopped during its update is done without them, and the next one does not judge them.
+  const wasCutShort = commandsSince(observation, 0, 'stop', 'unload').some(({ startMs }) =>
+    commandsSince(observation, startMs, 'apply', 'start').some((update) => update.startMs < startMs),
+  )
+  if (wasCutShort) return
   const isNew = ({ flags }: Process): boolean =>
     processes.every((each) => each.flags.version !== flags.version || each.startMs >= newest.atMs)
   const crashes = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))
@@ -37,7 +43,7 @@ function checkAccepted({ report }: Observation, { newest }: ApplicationReport, p
   if (first === undefined || second === undefined) return
   const { unit, text, readyMs = Infinity, endMs = 0 } = first
   const hasPassed = endMs - readyMs >= 1000 * Number(readSetting(text, 'MinReadySec') ?? 5)
-  report(
+  observation.report(
     'versions',
     hasPassed ? 'late-crash' : 'early-crash',
     `revision ${newest.number} is the good one, although the new ${unit} and its siblings have crashed ${crashes.length} times`,

@@ -34,9 +34,10 @@ export function checkServerStop(
     (findMachine(observation, machine)?.unreachableMs ?? 0) > startMs - detectionMs
   )
     return
+  // A spare leaves `MinReadySec=` after the end of a drain.
   const isOver = ({ name, argv, exit, endMs = Infinity }: Command): boolean =>
     ['diff', 'what-if', 'why', 'status', 'cordon', 'secret init', 'secret rotate-key'].includes(name) ||
-    (exit === 0 && !argv.includes('--no-block') && endMs < nowMs() - 5000 && name !== 'machine label')
+    (exit === 0 && !argv.includes('--no-block') && endMs < nowMs() - 10_000 && name !== 'machine label')
   if (commands.every(isOver))
     report('work', 'unprovoked-stop', `${unit} is stopped on ${machine}, although no command is in effect`)
 }
