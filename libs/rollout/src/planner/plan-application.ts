@@ -199,8 +199,7 @@ function groupSpecs(round: Round, application: Application, contents: Contents):
     const [inLast, inGood] = [last.groups.get(name), good?.groups.get(name)]
     if (!hasFailed) return [{ name, goal: inLast, good: inGood }]
     const stays = inLast === undefined ? isKeptAhead(round, inGood) : !mayRollBack(application, contents, name)
-    if (application.state === 'halted' || stays)
-      return [{ name, goal: undefined, good: inGood, failed: inLast }]
+    if (application.state === 'halted' || stays) return [{ name, goal: undefined, good: inGood, failed: inLast }]
     return inGood === undefined ? [] : [{ name, goal: inGood, good: inGood }]
   })
 }
