@@ -37,7 +37,9 @@ async function build(mode: string): Promise<Files> {
     const vite = join(dirname(resolve('vite/package.json')), 'bin/vite.js')
     // With vitest's NODE_ENV, Vite would bundle React's development build.
     const options = { cwd: join(import.meta.dirname, '..'), env: { ...process.env, NODE_ENV: 'production' } }
-    await promisify(execFile)(process.execPath, [vite, 'build', '--mode', mode, '--outDir', folder], options)
+    // Vite allows one build of a project at a time. Suites run side by side, and each build has its own folder.
+    const args = [vite, 'build', '--bypass-lock', '--mode', mode, '--outDir', folder]
+    await promisify(execFile)(process.execPath, args, options)
     const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     const files = paths.filter((path) => statSync(join(folder, path)).isFile())
     return new Map(files.map((path) => [path, readFileSync(join(folder, path))]))
