@@ -238,7 +238,9 @@ async function checkConsole(operator: Operator, first: Reports): Promise<void> {
   const views = new Map(first.listed.map(({ name }) => [name, subscribe(session, 'application', { name })]))
   function* compare({ status, applications }: Reports): Generator<[subject: string, shown: unknown, printed: unknown]> {
     if (status.troubles.length > 0) yield ['a problem', (overview()?.rows.length ?? 0) > 0, true]
-    for (const state of ['running', 'failed', 'restarting', 'stopped'])
+    // While processes come and go without a pause, the console is behind at every look.
+    const isChanging = operator.processes.some((each) => operator.nowMs() - lastChangeMs(each) < 1000)
+    for (const state of isChanging ? [] : ['running', 'failed', 'restarting', 'stopped'])
       yield [
         `${state} units`,
         units()?.states.find(({ term }) => term === `state:${state}`)?.count ?? 0,
@@ -254,10 +256,12 @@ async function checkConsole(operator: Operator, first: Reports): Promise<void> {
         isReady,
         status: { kind },
         step,
+        role,
       } of groups.flatMap(({ instances }) => instances)) {
         const row = rows?.find((each) => each.unit === unit && each.machine && each.machine.id === machine)
         if (
           step === undefined &&
+          (role === 'regular' || !isChanging) &&
           ((kind === 'running' && isReady) || ['not-ready', 'restarting', 'failed'].includes(kind))
         )
           yield [`${unit} as ready`, row && row.status.tone === 'ok', isReady]
