@@ -101,6 +101,18 @@ it('a replacement waits while a lost instance uses up the budget', () =>
     fleetctl start --replace units/api@1.service units/api@2.service
   `))
 
+it('an instance does not count as ready with the state of an earlier boot', () =>
+  expectNoFailure(`
+    cluster members=0
+    write notes/app@.container PublishPort=8081:80 Port=8081 Replicas=3 start=3
+    fleetctl apply --yes notes/
+    power-off @app
+    sleep 8
+    timeout 20 fleetctl restart 'app*'
+    repair m1 m2 m3
+    sleep 3
+  `))
+
 it('what-if moves nothing without a quorum', () =>
   expectNoFailure(`
     cluster members=1

@@ -32,7 +32,7 @@ export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 
 
 /** Returns the function that makes the report. It remembers failed runs, restarts and start checks from one call to the next. */
 export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails, readHealth: ReadUnitHealth) {
-  const { machine } = here
+  const { machine, bootId } = here
   let failed: ReadonlyMap<string, FailedRun> = new Map()
   let restartHistories: ReadonlyMap<string, RestartHistory> = new Map()
   let startChecks: ReadonlyMap<string, StartOutcomeCheck> = new Map()
@@ -91,7 +91,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
     }
-    return { loadState, activeState, subState, machine, hash, report }
+    return { loadState, activeState, subState, machine, hash, report, bootId }
   }
 
   return (

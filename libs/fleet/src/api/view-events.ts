@@ -10,6 +10,7 @@ import { setOrDelete } from '../registry/snapshot-map.ts'
 import type { YieldingComputation } from '../yielding.ts'
 import { describeApplication, withoutInstances } from './application-status.ts'
 import { knownMachines } from './inventory.ts'
+import { presenceOf } from '../registry/unit-statuses.ts'
 import { toFleetUnitState } from './states.ts'
 import { toHomes, toSteps } from './steps.ts'
 import type { UnitTimes } from './unit-times.ts'
@@ -212,12 +213,6 @@ function changedKeys<Value>(
   }
   if (before.size + added > after.size) for (const key of before.keys()) if (!after.has(key)) keys.push(key)
   return keys
-}
-
-/** What the status of a unit takes from its machine. */
-function presenceOf(view: ClusterView | undefined, id: string): 'lost' | 'stale' | 'up' {
-  const machine = view?.machines.get(id)
-  return machine === undefined ? 'lost' : machine.isStale ? 'stale' : 'up'
 }
 
 /** The units that are placed on one of these machines, or have a state there. */

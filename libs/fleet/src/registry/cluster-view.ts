@@ -96,7 +96,7 @@ export type ClusterView = {
   readonly brake?: RescheduleBrakeState | undefined
   /** Present while an operator allows units to move off some lost machines despite the reschedule brake. */
   readonly brakeRelease?: RescheduleBrakeRelease | undefined
-  /** The published unit states, by unit name and then by machine ID. */
+  /** The published unit states, by unit name and then by machine ID, without those of a machine's earlier boot. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
   /** The unexpired start, stop and restart commands of each unit, oldest first. */
   readonly orders: ReadonlyMap<string, readonly RegistryUnitCommand[]>

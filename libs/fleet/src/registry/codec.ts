@@ -96,6 +96,8 @@ export type UnitState = {
   readonly hash: string
   /** Absent if the original fleetd wrote the value. */
   readonly report?: AgentUnitReport | undefined
+  /** The boot in which the agent saw this state. Absent if the original fleetd wrote the value. */
+  readonly bootId?: string | undefined
 }
 
 const leaseSchema = caseInsensitiveObjectSchema({ machineId: sanitizedLineSchema, version: nonNegativeIntegerSchema })
@@ -214,6 +216,8 @@ export const encodeMachine = (machine: MachineObject): string =>
     Recipient: machine.recipient,
   })
 
+const bootIdSchema = absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/)))
+
 export const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
   publicIp: sanitizedLineSchema,
@@ -227,7 +231,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   stale: absentIfInvalid(v.literal(true)),
   agentKeys: absentIfInvalid(v.array(v.string())),
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
-  bootId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/))),
+  bootId: bootIdSchema,
   rebootRefusal: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
   recipient: absentIfInvalid(v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))),
 })
@@ -253,13 +257,14 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
 export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema)
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
-export function encodeUnitState({ loadState, activeState, subState, machine, hash, report }: UnitState): string {
+export function encodeUnitState(state: UnitState): string {
+  const { loadState, activeState, subState, machine, hash, report, bootId } = state
   const machineState = { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' }
   const fields = { loadState, activeState, subState, machineState, unitHash: hash }
   if (report === undefined) return renderGoJson(fields)
   // The registry stores a report in the same form as the API sends it.
   return encodeWithReport(report, (fitted) =>
-    renderGoJson({ ...fields, report: encodeWire(agentUnitReportSchema, fitted) }),
+    renderGoJson({ ...fields, bootId, report: encodeWire(agentUnitReportSchema, fitted) }),
   )
 }
 
@@ -269,6 +274,7 @@ export const unitStateSchema = caseInsensitiveObjectSchema({
   subState: sanitizedLineSchema,
   machineState: caseInsensitiveObjectSchema({ id: sanitizedLineSchema }),
   unitHash: sanitizedLineSchema,
+  bootId: bootIdSchema,
   report: unitReportSchema,
 })
 
@@ -276,8 +282,8 @@ export const unitStateSchema = caseInsensitiveObjectSchema({
 export function decodeUnitState(value: string): Decoded<UnitState> {
   const state = parseStoredJson(unitStateSchema, value)
   if (!state.ok) return state
-  const { loadState, activeState, subState, machineState, unitHash, report } = state.value
-  return ok({ loadState, activeState, subState, machine: machineState.id, hash: unitHash, report })
+  const { machineState, unitHash, ...fields } = state.value
+  return ok({ ...fields, machine: machineState.id, hash: unitHash })
 }
 
 /** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */

@@ -90,6 +90,7 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
       yield* forEachYielding(touched, batchSize, settleMachine)
       return touched
     },
+    bootIdOf: (id: string): string | undefined => objects.get(id)?.bootId,
     snapshot: (): Pick<ClusterView, 'machines' | 'dynamicMetadata' | 'cordons'> => ({
       machines: machines.snapshot(),
       dynamicMetadata: dynamicMetadata.snapshot(),

@@ -16,9 +16,11 @@ import { createClusterViewReader } from './view-reader.ts'
 
 const keyspace = createKeyspace('/f')
 const hashes = ['aa'.repeat(20), 'bb'.repeat(20)]
-const machine = (id: string, metadata: Readonly<Record<string, string>>): string =>
-  encodeMachine({ id, publicIp: '', metadata, engineDisabled: false, version: '1' })
-const state = encodeUnitState({ loadState: 'l', activeState: 'a', subState: 's', machine: 'm1', hash: '' })
+const machine = (id: string, metadata: Readonly<Record<string, string>>, bootId?: string): string =>
+  encodeMachine({ id, publicIp: '', metadata, engineDisabled: false, version: '1', bootId })
+const stateIn = (bootId?: string): string =>
+  encodeUnitState({ loadState: 'l', activeState: 'a', subState: 's', machine: 'm1', hash: '', report: {}, bootId })
+const state = stateIn()
 
 const jobKeys = ['a.service', 'b.service'].flatMap((name) =>
   ['object', 'target-state', 'target', 'job-state', 'ended', 'order', 'order-m1', 'text-m1'].map(
@@ -46,6 +48,7 @@ const values = [
   encodeUnitText('[Service]\nExecStart=/bin/true\n[X-Fleet]\nGlobal=true\n'),
   ...hashes.flatMap((hash) => ['a.service', 'b.service'].map((name) => encodeJobObject({ name, hash }))),
   ...['launched', 'bogus', 'm1', 'm2', '1', state, machine('m1', { az: 'x' }), machine('m2', {})],
+  ...['b1', 'b2'].flatMap((bootId) => [machine('m1', {}, bootId), stateIn(bootId)]),
   encodeCordon({ drain: true }),
   encodeUnitCommand({ id: '1', kind: 'restart' }),
   encodeUnitCommand({ id: '2', kind: 'stop' }),
@@ -115,6 +118,18 @@ describe('a view', () => {
         ],
       },
     )
+  })
+
+  it('leaves out a state of an earlier boot once its machine has registered again', () => {
+    const reader = createClusterViewReader(keyspace)
+    const put = (name: string, value: string): KvEntry => ({ key: `/f/${name}`, value, revision: toRevision(1) })
+    const hasState = (stateBoot?: string, machineBoot?: string): boolean => {
+      const up = put('machines/m1/object', machine('m1', {}, machineBoot))
+      return reader.read([put('states/a.service/m1', stateIn(stateBoot)), up], toRevision(1)).states.has('a.service')
+    }
+    expect([hasState('b1', 'b1'), hasState('b1', 'b2'), hasState('b2', 'b2')]).toEqual([true, false, true])
+    // The original fleetd writes no boot ID.
+    expect([hasState(undefined, 'b2'), hasState('b1', undefined)]).toEqual([true, true])
   })
 
   it('tells which units and machines it shows differently, once', () => {

@@ -81,8 +81,12 @@ export function createClusterViewReader(keyspace: Keyspace) {
 
   function* settle(): YieldingComputation<void> {
     for (const unit of yield* units.settle(batchSize)) touched.units.add(unit)
-    for (const machine of yield* machines.settle(batchSize)) touched.machines.add(machine)
-    yield* states.settle(batchSize)
+    const changed = [...(yield* machines.settle(batchSize))]
+    for (const machine of changed) touched.machines.add(machine)
+    yield* states.settle(
+      batchSize,
+      changed.map((id) => [id, machines.bootIdOf(id)]),
+    )
   }
 
   /** Revisions are looked up in `entries`, because rewriting a key with the same value changes only its revision. */

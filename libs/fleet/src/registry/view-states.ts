@@ -15,6 +15,7 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
   const byMachine = new Map<string, Map<string, UnitState>>()
   const states = createSnapshotMap<string, ReadonlyMap<string, UnitState>>()
   const orders = createSnapshotMap<string, readonly RegistryUnitCommand[]>()
+  const bootIds = new Map<string, string>()
   let stale = new Set<string>()
 
   const takeOrder = (unit: string, machine: string | undefined, entry: KvEntry | undefined): void => {
@@ -38,9 +39,16 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
     stale.add(unit)
   }
 
+  /**
+   * A state outlives a power cut by up to its TTL, and the machine registers again before it has replaced it. The view
+   * leaves such a state out, or every reader would count a dead process as running.
+   */
+  const isOfThisBoot = ({ machine, bootId }: UnitState): boolean =>
+    bootId === undefined || bootId === (bootIds.get(machine) ?? bootId)
+
   const settleUnit = (unit: string): void => {
-    const ofUnit = byMachine.get(unit)
-    states.set(unit, ofUnit && new Map(sortedByKey(ofUnit)))
+    const current = sortedByKey(byMachine.get(unit) ?? []).filter(([, state]) => isOfThisBoot(state))
+    states.set(unit, current.length === 0 ? undefined : new Map(current))
   }
 
   return {
@@ -49,9 +57,19 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
       if (meaning.kind === 'order') takeOrder(meaning.unit, meaning.machine, entry)
       else takeState(meaning.unit, meaning.machine, entry)
     },
-    *settle(batchSize: number): YieldingComputation<void> {
+    /** @param machineBoots the boot ID of each machine that may have changed; `undefined` while it is not registered */
+    *settle(
+      batchSize: number,
+      machineBoots: readonly (readonly [string, string | undefined])[],
+    ): YieldingComputation<void> {
       const touched = stale
       stale = new Set()
+      const rebooted = new Set(machineBoots.flatMap(([id, bootId]) => (bootIds.get(id) === bootId ? [] : [id])))
+      for (const [id, bootId] of machineBoots) setOrDelete(bootIds, id, bootId)
+      yield* forEachYielding(rebooted.size === 0 ? [] : byMachine, batchSize, ([unit, ofUnit]) => {
+        for (const [id, state] of ofUnit)
+          if (rebooted.has(id) && isOfThisBoot(state) !== states.get(unit)?.has(id)) touched.add(unit)
+      })
       yield* forEachYielding(touched, batchSize, settleUnit)
     },
     snapshot: (): Pick<ClusterView, 'states' | 'orders'> => ({ states: states.snapshot(), orders: orders.snapshot() }),
