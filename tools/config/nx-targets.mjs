@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { needs } from '../bootstrap/needs.mjs'
+import { needs, obstaclesTo } from '../bootstrap/needs.mjs'
 import { repository } from '../bootstrap/prepare.mjs'
 import { filesOf, packagedCluster, systemSuites } from './system-suites.mjs'
 
@@ -33,8 +33,8 @@ const programs = buildOf('tag:layer:app', '@cluster/lab', '@cluster/package')
 const libraries = buildOf('libs/*')
 
 const packageTests = {
-  command: 'vitest run --config tools/config/vitest.workspace.config.ts',
-  dependsOn: [programs, libraries],
+  command: 'node tools/bootstrap/package-tests.mjs',
+  dependsOn: [programs, libraries, ...(obstaclesTo(['package-node']).length === 0 ? ['setup-package-node'] : [])],
   cache: true,
   inputs: ['workspace', 'host', 'optional-programs'],
 }
@@ -54,8 +54,8 @@ const rootTargets = () =>
   Object.fromEntries([
     ...Object.entries(lintCommands).map(([name, command]) => [name, { command, cache: true, inputs: ['workspace'] }]),
     ['test-packages', packageTests],
-    ...Object.entries(needs).flatMap(([name, { command }]) => {
-      const dependsOn = [name.startsWith('rootfs-') ? buildOf('@cluster/lab') : programs]
+    ...Object.entries(needs).flatMap(([name, { command, after }]) => {
+      const dependsOn = [after ? `setup-${after}` : name.startsWith('rootfs-') ? buildOf('@cluster/lab') : programs]
       return command ? [[`setup-${name}`, { command, dependsOn }]] : []
     }),
     ...[packagedCluster, ...systemSuites].map((suite) => [`suite-${suite.name}`, suiteTarget(suite)]),

@@ -1,5 +1,5 @@
 /**
- * The suites of `npm test -- system`: all tests that need the lab, a real peer, a browser, a registry or the package's
+ * The suites of `npm test -- system`: all tests that need the lab, a real peer, a browser, a registry or another
  * Node. Each guide runs in full once: on the host's Debian release, with our store. A suite for another release, engine
  * or store lists only the files that depend on that difference.
  *
@@ -184,18 +184,19 @@ export const systemSuites = [
   { name: 'v3-clients', needs: ['patroni', 'traefik'], files: systemFiles('tools/conformance', 'v3-clients') },
 
   {
-    // The code that depends on Node's TLS, HTTP/2, sockets, threads and files.
-    name: 'package-node',
-    needs: ['package-node'],
+    // The code that depends on Node's TLS, HTTP/2, sockets, threads and files. `npm test` runs it on the package's Node.
+    name: 'host-node',
+    needs: [],
     files: [
       'libs/{daemon,dns,fs,grpc,http,kv,pki,prelude,replica}/{src,test}/**/!(*.system).test.ts',
-      'tools/conformance/test/{handshakes,signals}.test.ts',
+      'tools/conformance/test/handshakes.test.ts',
     ],
   },
   {
-    name: 'package-node-vectors',
+    // `npm test` runs these programs on the host's Node.
+    name: 'package-node',
     needs: ['package-node'],
-    files: ['tools/vectors/test/vectors.test.ts'],
+    files: ['tools/vectors/test/vectors.test.ts', 'tools/conformance/test/signals.test.ts'],
     env: { CLUSTER_TEST_SAMPLE: 'full' },
   },
 

@@ -57,19 +57,17 @@ const exportsAsValues: Plugin = {
 const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chdir|umask)\(|process\.env\[.*\] =/
 
 /**
- * With its defaults, the V8 of Node 20 spends a quarter of a run in background threads, mostly to optimize code that a
- * test soon leaves. Later versions have no `--interrupt-budget`.
+ * With its defaults, V8 spends up to a quarter of a run in background threads, mostly to optimize code that a test soon
+ * leaves. The flag for that has changed after Node 20.
  */
-const throughputFlags = process.versions.v8.startsWith('11.')
-  ? [
-      '--interrupt-budget=500000',
-      '--min-semi-space-size=32',
-      '--max-semi-space-size=32',
-      '--no-parallel-scavenge',
-      // It would collect the whole heap whenever a test waits for a program.
-      '--no-memory-reducer',
-    ]
-  : []
+const throughputFlags = [
+  process.versions.v8.startsWith('11.') ? '--interrupt-budget=500000' : '--invocation-count-for-turbofan=20000',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--no-parallel-scavenge',
+  // It would collect the whole heap whenever a test waits for a program.
+  '--no-memory-reducer',
+]
 
 /** Those flags make turns of the event loop longer, so a file that measures them runs without. */
 const measuresTurns = /thread-self\/schedstat/
@@ -114,7 +112,7 @@ export function projectsOf(folders: readonly string[], mode = 'test'): TestProje
       execArgv: isolate ? [] : throughputFlags,
       experimental,
       env: process.env['CLUSTER_TEST_DOWNLOADS'] ? {} : offline,
-      setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],
+      setupFiles: ['program-node', 'property-seed'].map((name) => `${repository}/libs/testing/support/${name}.ts`),
       expect: { poll: { timeout: 120_000 } },
     }
     // The root is part of the module cache's key, so all packages have the same.

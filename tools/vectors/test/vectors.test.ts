@@ -38,7 +38,7 @@ const plainSets = vectorSets.filter(
   ({ name, obstacles }) => obstacles === undefined && (hasCorpus || name !== 'corpus'),
 )
 
-/** These sets start a program for each case or command, so `npm test` checks a sample and the suite `package-node-vectors` every case. */
+/** These sets start a program for each case or command, so `npm test` checks a sample and the suite `package-node` every case. */
 const sampledSets = ['etcd-v2', 'etcdctl-v2', 'etcd-v3', 'etcd-v3-gateway', 'etcdctl-v3', 'fleetctl']
 
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
