@@ -93,6 +93,18 @@ it.each(['{"units":{}}', '{"units":{"../..":1}}', 'nonsense'])(
   },
 )
 
+it('a machine that returns from a power cut removes the state of a unit that has moved meanwhile', async () => {
+  await using cluster = await start()
+  const machine = cluster.machine(1)
+  const stateKey = keyspace.unitState('a.service', machine.id)
+  await machine.powerOff()
+  await cluster.clock.advance(10_000)
+  expect([cluster.runsOn('a.service'), await cluster.store.get(stateKey)]).toEqual([[2], expect.anything()])
+  await machine.start()
+  await cluster.clock.advance(5000)
+  expect(await cluster.store.get(stateKey)).toBeUndefined()
+})
+
 it('without any assignment a change arrives within ten minutes', async () => {
   await using cluster = await start()
   await cluster.machine(0).powerOff()

@@ -55,7 +55,7 @@ export function createUnitStatePublisher(
       // that stale ones from an earlier fleetd process are removed.
       published.clear()
       writtenEnds.clear()
-      for (const [unit, states] of view.states) {
+      for (const [unit, states] of view.storedStates) {
         const value = states.get(machine)
         if (value !== undefined) published.set(unit, { state: { value, atMs: Number.NEGATIVE_INFINITY } })
       }
@@ -66,7 +66,7 @@ export function createUnitStatePublisher(
       if (meaning.kind === 'machine-text' && meaning.machine === machine) trigger.notify()
       if (meaning.kind === 'job-object' && view.units.get(meaning.unit)?.skipsRun) trigger.notify()
       if (meaning.kind !== 'unit-state' || meaning.machine !== machine) continue
-      const [value, last] = [view.states.get(meaning.unit)?.get(machine), published.get(meaning.unit)]
+      const [value, last] = [view.storedStates.get(meaning.unit)?.get(machine), published.get(meaning.unit)]
       if (value !== undefined && last === undefined && context.config.seesSlice) {
         // With `agent_view = slice`, a state from before a reboot comes into view only after the first read.
         published.set(meaning.unit, { state: { value, atMs: Number.NEGATIVE_INFINITY } })

@@ -62,10 +62,10 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
  * A machine's unit states are listed only while the machine is up. They change for clients when it leaves or returns,
  * although their keys do not.
  */
-function changedWithMachines({ states }: ClusterView, meanings: readonly ParsedKey[]): readonly ChangedEntity[] {
+function changedWithMachines({ storedStates }: ClusterView, meanings: readonly ParsedKey[]): readonly ChangedEntity[] {
   const machines = new Set(meanings.flatMap((meaning) => (meaning.kind === 'machine' ? [meaning.machine] : [])))
   if (machines.size === 0) return []
-  return [...states].flatMap(([unit, by]) =>
+  return [...storedStates].flatMap(([unit, by]) =>
     [...by.keys()].filter((machine) => machines.has(machine)).flatMap((machine) => stateAndUnit(unit, machine)),
   )
 }

@@ -98,6 +98,8 @@ export type ClusterView = {
   readonly brakeRelease?: RescheduleBrakeRelease | undefined
   /** The published unit states, by unit name and then by machine ID, without those of a machine's earlier boot. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
+  /** With those of an earlier boot, which their agent has yet to remove. */
+  readonly storedStates: ClusterView['states']
   /** The unexpired start, stop and restart commands of each unit, oldest first. */
   readonly orders: ReadonlyMap<string, readonly RegistryUnitCommand[]>
   readonly lease?: RegistryEngineLease | undefined

@@ -73,6 +73,7 @@ const plain = (view: ClusterView): unknown => ({
   dynamicMetadata: new Map(view.dynamicMetadata),
   cordons: new Map(view.cordons),
   states: new Map(view.states),
+  storedStates: new Map(view.storedStates),
   orders: new Map(view.orders),
   records: Object.entries(view.records).map(([name, values]) => [name, new Map<string, unknown>(values)]),
 })

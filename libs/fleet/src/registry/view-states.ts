@@ -3,7 +3,7 @@
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude/internal'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
-import type { ClusterView, RegistryUnitCommand } from './cluster-view.ts'
+import type { RegistryUnitCommand } from './cluster-view.ts'
 import { decodeUnitCommand, decodeUnitState, type UnitState } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete, sortedByKey } from './snapshot-map.ts'
@@ -14,6 +14,7 @@ export type ParsedUnitStateKey = Extract<ParsedKey, { readonly kind: 'unit-state
 export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const byMachine = new Map<string, Map<string, UnitState>>()
   const states = createSnapshotMap<string, ReadonlyMap<string, UnitState>>()
+  const storedStates = createSnapshotMap<string, ReadonlyMap<string, UnitState>>()
   const orders = createSnapshotMap<string, readonly RegistryUnitCommand[]>()
   const bootIds = new Map<string, string>()
   let stale = new Set<string>()
@@ -47,8 +48,10 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
     bootId === undefined || bootId === (bootIds.get(machine) ?? bootId)
 
   const settleUnit = (unit: string): void => {
-    const current = sortedByKey(byMachine.get(unit) ?? []).filter(([, state]) => isOfThisBoot(state))
+    const stored = sortedByKey(byMachine.get(unit) ?? [])
+    const current = stored.filter(([, state]) => isOfThisBoot(state))
     states.set(unit, current.length === 0 ? undefined : new Map(current))
+    storedStates.set(unit, current.length === stored.length ? states.get(unit) : new Map(stored))
   }
 
   return {
@@ -72,7 +75,7 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
       })
       yield* forEachYielding(touched, batchSize, settleUnit)
     },
-    snapshot: (): Pick<ClusterView, 'states' | 'orders'> => ({ states: states.snapshot(), orders: orders.snapshot() }),
+    snapshot: () => ({ states: states.snapshot(), storedStates: storedStates.snapshot(), orders: orders.snapshot() }),
   }
 }
 

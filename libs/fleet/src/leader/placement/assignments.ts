@@ -182,7 +182,7 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
       for (const [id, slice] of slices) slice.set(name, machineTexts.get(name)?.get(id) ?? changedAt)
       continue
     }
-    const holders = [machine ?? '', ...(view.states.get(name)?.keys() ?? [])]
+    const holders = [machine ?? '', ...(view.storedStates.get(name)?.keys() ?? [])]
     for (const id of [...holders, ...requirements.machineOf.map((peer) => view.units.get(peer)?.machine ?? '')]) {
       // Another machine's state of the unit counts only while that machine is registered, so its changes matter too.
       const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
