@@ -23,8 +23,9 @@ const codeName = /^(kind|type|name|command)$/
 /** Elsewhere, `text` is a unit file if it is searched for the name of a setting or a section. */
 const setting = /^(\[X-Fleet\]|Secret|(\/\W*)?([A-Z][a-z]+){2,}([|=].+)?)$/
 /** These never hold a code, so even a comparison with one word reads a sentence. */
-const neverCode = /^(message|hint|headline)$/
-const renderer = /^(describe[A-Z]\w*|errorMessage|messageOf|verdictText|render\w*(Reason|Failure|Outcome|Remedy))$/
+const neverCode = /^(message|hint|headline|summary)$/
+const renderer =
+  /^(describe[A-Z]\w*|errorMessage|messageOf|stepWaitsOf|(verdict|reboot|remedy|wait|reason|problem)Text|render\w*(Reason|Failure|Outcome|Remedy))$/
 const errorName = /^(e|err|error|thrown)$/
 
 const searches = /^(includes|startsWith|endsWith|indexOf|lastIndexOf|search|match|matchAll|split|replace|replaceAll)$/
@@ -178,8 +179,9 @@ function namesSentence(origin: Origin): boolean {
 }
 
 function namesMessage(origin: Origin): boolean {
-  if (typeof origin === 'string' || nameOf(origin) !== 'text') return neverCode.test(nameOf(origin))
-  return /^(event|row|reason|problem|refusal)$/.test(nameOf(receiverOf(origin) ?? ''))
+  if (typeof origin !== 'string' && ts.isCallExpression(origin)) return renderer.test(nameOf(origin.expression))
+  if (typeof origin === 'string' || !/^(text|word)$/.test(nameOf(origin))) return neverCode.test(nameOf(origin))
+  return /^(e|events?|row|reason|problem|refusal|status)$/.test(nameOf(receiverOf(origin) ?? ''))
 }
 
 /** What a function returns in its last statement. */

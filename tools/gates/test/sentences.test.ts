@@ -119,6 +119,12 @@ it.each([
   "const row = { said: problem.message }; row.said.includes('away')",
   "job.why.startsWith('Dependency')",
   "String(thrown).includes('403')",
+  "describeStepCause(cause) === 'rebalance'",
+  "events.some((e) => e.text === 'destroyed')",
+  "problem.summary === 'failed'",
+  "status.word === 'Failed'",
+  "rebootText(cluster, reboot).includes('slot')",
+  "stepWaitsOf(steps, [name]).some((w) => w.includes('MaxUnavailable='))",
 ])('finds %s', (source) => expect(matchesIn(source)).not.toEqual([]))
 
 it.each([
