@@ -152,8 +152,12 @@ export const stopped = (before: Cluster, name: string, order: string | undefined
     },
   )
 
-const haveStopped = ({ states }: Cluster, units: readonly string[]): Progress =>
-  units.some((name) => states.get(name)?.some(isActiveOrChanging)) ? asked() : done
+function haveStopped({ states }: Cluster, units: readonly string[]): Progress {
+  const running = units.flatMap((name) => states.get(name)?.filter(isActiveOrChanging) ?? [])
+  const outcome = checkStopOutcome({ targetState: 'inactive', isGlobal: true, before: [] }, { states: running }, 0)
+  if (outcome?.kind === 'failed' && outcome.states[0] !== undefined) return failureOf('did not stop', outcome.states[0])
+  return running.length > 0 ? asked() : done
+}
 
 export const destroyed = (name: string): EffectCheck =>
   whileInForce(

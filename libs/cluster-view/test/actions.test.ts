@@ -71,6 +71,15 @@ it('says "Requested" while only the old run is active, until a state has the has
   })
 })
 
+it('reports a destroyed unit that its machine cannot stop', async () => {
+  await using test = await openActing()
+  await test.start('web.service', service('[X-Fleet]', `MachineID=${test.idOf(2)}`))
+  await test.cluster.settle(3000)
+  test.cluster.machine(2).systemd.refuseStop('web.service')
+  await test.act({ kind: 'destroy', units: ['web.service'] })
+  expect(await test.latest()).toMatchObject({ word: 'Failed' })
+})
+
 it('follows a restart for as long as it takes', async () => {
   await using test = await openActing()
   const { systemd } = test.cluster.machine(2)
