@@ -25,6 +25,7 @@ const rarelyNeeded = [
   'setup/joining',
   'setup/name-server',
   'setup/rescue',
+  'shared/removal-effects',
   'watched-list',
 ].map((name) => `src/${name}.ts`)
 

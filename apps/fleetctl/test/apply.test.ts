@@ -460,7 +460,7 @@ it('apply --force exits with 1 if a changed instance is on a lost machine, and n
   })
   await loseMachine(world, world.cluster.machine(world.cluster.runsOn('db.service')[0] ?? 0).id)
   world.files.set('shop/mail.service', mail.replace('/bin/mail', '/bin/second'))
-  const lost = expect.stringMatching(/1 of 2 ready.*\n +db.service.*: (its machine is lost|has no machine)/)
+  const lost = expect.stringMatching(/1 of 2 ready.*\n +db.service.*: (its machine is down|has no machine)/)
   expect(await type(world, 'apply --yes --force shop/')).toMatchObject({ exit: 0, stdout: lost })
   world.files.set('shop/db.service', `${db('second')}MachineMetadata=az=us-west-1b\n`)
   expect(await type(world, 'apply --yes --force shop/')).toMatchObject({ exit: 1, stderr: lost })

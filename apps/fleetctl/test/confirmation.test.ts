@@ -24,8 +24,11 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   stop: ['shop/', 'shop', 'd*'],
   unload: ['shop/'],
   restart: ['shop/'],
-  destroy: ['shop/', 'db shop/', 'blog/', '*'],
+  destroy: ['shop/', 'db shop/', 'blog/', 'd*'],
   load: [],
+  cordon: [],
+  // A test below has the units that an uncordon sets in motion.
+  uncordon: [],
   move: ['db m2'],
   adopt: ['own'],
   drain: ['m1'],
@@ -57,7 +60,7 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
     ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i'],
   ],
   'it adds something or changes a setting, and all units keep running': [
-    ...['submit', 'reload', 'cordon', 'uncordon', 'secret recover', 'names setup', 'store add', 'token create'],
+    ...['submit', 'reload', 'secret recover', 'names setup', 'store add', 'token create'],
     ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],

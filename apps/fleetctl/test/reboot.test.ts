@@ -23,6 +23,16 @@ it('warns of a store of two members before it asks, and does nothing without a y
   expect(stderr).toMatch(/^Warning: The store has two members, so it is unavailable while m2 reboots.*Nothing done/s)
 })
 
+it('predicts that a reboot waits while another member of the store is down', async () => {
+  await using faulty = await openFaultyCluster()
+  await faulty.cluster.machine(2).powerOff()
+  await faulty.cluster.clock.advance(10_000)
+  const { stdout } = await faulty.fleetctlOn(0, ['reboot', '--dry-run', '--json', 'm2'])
+  expect(JSON.parse(stdout).expected.waitsForStore).toBe(true)
+  await faulty.fleetctlOn(0, ['reboot', '--yes', '--timeout', '5', 'm2'])
+  expect(await faulty.cluster.client.listReboots()).toMatchObject([{ waitsFor: { kind: 'store-member-unhealthy' } }])
+})
+
 it('shows why a reboot waits, and its remedy reboots the machine', async () => {
   await using faulty = await openFaultyCluster()
   const pinned = service('[X-Fleet]', `MachineID=${testMachineId(3)}`, 'MaxUnavailable=1')

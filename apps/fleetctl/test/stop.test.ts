@@ -106,7 +106,7 @@ describe('stop', () => {
     await loseMachine(world, first)
     expect(await fleetctlIn(world, ['stop', 'a'], { interruptAfterMs: 60_000 })).toMatchObject({
       exit: 1,
-      stderr: 'a.service cannot be stopped on m1: that machine is lost. It will be stopped if the machine returns\n',
+      stderr: 'a.service cannot be stopped on m1: that machine is down. It will be stopped if the machine returns\n',
     })
     expect(await fleetctlIn(world, ['start', 'a'], { interruptAfterMs: 60_000 })).toMatchObject({
       exit: 1,

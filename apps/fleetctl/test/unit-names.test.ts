@@ -144,7 +144,7 @@ describe('a unit, a template, a pattern and an application', () => {
       for (const question of ['remove', 'all stop'])
         expect(await impact(`${question} ${name}`), name).toEqual(await impact(`${question} ${units.join(' ')}`))
       if (name !== 'www@1') {
-        expect(mentionedIn(await done(world, `destroy --dry-run ${name}`)), name).toEqual(units)
+        expect(mentionedIn((await type(world, `destroy --dry-run ${name}`)).stdout), name).toEqual(units)
         expect(await done(world, `scale --dry-run ${name} 3`), name).toContain('www@3')
       }
       const screen = findUnitOrMachine({ fleet: world.cluster.client }, name)
@@ -194,6 +194,7 @@ it('a path names an application only if it has one of its files', async () => {
   const world = await shared()
   world.files.set('one/shop/db.service', server).set('two/shop/x.service', server)
   expect(mentionedIn(await done(world, 'list-units one/shop/'))).toEqual(all)
+  expect(mentionedIn(await done(world, 'list-units one/shop'))).toEqual(all)
   expect(mentionedIn(await done(world, 'list-units one/shop/*'))).toEqual(['db.service'])
   for (const command of ['start --yes', 'stop --yes', 'destroy --yes', 'history'])
     expect(await type(world, `${command} two/shop/`), command).toMatchObject({ exit: 1 })
@@ -206,6 +207,13 @@ it('a job that was once run by hand does not run again with its application', as
   const before = await invocation()
   for (const command of ['restart --yes', 'start']) await done(world, `${command} shop/`)
   expect(await invocation()).toBe(before)
+})
+
+it('a pattern with a path leaves the job of an application loaded', async () => {
+  const world = await shared()
+  for (const [path, text] of Object.entries(shop)) world.files.set(path, text)
+  await done(world, 'start shop/wi*')
+  expect(await world.cluster.client.getUnit('wipe.service')).toMatchObject({ targetState: 'loaded' })
 })
 
 it('a pattern leaves jobs loaded outside an application too, even beside their files', async () => {

@@ -85,7 +85,7 @@ export function unitStatusOf({ unit, state, machine = 'up' }: UnitStatusInput): 
   if (targetState !== 'launched' && targetState !== 'loaded')
     return statusWithoutRun('unreadable', { kind: 'unreadable', text: 'its target state is not valid' })
   if (machine === 'none') return statusWithoutRun('waiting', { kind: 'no-machine', text: 'waits for a machine' })
-  if (machine === 'lost') return statusWithoutRun('waiting', { kind: 'machine-lost', text: 'its machine is lost' })
+  if (machine === 'lost') return statusWithoutRun('waiting', { kind: 'machine-lost', text: 'its machine is down' })
   if (machine === 'stale') return statusWithoutRun('unknown')
   if (state === undefined) return statusWithoutRun('not-loaded')
   const { health, restartLoop } = state.report ?? {}

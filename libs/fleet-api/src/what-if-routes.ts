@@ -100,8 +100,8 @@ const whatIfResult = wireObject({
   removed: withOpenApiDescription('Instances above their count, which go with their lost machine', stringArray),
   ended: withOpenApiDescription('Moving units that have exited, and do not run again', stringArray),
   leftBehind: withOpenApiDescription(
-    'Moving units whose data stays on their present machine',
-    v.array(wireObject({ unit: v.string(), machine: v.string(), data: v.string() })),
+    'Moving units whose data stays on their present machine. A sticky one moves only with leavesData',
+    v.array(wireObject({ unit: v.string(), machine: v.string(), data: v.string(), isSticky: v.optional(v.boolean()) })),
   ),
   effects: v.array(effect),
 })

@@ -105,7 +105,7 @@ export { renderWhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 export { compareNames, joinTruncated, pluralize, shellQuoted } from './text.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export { createLoadOnlyCheck } from './units/load-only.ts'
-export { findSimilarUnitNames, findUnitStates, findUnits, machinesWithUnit } from './units/lookup.ts'
+export { findOwners, findSimilarUnitNames, findUnitStates, findUnits, machinesWithUnit } from './units/lookup.ts'
 export { reloadUnits } from './units/reload.ts'
 export {
   requireApplicationName,
@@ -116,7 +116,8 @@ export {
   unknownNameError,
 } from './units/require-name.ts'
 export { compileName, parseName, resolveName, toUnitSelection, unknownNameText } from './units/resolve-names.ts'
-export { findTriggeringUnits } from './units/stop.ts'
+export { isRestartable } from './units/restart.ts'
+export { findTriggeringUnits, planStop } from './units/stop.ts'
 export { localFileDiffers } from './units/submission.ts'
 export { submissionErrorLines, submissionErrorText, submissionNoticeText } from './units/submission-text.ts'
 export { targetStateByVerb } from './units/submit.ts'

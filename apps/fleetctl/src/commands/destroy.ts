@@ -27,9 +27,10 @@ export const command = defineUnitsCommand({
     const { io, fleet, signal } = context
     const timeoutMs = timeoutMsOf(flags)
     const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })
-    const ended = await confirmUnits(context, flags, 'Destroy', names, async (application) =>
-      (await import('../applications/destroy-application.ts')).describeDeletions(context, application),
-    )
+    const ended = await confirmUnits(context, flags, 'Destroy', names, {
+      describeMore: async (application) =>
+        (await import('../applications/destroy-application.ts')).describeDeletions(context, application),
+    })
     if (ended !== undefined) return ended
     let exitCode: number = exitCodes.done
     for (const application of names.filter(({ kind }) => kind === 'application')) {

@@ -1,6 +1,6 @@
 /** `fleetctl machine label`: changes a machine's labels, after it has shown what that does to units. Not in the original. */
 
-import { confirm, confirmationFlags, renderLines } from '@cluster/cli'
+import { confirm, confirmationFlags, exitCodes, outputFlag, printJson, renderLines } from '@cluster/cli'
 import { predict, readMirror } from '@cluster/fleet-ops'
 import { findMachine, labelScenario, machineLabel, parseLabelChanges } from '@cluster/fleet-ops/internal'
 import { machineCompletionArgs } from '../flags.ts'
@@ -19,7 +19,7 @@ export const label = defineFleetSubcommand('machine', {
     { line: 'fleetctl machine label m2 disk=ssd', about: 'Units with MachineMetadata=disk=ssd may run there' },
     { line: 'fleetctl machine label --dry-run m2 disk-', about: 'What happens without this label?' },
   ],
-  flags: confirmationFlags,
+  flags: { ...confirmationFlags, output: outputFlag },
   completionsFrom: machineCompletionArgs,
   run: async (context, { args: [wanted, ...labels], flags }) => {
     const { io, fleet, signal } = context
@@ -38,9 +38,12 @@ export const label = defineFleetSubcommand('machine', {
       plan: renderLines(effects.length === 0 ? ['No unit starts, moves or stops.'] : effects),
       question: `Change the labels of ${name}?`,
       isHarmless: effects.length === 0,
+      json: { effects },
     })
     if (ended !== undefined) return ended
     await fleet.changeMetadata(changes.value, signal)
-    return printDone(context, `Machine ${name} labelled: ${labels.join(' ')}`)
+    if (flags.output !== 'json') return printDone(context, `Machine ${name} labelled: ${labels.join(' ')}`)
+    printJson(io, { outcome: 'done', machine: id, labels, effects })
+    return exitCodes.done
   },
 })

@@ -9,8 +9,7 @@ import {
   restartUnits,
   selectUnitsToRun,
 } from '@cluster/fleet-ops'
-import { chooseUnitSource, ifSupported, instancesOf, localFileDiffers } from '@cluster/fleet-ops/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { chooseUnitSource, findOwners, isRestartable, localFileDiffers } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -18,7 +17,7 @@ import { printFailure, printLogLine, printStderr } from '../print/messages.ts'
 import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector, printUnitsNotFound, type UnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
-import { confirmUnits } from '../shared/confirm-units.ts'
+import { confirmUnits, inactiveText } from '../shared/confirm-units.ts'
 
 const restartFlags = {
   ...confirmationFlags,
@@ -54,7 +53,9 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       ...each,
       units: each.units.filter(({ name }) => restarted.has(name)),
     }))
-    const ended = await confirmUnits(context, flags, 'Restart', affected)
+    const ended = await confirmUnits(context, flags, 'Restart', affected, {
+      refusalOf: (unit) => (isRestartable(unit) ? undefined : inactiveText('restart', unit.name)),
+    })
     if (ended !== undefined) return ended
     using results = createUnitResultCollector(io, flags.output)
     const exitCode = await printUnitsNotFound(context, results, named)
@@ -79,7 +80,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       remaining = event.remaining
       const { path } = argumentOf(event.unit)
       if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
-      const application = await findApplicationOf(context, event.unit)
+      const application = (await findOwners(context, [event.unit])).get(event.unit)
       // `apply` adds its defaults, so an instance differs from its file even if nobody has changed that.
       printStderr(
         context,
@@ -97,14 +98,6 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   }
 }
 
-/** The application that has this unit as an instance, if any. */
-async function findApplicationOf({ fleet, signal }: FleetContext, unit: string): Promise<string | undefined> {
-  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
-  const name = applications.find(({ groups }) => groups.some((each) => each.name === groupOf(unit)))?.name
-  const status = name === undefined ? 'no-such-application' : await fleet.getApplication(name, signal)
-  return status !== 'no-such-application' && instancesOf(status).some((each) => each.unit === unit) ? name : undefined
-}
-
 function createRestartPrinter(context: FleetContext, results: UnitResultCollector, timeoutMs: number | undefined) {
   const labels = createMachineLabelCache(context)
   const printStart = createStartEventPrinter(context, { verb: 'start', results, labels, timeoutMs })
@@ -114,7 +107,7 @@ function createRestartPrinter(context: FleetContext, results: UnitResultCollecto
         const { unit, stored } = event
         const next = `fleetctl ${stored.targetState === 'launched' ? 'why' : 'start'} ${unit}`
         results.note(unit, { action: 'failed', machine: stored.machineId ?? null, reason: 'in state inactive' })
-        return printStderr(context, `Unable to restart unit ${unit} in state inactive`, `See "${next}".`)
+        return printStderr(context, inactiveText('restart', unit), `See "${next}".`)
       }
       case 'starting-loaded':
         return printLogLine(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)

@@ -30,7 +30,6 @@ import {
   type LossSearch,
   machineLabel,
   type PredictedLoss,
-  parseName,
   pluralize,
   renderWhatIfQuestion,
   resolveQuestionNames,
@@ -43,7 +42,7 @@ import { nearestWords } from '@cluster/prelude/internal'
 import { revisionInstances } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { fleetSettingKeys } from '@cluster/unit-file/internal'
-import { readDirectory } from '../applications/plan-directory.ts'
+import { planDirectory } from '../applications/plan-directory.ts'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
@@ -113,29 +112,43 @@ export const command = defineFleetCommand({
 async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
   if (!('units' in question)) return await resolveQuestionNames(context, question)
   if (question.kind === 'remove') return await resolveQuestionNames(context, { ...question, kind: 'remove' })
-  const isDirectory = (arg: string): boolean => parseName(arg).kind === 'application'
-  const texts = await readUnitTexts(context, question.units.filter(isDirectory))
-  const paths = await expandFileGlobs(
-    question.units.filter((arg) => !isDirectory(arg)),
-    context.files,
-  )
+  const texts = new Map<string, FileReadResult>()
+  const applied: string[] = []
+  const paths: string[] = []
+  for (const arg of question.units) {
+    if (!arg.endsWith('/') && (await context.files.openDirectory(arg)) === undefined)
+      paths.push(...(await expandFileGlobs([arg], context.files)))
+    else
+      for (const { unit, text } of await readInstances(context, arg)) {
+        applied.push(unit)
+        if (text !== undefined) texts.set(unit, { kind: 'text', text })
+      }
+  }
   const { files, dropIns } = await readUnitFiles(context.files, parseUnitArguments(paths))
   const units = parseUnitArguments([...paths, ...texts.keys()])
-  return { kind: question.kind, units, files: { files: new Map([...files, ...texts]), dropIns } }
+  return { kind: question.kind, units, applied, files: { files: new Map([...files, ...texts]), dropIns } }
 }
 
-/** The units that `apply` would make of directories, without the keys that a unit outside an application cannot have. */
-async function readUnitTexts(context: FleetContext, directories: readonly string[]) {
-  const texts = new Map<string, FileReadResult>()
-  for (const path of directories) {
-    const read = await readDirectory(context, path)
-    if (!read.ok) throw refusal('No answer')
-    for (const { name, text } of revisionInstances(read.value.revision, {}).values()) {
+/**
+ * The units in the plan of `apply`, without the keys that a unit outside an application cannot have. A replica above the
+ * count has no text. The units of deleted files are left out, because they stay until all others have passed.
+ */
+async function readInstances(context: FleetContext, path: string) {
+  const planned = await planDirectory(context, path, { name: '' })
+  if (!planned.ok) throw refusal('No answer')
+  const { content, plan } = planned.value
+  const scale = plan.groups.flatMap(({ name, scaled }) => (scaled?.isReset === false ? [[name, scaled.count]] : []))
+  const wanted = Array.from(
+    revisionInstances(content.revision, Object.fromEntries(scale)).values(),
+    ({ name, text }) => {
       const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
-      texts.set(name, { kind: 'text', text: renderOptions(options) })
-    }
-  }
-  return texts
+      return { unit: name, text: renderOptions(options) }
+    },
+  )
+  const surplus = plan.groups
+    .flatMap(({ instances }) => instances)
+    .filter(({ unit, change }) => change === 'remove' && !plan.pruned.includes(unit))
+  return [...wanted, ...surplus.map(({ unit }) => ({ unit, text: undefined }))]
 }
 
 function withMachineIds(question: WhatIfQuestion, { knownMachines }: ClusterMirror): WhatIfQuestion {

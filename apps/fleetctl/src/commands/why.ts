@@ -79,7 +79,18 @@ function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { mac
 }
 
 const jsonOf = (
-  { unit, isSubmitted, situation, lines, machineId, reasons, remedies, statuses, problems }: UnitExplanation,
+  {
+    unit,
+    isSubmitted,
+    situation,
+    lines,
+    machineId,
+    reasons,
+    remedies,
+    statuses,
+    problems,
+    inProgress,
+  }: UnitExplanation,
   snapshot: FleetSnapshot,
 ): unknown => ({
   unit,
@@ -99,4 +110,5 @@ const jsonOf = (
   remedies: remedies ?? null,
   states: statuses.filter(({ machineId }) => machineId !== undefined).map(unitStatusJson),
   troubles: problems,
+  inProgress,
 })

@@ -8,9 +8,16 @@ import {
   type SubmittedUnit,
   submitUnits,
 } from '@cluster/fleet-ops'
-import { isTemplate, submissionErrorText, submissionNoticeText, suggestArgumentFix } from '@cluster/fleet-ops/internal'
+import {
+  findOwners,
+  isTemplate,
+  submissionErrorText,
+  submissionNoticeText,
+  suggestArgumentFix,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { describeFailure, printFailure, printHint, printLogLine, printStderr } from './messages.ts'
+import { ownedText } from '../shared/confirm-units.ts'
+import { describeFailure, printErrorLines, printFailure, printHint, printLogLine, printStderr } from './messages.ts'
 import { runWithProgress } from './progress.ts'
 import type { UnitResultCollector } from './results.ts'
 
@@ -36,17 +43,32 @@ export async function submitAndPrint(
   return submitted ?? exitCode
 }
 
-/** The dry run of `load` and `start`. Returns the exit code. */
-export async function previewSubmission(
+/**
+ * Like `confirm`, for `load` and `start`. It asks if a unit is replaced for one of `groups`, the templates and patterns
+ * among the arguments.
+ */
+export async function confirmSubmission(
   context: FleetContext,
   flags: ConfirmationFlags,
   options: Omit<SubmitOptions, 'files'>,
-): Promise<number> {
+  groups: readonly string[],
+): Promise<number | undefined> {
+  if (!flags.dryRun && groups.length === 0) return undefined
   const effects: string[] = []
+  const replaced: string[] = []
   const results = { line: (text: string) => void effects.push(text), note() {} }
-  const planned = await submitAndPrint(context, results, { ...options, isDryRun: true })
-  if (typeof planned === 'number') return planned
-  return (await confirm(context, flags, { effects, question: '', isHarmless: true })) ?? exitCodes.done
+  const dryRun = submitUnits(context, { ...options, files: context.files, isDryRun: true })
+  const planned = await runWithProgress(context, dryRun, async (event) => {
+    if (event.kind === 'planned' && event.action === 'replace') replaced.push(event.unit)
+    // The submission itself prints the notices.
+    if (flags.dryRun || event.kind !== 'notice') await printSubmitEvent(context, results, options.verb, event)
+  })
+  if (planned === undefined) return exitCodes.failed
+  const owners = await findOwners(context, replaced)
+  const owned = replaced.flatMap((unit) => ownedText(unit, owners) ?? [])
+  if (owned.length > 0) return printErrorLines(context, ...owned)
+  const question = `Replace ${groups.join(', ')}?`
+  return await confirm(context, flags, { effects, question, isHarmless: replaced.length === 0 })
 }
 
 const plannedVerbs = { create: 'Creates', replace: 'Replaces', keep: 'Keeps' }

@@ -49,7 +49,11 @@ export function renderUnitExplanation(answer: PlacementDiagnosis & Partial<UnitE
   // The summary explains a unit without a machine, and the statuses have the problems on machines.
   const problems = (answer.problems ?? [])
     .filter((problem) => !('machineId' in problem))
-    .map(({ message }) => withMachineLabels(message, machines, { full }))
+    .flatMap(({ kind, message, reasons, next }) =>
+      kind === 'application' ? [message, ...reasons, `-> ${next}`] : message,
+    )
+    .concat((answer.inProgress ?? []).map(({ cause }) => `in progress: ${cause.message}`))
+    .map((line) => withMachineLabels(line, machines, { full }))
   const statuses = (answer.statuses ?? []).filter(
     (status) => status.machineId !== undefined || status.kind === 'unreadable',
   )

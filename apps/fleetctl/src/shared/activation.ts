@@ -10,8 +10,7 @@ import { printStderr } from '../print/messages.ts'
 import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
-import { previewSubmission, submitAndPrint } from '../print/submit-events.ts'
-import { confirmUnits } from './confirm-units.ts'
+import { confirmSubmission, submitAndPrint } from '../print/submit-events.ts'
 
 const applyDefaults = { name: '', prune: false, restart: false, retry: true }
 
@@ -39,7 +38,9 @@ async function findDirectoriesToApply(context: FleetContext, args: readonly stri
 /** The templates and patterns among the arguments that stand for stored units. */
 async function findGroups(context: FleetContext, args: readonly string[]) {
   const groups = args.filter((arg) => ['template', 'pattern'].includes(parseName(arg).kind))
-  return (await resolveNames(context, groups, { includesTemplates: true })).names.filter(({ exists }) => exists)
+  return (await resolveNames(context, groups, { includesTemplates: true })).names.flatMap(({ exists, typed }) =>
+    exists ? typed : [],
+  )
 }
 
 /** Declares `load` or `start`, which differ only in their target state and their help. */
@@ -79,10 +80,8 @@ export const defineLoadOrStartCommand = (
       }
       const args = given.filter((arg) => !directories.includes(arg))
       if (args.length === 0) return exitCodes.done
-      if (flags.dryRun) return await previewSubmission(context, flags, { verb, args, replace: flags.replace })
-      const ended = flags.replace
-        ? await confirmUnits(context, flags, 'Replace', await findGroups(context, args))
-        : undefined
+      const groups = flags.replace && !flags.yes ? await findGroups(context, args) : []
+      const ended = await confirmSubmission(context, flags, { verb, args, replace: flags.replace }, groups)
       if (ended !== undefined) return ended
       using results = createUnitResultCollector(context.io, flags.output)
       const units = await submitAndPrint(context, results, {

@@ -1,10 +1,13 @@
 /** `fleetctl cordon` and `uncordon`. Each machine's change is reported, even if a later one fails. */
 
-import { exitCodes, printJson } from '@cluster/cli'
-import { findMachines, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { confirm, confirmationFlags, exitCodes, type Preview, printJson } from '@cluster/cli'
+import { predict, readMirror } from '@cluster/fleet-ops'
+import { findMachines, machineLabel, planQuestions, readKnownMachines } from '@cluster/fleet-ops/internal'
+import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { predictionLines } from '../print/what-if-report.ts'
 
 /** Declares `cordon` or `uncordon`. @param remark the last line of its description */
 export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string, example: string) =>
@@ -12,7 +15,7 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
     usage: 'MACHINE...',
     description: `Name a machine by its ID, a prefix of its ID, its address or its host name.\n${remark}`,
     examples: [{ line: `fleetctl ${verb} m1`, about: example }],
-    flags: outputFlags,
+    flags: { ...outputFlags, ...confirmationFlags },
     completionsFrom: machineCompletionArgs,
     errorPrefix: 'Error reading the machines: ',
     run: async (context, { args, flags }) => {
@@ -23,6 +26,9 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
         requireSupportedRoute(verb, fleet.listCordons(signal)),
       ])
       const ids = unwrapOrThrow('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
+      const mayAsk = flags.dryRun || verb === 'uncordon'
+      const ended = mayAsk ? await confirm(context, flags, () => preview(context, verb, ids)) : undefined
+      if (ended !== undefined) return ended
       const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
       let exitCode: number = exitCodes.done
       try {
@@ -39,3 +45,21 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
       return exitCode
     },
   })
+
+/** A machine that is uncordoned takes the running units that had nowhere else to go. */
+async function preview(context: FleetContext, kind: 'cordon' | 'uncordon', ids: readonly string[]): Promise<Preview> {
+  const snapshot = await readMirror(context)
+  const scenario = planQuestions([{ kind, args: ids.filter((id) => snapshot.machines.has(id)) }], snapshot)
+  const prediction = predict(snapshot, scenario.ok ? scenario.value : {})
+  const names = ids.map((id) => machineLabel(id, snapshot.knownMachines)).join(', ')
+  return {
+    effects: [
+      `${kind === 'cordon' ? 'Cordons' : 'Uncordons'} ${names}`,
+      ...predictionLines(prediction, snapshot.knownMachines),
+    ],
+    question: `Uncordon ${names}?`,
+    isHarmless:
+      kind === 'cordon' ||
+      !prediction.moves.some(({ from = '', to }) => snapshot.machines.has(from) && ids.includes(to)),
+  }
+}

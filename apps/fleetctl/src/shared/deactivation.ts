@@ -6,6 +6,7 @@ import {
   deriveUnitFailureReason,
   findUnitStates,
   isActiveOrChanging,
+  planStop,
   renderFailureReasons,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
@@ -19,7 +20,7 @@ import {
   printUnitsNotFound,
   type UnitResultCollector,
 } from '../print/results.ts'
-import { confirmUnits } from './confirm-units.ts'
+import { confirmUnits, inactiveText } from './confirm-units.ts'
 
 type Verb = 'stop' | 'unload'
 
@@ -35,7 +36,9 @@ export const defineStopOrUnloadCommand = (
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       const named = await resolveNames(context, args)
-      const ended = await confirmUnits(context, flags, verb === 'stop' ? 'Stop' : 'Unload', named.names)
+      const ended = await confirmUnits(context, flags, verb === 'stop' ? 'Stop' : 'Unload', named.names, {
+        refusalOf: (unit) => (planStop(unit, [], verb) === 'refuse' ? inactiveText(verb, unit.name) : undefined),
+      })
       if (ended !== undefined) return ended
       const { units } = named
       const names = units.map(({ name }) => name)
@@ -87,10 +90,12 @@ function createStopPrinter(context: FleetContext, results: UnitResultCollector, 
         return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
       case 'already-stopped':
         return printStderr(context, `${event.unit} ${verb === 'stop' ? 'does not run' : 'is on no machine'}`)
-      case 'stop-refused': {
-        const why = event.why === 'inactive' ? ' in state inactive' : ': fleet did not start it'
-        return fail(event.unit, [`Unable to stop unit ${event.unit}${why}`])
-      }
+      case 'stop-refused':
+        return fail(event.unit, [
+          event.why === 'inactive'
+            ? inactiveText('stop', event.unit)
+            : `Unable to stop unit ${event.unit}: fleet did not start it`,
+        ])
       case 'request-failed': {
         const { message, more } = describeFailure(event.error)
         return fail(event.unit, [`Unable to ${verb} unit ${event.unit}: ${message}`, ...more])
@@ -105,8 +110,8 @@ function createStopPrinter(context: FleetContext, results: UnitResultCollector, 
         )
       }
       case 'machine-lost': {
-        const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is lost.`
-        return fail(event.unit, [`${line} It will be ${past} if the machine returns`], 'its machine is lost')
+        const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is down.`
+        return fail(event.unit, [`${line} It will be ${past} if the machine returns`], 'its machine is down')
       }
       case 'has-triggers':
         return printStderr(context, `${event.unit} can be started again by ${event.triggers.join(', ')}`)

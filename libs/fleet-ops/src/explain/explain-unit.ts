@@ -2,6 +2,7 @@
 
 import { catchUnsupportedRoute } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
@@ -11,6 +12,7 @@ import { chooseUnitSource } from '../files/unit-source.ts'
 import { assessCluster } from '../health/assess.ts'
 import { readClusterFacts } from '../health/facts.ts'
 import type { ClusterProblem } from '../health/problem.ts'
+import type { WorkInProgress } from '../health/transitions.ts'
 import { classifyUnits, type UnitHealth } from '../health/unit-health.ts'
 import { planSubmission, type SubmissionError } from '../units/submission.ts'
 import { explainStoredUnit, type PlacementDiagnosis, predictUnitPlacement } from './why.ts'
@@ -19,7 +21,9 @@ import { explainStoredUnit, type PlacementDiagnosis, predictUnitPlacement } from
 export type UnitExplanation = PlacementDiagnosis & {
   /** One for each machine that has the unit or should have it, or one without a machine. */
   readonly statuses: readonly UnitHealth[]
+  /** Its own problems, and that of its application. */
   readonly problems: readonly ClusterProblem[]
+  readonly inProgress: readonly WorkInProgress[]
 }
 
 /**
@@ -71,9 +75,14 @@ export async function explainUnit(
 async function readHealthOf(context: OpsContext, name: string, snapshot: FleetSnapshot) {
   const facts = await readClusterFacts(context, { units: [...snapshot.units.values()], states: snapshot.states })
   const all = 'units' in facts ? classifyUnits(facts) : []
-  const { problems } = assessCluster(facts, { healths: () => all, snapshot: () => snapshot })
+  const status = assessCluster(facts, { healths: () => all, snapshot: () => snapshot })
+  const isOwn = (problem: ClusterProblem): boolean =>
+    'application' in problem
+      ? problem.application.groups.some((group) => group.name === groupOf(name))
+      : problem.about === name
   return {
     statuses: all.filter((each) => each.name === name),
-    problems: problems.filter(({ about }) => about === name),
+    problems: status.problems.filter(isOwn),
+    inProgress: status.kind === 'available' ? status.inProgress.filter(({ about }) => about === name) : [],
   }
 }

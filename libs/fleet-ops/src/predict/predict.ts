@@ -5,7 +5,7 @@ import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import { groupPlacementReasons, listPlacementReasons } from '../explain/machine-reasons.ts'
-import { findUnitsWithData } from '../explain/unit-data.ts'
+import { describeLocalData, findUnitsWithData } from '../explain/unit-data.ts'
 import { createUnitSourceLookup } from '../files/unit-source.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import { isQuorumLost } from './losses.ts'
@@ -45,12 +45,15 @@ export const isDisruptive = ({ moves, held, unplaced, effects }: Prediction): bo
   unplaced.length > 0 ||
   effects.some(({ kind }) => kind === 'global-stops')
 
-/** The moving units that have data and no `Sticky=`. */
+/** The moving units that have data. A sticky one moves only if the operator gives its data up. */
 export function findDataLeftBehind(cluster: ClusterMirror, moves: readonly PredictedMove[]): Prediction['leftBehind'] {
   const withData = deriveOnce(cluster, findUnitsWithData)
-  return moves.flatMap(({ unit }) => {
+  return moves.flatMap(({ unit, to }): Prediction['leftBehind'][number] | [] => {
     const found = withData.get(unit)
-    return found?.kind === 'unprotected' ? { unit, machine: found.machine, data: found.data } : []
+    if (found?.kind !== 'sticky') return found === undefined ? [] : { unit, machine: found.machine, data: found.data }
+    if (found.owner !== unit || found.home === to) return []
+    const data = describeLocalData(cluster.units.get(unit)?.options ?? []) || 'Sticky=yes'
+    return { unit, machine: found.home, data, isSticky: true }
   })
 }
 

@@ -76,8 +76,14 @@ const describeBudgets = (held: Prediction['held']): readonly Remark[] =>
     })
     .slice(0, namedMax)
 
-export const describeReboots = ({ down, held, store }: ReturnType<typeof predictReboots>): readonly Remark[] => [
+export const describeReboots = ({
+  down,
+  held,
+  store,
+  waitsForStore,
+}: ReturnType<typeof predictReboots>): readonly Remark[] => [
   ...(down.length === 0 ? [] : [warning(`Down while their machine reboots: ${joinTruncated(down, 8)}.`)]),
   ...describeBudgets(held),
-  ...(store === undefined ? [] : [describeEffect(store)]),
+  ...(waitsForStore ? [warning('The reboot would wait, because a member of the store is down.')] : []),
+  ...(store === undefined || waitsForStore ? [] : [describeEffect(store)]),
 ]

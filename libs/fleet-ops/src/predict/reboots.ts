@@ -1,4 +1,5 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
+import { canAcknowledge } from '@cluster/fleet-api/internal'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'
 import { isQuorumLost, storeEffect } from './losses.ts'
@@ -6,7 +7,7 @@ import { predictMoves } from './predict-moves.ts'
 
 /**
  * `down`: the units that cannot leave, and are down while their machine reboots. `store`: the worst effect on it.
- * Only the first `drainsMax` machines are drained, because each costs a pass over all units.
+ * `waitsForStore`: the leader gives no slot while a member of the store is down. Only the first `drainsMax` machines are drained, because each costs a pass over all units.
  */
 export function predictReboots(
   cluster: ClusterMirror,
@@ -15,10 +16,13 @@ export function predictReboots(
 ) {
   const drains = machineIds.slice(0, drainsMax).map((id) => predictMoves(cluster, { drained: [id], isForced }))
   const stores = machineIds.flatMap((id) => storeEffect(cluster, [id]) ?? [])
+  const store = stores.find(isQuorumLost) ?? stores[0]
+  const isDegraded = typeof cluster.store === 'object' && !cluster.store.members.every(canAcknowledge)
   return {
+    waitsForStore: isDegraded && (!isForced || isQuorumLost(store)),
     moves: drains.flatMap(({ moves }) => moves),
     held: drains.flatMap(({ held }) => held),
     down: drains.flatMap(({ unplaced }) => unplaced.map(({ unit }) => unit)).sort(compareNames),
-    store: stores.find(isQuorumLost) ?? stores[0],
+    store,
   }
 }

@@ -30,7 +30,13 @@ export type WhatIfQuestion =
   /** Several changes at once. */
   | { readonly kind: 'all'; readonly questions: readonly Question[] }
   /** `files` holds the texts of the units. */
-  | { readonly kind: 'add' | 'edit'; readonly units: readonly UnitArgument[]; readonly files: UnitFiles }
+  | {
+      readonly kind: 'add' | 'edit'
+      readonly units: readonly UnitArgument[]
+      readonly files: UnitFiles
+      /** The units of applications: each is added or edited as needed, or removed if it is not in `units`. */
+      readonly applied?: readonly string[]
+    }
 
 /** Either one scenario, or many sets of machines whose loss is simulated one set at a time. */
 export type WhatIfPlan =
@@ -107,14 +113,16 @@ function planSets(which: LossScenarioSelector, machines: readonly Machine[]): Re
 }
 
 function planUnits(
-  { kind, units, files }: WhatIfQuestion & { readonly kind: 'add' | 'edit' },
+  { kind, units, files, applied = [] }: WhatIfQuestion & { readonly kind: 'add' | 'edit' },
   snapshot: ClusterMirror,
 ): Result<WhatIfPlan, WhatIfError> {
-  const isEdit = kind === 'edit'
-  for (const { name: unit } of units) {
-    if (isEdit && !snapshot.units.has(unit)) return err({ kind: 'no-such-units', units: [unit], isToBeEdited: true })
-    if (!isEdit && snapshot.units.has(unit)) return err({ kind: 'unit-is-there', unit })
+  for (const { name: unit } of units.filter(({ name }) => !applied.includes(name))) {
+    if (kind === 'edit' && !snapshot.units.has(unit))
+      return err({ kind: 'no-such-units', units: [unit], isToBeEdited: true })
+    if (kind === 'add' && snapshot.units.has(unit)) return err({ kind: 'unit-is-there', unit })
   }
+  const isEdit = units.some(({ name }) => snapshot.units.has(name))
+  const removed = applied.filter((unit) => units.every(({ name }) => name !== unit))
   const remote = isEdit ? asInactive(snapshot.units) : snapshot.units
   const verb = isEdit ? 'submit' : 'start'
   const { outcome, notices } = planSubmission({ verb, replace: isEdit, units, files, remote })
@@ -129,7 +137,7 @@ function planUnits(
     const { targetState = 'launched', machineId } = snapshot.units.get(name) ?? {}
     put.push({ name, options, targetState, machineId })
   }
-  return ok({ kind: 'changes', changes: unitChanges(snapshot, put), sources, notices })
+  return ok({ kind: 'changes', changes: unitChanges(snapshot, put, removed), sources, notices })
 }
 
 /** Marks all units inactive, so that `planSubmission` allows a hypothetical replacement of any of them. */

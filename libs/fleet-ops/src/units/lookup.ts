@@ -3,7 +3,9 @@
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
+import { groupOf } from '@cluster/rollout/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
+import { ifSupported, type OpsContext } from '../context.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'
 
 /** With more units than this, listing all units is cheaper than requesting each one. */
@@ -84,4 +86,20 @@ export async function machinesWithUnit(
 ): Promise<readonly string[]> {
   const machines = (await fleet.listStates({ unit: name }, signal)).map((state) => state.machineId)
   return isGlobalUnit(name, options) ? machines : machines.filter((id) => id === machineId)
+}
+
+/** The application of each of these units that has one. fleetd refuses to replace or destroy such a unit by itself. */
+export async function findOwners(
+  { fleet, signal }: OpsContext,
+  units: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const owners = new Map<string, string>()
+  if (units.length === 0) return owners
+  const wanted = new Set(units.map(groupOf))
+  for (const { name, groups } of (await ifSupported(fleet.listApplications(signal))) ?? []) {
+    const status = groups.some((group) => wanted.has(group.name)) && (await fleet.getApplication(name, signal))
+    for (const group of typeof status === 'object' ? status.groups : [])
+      for (const unit of [group.name, ...group.instances.map((each) => each.unit)]) owners.set(unit, name)
+  }
+  return owners
 }

@@ -92,7 +92,7 @@ async function* reloadOn(
       const state = states.find((one) => one.machineId === machineId)
       const { job } = state?.report ?? {}
       if (state === undefined)
-        reason = { kind: 'machine-lost', text: 'the machine is lost, or does not have it any more' }
+        reason = { kind: 'machine-lost', text: 'the machine is down, or does not have it any more' }
       else if (job?.result === 'running') return { isDone: false }
       else if (!hasAgentAcceptedOrder(state.report, order)) {
         if (elapsedMs < orderTtlMs) return { isDone: false }

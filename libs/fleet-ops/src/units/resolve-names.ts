@@ -101,7 +101,7 @@ export function resolveMirroredName({ units, applications }: ClusterMirror, type
 
 function applicationNameOf({ kind, typed, name }: ParsedName, named: NameFacts['named']): string | undefined {
   if (kind === 'application') return name
-  return isBareName(typed) && !named.has(name) ? typed : undefined
+  return isBareName(baseName(typed)) && !named.has(name) ? typed : undefined
 }
 
 const isGroupName = ({ kind, typed, name }: ParsedName, includesTemplates: boolean): boolean =>

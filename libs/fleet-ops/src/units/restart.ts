@@ -29,6 +29,9 @@ export type RestartOptions = {
 const isRunning = ({ name, options, targetState, currentState }: FleetUnit): boolean =>
   (isGlobalUnit(name, options) ? targetState : currentState) === 'launched'
 
+/** A unit that is on no machine cannot be restarted. */
+export const isRestartable = (unit: FleetUnit): boolean => isRunning(unit) || unit.currentState === 'loaded'
+
 /**
  * Restarts the groups of these units in the order given, and waits until each is up before it touches the next.
  * @returns whether every restart has succeeded; the events tell why one has not
@@ -59,7 +62,7 @@ export async function* restartUnits(
     if (outcome === 'done') continue
     for (const [at, unit] of units.entries()) {
       const { name, stored } = unit
-      if (!isRunning(stored) && stored.currentState !== 'loaded') {
+      if (!isRestartable(stored)) {
         yield { kind: 'not-restartable', unit: name, stored }
         hasFailed = true
         continue

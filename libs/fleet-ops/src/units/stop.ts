@@ -67,7 +67,7 @@ type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
 
 const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const
 
-function planStop(
+export function planStop(
   { name, options, targetState = 'inactive' }: FleetUnit,
   states: readonly FleetUnitState[],
   verb: StopOptions['verb'],

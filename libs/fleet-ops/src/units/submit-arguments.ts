@@ -3,6 +3,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { expandFileGlobs, type UnitFileReader } from '../files/read-unit-files.ts'
 import {
+  baseName,
   isTemplate,
   parseUnitArguments,
   siblingPath,
@@ -72,9 +73,8 @@ export async function resolveSubmitArguments(
 /** Whether an argument can only mean unit files or single units, so that it needs no lookup. */
 async function namesFiles(typed: string, { verb, files }: SubmitInput): Promise<boolean> {
   const { kind, name } = parseName(typed)
-  if (kind === 'application') return false
-  if (kind === 'unit') return !isBareName(typed) || (await files.exists(name))
-  if (kind === 'pattern') return typed.includes('/')
+  if (kind === 'application' || kind === 'pattern') return false
+  if (kind === 'unit') return !isBareName(baseName(typed)) || (await files.exists(siblingPath(typed, name)))
   // As in fleet 1.0, `web@.service` is the template's own file, which cannot be started.
   return verb === 'submit' || typed.endsWith(name)
 }

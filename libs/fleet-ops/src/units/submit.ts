@@ -11,7 +11,7 @@ import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { ifSupported, type OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
 import { readUnitFiles } from '../files/read-unit-files.ts'
-import type { UnitFiles } from '../files/unit-argument.ts'
+import { isTemplate, type UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits } from './lookup.ts'
@@ -134,6 +134,10 @@ async function* send(
     const unit = nameOf(step)
     const verb = command.verb === 'start' && loadOnly.has(unit) ? 'load' : command.verb
     const targetState: TargetState = targetStateByVerb[verb]
+    if (command.isDryRun && verb !== 'submit' && isTemplate(unit)) {
+      yield { kind: 'rejected', error: { kind: 'template-does-not-run', unit } }
+      return undefined
+    }
     if (command.isDryRun) {
       const isUnchanged = step.kind === 'keep' && !needsRetarget(step.unit, verb)
       yield { kind: 'planned', unit, action: step.kind, targetState: isUnchanged ? undefined : targetState }
