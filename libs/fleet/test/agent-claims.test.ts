@@ -66,7 +66,7 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
     schema: unitStateSchema,
     valid: running,
     checked: `machineState.id ${report.checked}`,
-    own: `loadState activeState subState unitHash ${report.own}`,
+    own: `loadState activeState subState unitHash bootId ${report.own}`,
     shown: report.shown,
   },
   'FLEET/job/*/job-state': {},

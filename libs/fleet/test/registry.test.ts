@@ -25,7 +25,7 @@ afterEach(() => cluster[Symbol.asyncDispose]())
 const dump = async (): Promise<Record<string, string>> => {
   const { entries } = await cluster.store.range('/_coreos.com/fleet')
   // Behind what the original writes stands what this project alone says.
-  const original = (value: string): string => value.replace(/,"report":\{.*\}\}$/, '}')
+  const original = (value: string): string => value.replace(/,"bootId":"[^"]*","report":\{.*\}\}$/, '}')
   return Object.fromEntries(entries.map(({ key, value }) => [key.slice('/_coreos.com/fleet/'.length), original(value)]))
 }
 const want = async (desiredState: string): Promise<void> => {
