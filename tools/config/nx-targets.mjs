@@ -40,7 +40,8 @@ const packageTests = {
 }
 
 function packageTargets(root, folder) {
-  const inPackage = (command) => ({ command, options: { cwd: root } })
+  // Extra CA certificates would add a fifth to each build, because Node loads them at every start.
+  const inPackage = (command) => ({ command: `NODE_EXTRA_CA_CERTS= ${command}`, options: { cwd: root } })
   const libraryBuild = root.startsWith('libs/') && inPackage('tsup --config ../../tools/config/tsup.config.ts')
   const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage('tsup') : libraryBuild
   return {

@@ -5,7 +5,7 @@ import { connectEtcd2 } from '../src/index.ts'
 import { startV2Server } from './v2-server.ts'
 
 function* listing() {
-  const escaped = '\\u003c'.repeat(2 ** 20)
+  const escaped = `${'x'.repeat(1018)}\\u003c`.repeat(6 * 1024)
   yield '{"action":"get","node":{"key":"/f","dir":true,"modifiedIndex":1,"createdIndex":1,"nodes":['
   for (let at = 0; at < 46; at++) yield `{"key":"/f/x${at}","value":"${escaped}","modifiedIndex":2,"createdIndex":2},`
   yield '{"key":"/f/unit","value":"kept","modifiedIndex":3,"createdIndex":3}]}}'
