@@ -6,7 +6,6 @@
  * @property {() => string[]} [obstacles] why this host cannot provide it
  * @property {() => Promise<unknown>} [install] runs before nx, one at a time, because apt has a lock
  * @property {string} [command] runs as an nx task after the build, beside other suites
- * @property {string} [after] another need, whose command must have ended first
  * @property {string} [bin] a folder that the suite gets first in its PATH
  */
 import { existsSync } from 'node:fs'
@@ -64,7 +63,6 @@ export const needs = {
   'package-node': {
     seconds: 30,
     obstacles: needsDebian,
-    after: 'package',
     command: `mkdir -p node_modules/.cache && dpkg-deb --extract "$(${prepare} package)" node_modules/.cache/package`,
     bin: `${programCache}/package/usr/lib/cluster/node/bin`,
   },

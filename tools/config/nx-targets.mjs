@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { needs, obstaclesTo } from '../bootstrap/needs.mjs'
+import { needs } from '../bootstrap/needs.mjs'
 import { repository } from '../bootstrap/prepare.mjs'
 import { filesOf, packagedCluster, systemSuites } from './system-suites.mjs'
 
@@ -34,7 +34,7 @@ const libraries = buildOf('libs/*')
 
 const packageTests = {
   command: 'node tools/bootstrap/package-tests.mjs',
-  dependsOn: [programs, libraries, ...(obstaclesTo(['package-node']).length === 0 ? ['setup-package-node'] : [])],
+  dependsOn: [programs, libraries],
   cache: true,
   inputs: ['workspace', 'host', 'optional-programs'],
 }
@@ -55,8 +55,8 @@ const rootTargets = () =>
   Object.fromEntries([
     ...Object.entries(lintCommands).map(([name, command]) => [name, { command, cache: true, inputs: ['workspace'] }]),
     ['test-packages', packageTests],
-    ...Object.entries(needs).flatMap(([name, { command, after }]) => {
-      const dependsOn = [after ? `setup-${after}` : name.startsWith('rootfs-') ? buildOf('@cluster/lab') : programs]
+    ...Object.entries(needs).flatMap(([name, { command }]) => {
+      const dependsOn = [name.startsWith('rootfs-') ? buildOf('@cluster/lab') : programs]
       return command ? [[`setup-${name}`, { command, dependsOn }]] : []
     }),
     ...[packagedCluster, ...systemSuites].map((suite) => [`suite-${suite.name}`, suiteTarget(suite)]),
