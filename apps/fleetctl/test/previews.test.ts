@@ -46,6 +46,23 @@ it.each(['add shop/', 'edit shop/', 'edit shop'])(
   },
 )
 
+it('what-if takes a bare name for a unit before a directory, and refuses an unrelated directory', async () => {
+  const world = await deployed()
+  world.files.set('idle/other.service', fleetUnit()).set('other/shop/x.service', fleetUnit())
+  const { before, after } = await consequencesOf(world, 'edit idle')
+  expect(after.units).toBe(before.units)
+  expect(await type(world, 'what-if add other/shop/')).toMatchObject({ exit: 1 })
+})
+
+it('a pattern with a path covers the instances of a template, and warns of a changed file', async () => {
+  const world = await worldWith({ 'u/api@.service': fleetUnit(), 'u/one.service': fleetUnit() })
+  await succeed(world, 'start u/api@1 u/one')
+  for (const path of world.files.keys()) world.files.set(path, fleetUnit('MaxUnavailable=1'))
+  expect((await type(world, 'start u/o*')).stderr).toContain('u/one.service')
+  const { stdout } = await type(world, 'start --replace --dry-run u/*')
+  expect(stdout.match(/\S+\.service/g)).toEqual(['api@1.service', 'one.service'])
+})
+
 it('what-if says that a sticky unit would leave its data behind', async () => {
   const { leftBehind } = await consequencesOf(await deployed(), 'all move db')
   expect(leftBehind).toMatchObject([{ unit: 'db.service', isSticky: true }])

@@ -27,9 +27,11 @@ import {
   findDataLeftBehind,
   findMachines,
   findUpMachine,
+  ifSupported,
   type LossSearch,
   machineLabel,
   type PredictedLoss,
+  parseName,
   pluralize,
   renderWhatIfQuestion,
   resolveQuestionNames,
@@ -41,8 +43,8 @@ import {
 import { nearestWords } from '@cluster/prelude/internal'
 import { revisionInstances } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { fleetSettingKeys } from '@cluster/unit-file/internal'
-import { planDirectory } from '../applications/plan-directory.ts'
+import { fleetSettingKeys, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import { readDirectory } from '../applications/plan-directory.ts'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
@@ -116,8 +118,7 @@ async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs):
   const applied: string[] = []
   const paths: string[] = []
   for (const arg of question.units) {
-    if (!arg.endsWith('/') && (await context.files.openDirectory(arg)) === undefined)
-      paths.push(...(await expandFileGlobs([arg], context.files)))
+    if (!(await isDirectory(context, arg))) paths.push(...(await expandFileGlobs([arg], context.files)))
     else
       for (const { unit, text } of await readInstances(context, arg)) {
         applied.push(unit)
@@ -129,25 +130,34 @@ async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs):
   return { kind: question.kind, units, applied, files: { files: new Map([...files, ...texts]), dropIns } }
 }
 
+/** As for other commands, a name without a slash at its end is a unit if there is one. */
+async function isDirectory({ files, fleet, signal }: FleetContext, arg: string): Promise<boolean> {
+  if (parseName(arg).kind === 'application') return true
+  if ((await files.openDirectory(arg)) === undefined || (await files.exists(withDefaultServiceSuffix(arg))))
+    return false
+  return (await fleet.getUnit(parseName(arg).name, signal)) === undefined
+}
+
 /**
  * The units in the plan of `apply`, without the keys that a unit outside an application cannot have. A replica above the
  * count has no text. The units of deleted files are left out, because they stay until all others have passed.
  */
 async function readInstances(context: FleetContext, path: string) {
-  const planned = await planDirectory(context, path, { name: '' })
-  if (!planned.ok) throw refusal('No answer')
-  const { content, plan } = planned.value
-  const scale = plan.groups.flatMap(({ name, scaled }) => (scaled?.isReset === false ? [[name, scaled.count]] : []))
-  const wanted = Array.from(
-    revisionInstances(content.revision, Object.fromEntries(scale)).values(),
-    ({ name, text }) => {
-      const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
-      return { unit: name, text: renderOptions(options) }
-    },
-  )
-  const surplus = plan.groups
+  const read = await readDirectory(context, path)
+  if (!read.ok) throw refusal('No answer')
+  const { name, revision } = read.value
+  const plan = await ifSupported(context.fleet.planApplication(name, { revision }, context.signal))
+  const { groups = [], pruned = [], refusals = [] } = plan ?? {}
+  const foreign = refusals.find(({ kind }) => kind === 'other-directory' || kind === 'foreign-unit')
+  if (foreign !== undefined) throw refusal(`No answer: ${foreign.text}`)
+  const scale = groups.flatMap(({ name, scaled }) => (scaled?.isReset === false ? [[name, scaled.count]] : []))
+  const wanted = Array.from(revisionInstances(revision, Object.fromEntries(scale)).values(), ({ name, text }) => {
+    const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
+    return { unit: name, text: renderOptions(options) }
+  })
+  const surplus = groups
     .flatMap(({ instances }) => instances)
-    .filter(({ unit, change }) => change === 'remove' && !plan.pruned.includes(unit))
+    .filter(({ unit, change }) => change === 'remove' && !pruned.includes(unit))
   return [...wanted, ...surplus.map(({ unit }) => ({ unit, text: undefined }))]
 }
 

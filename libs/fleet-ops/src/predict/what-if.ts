@@ -5,7 +5,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterChange, LossScenarioSelector, Machine } from '@cluster/scheduler'
 import { enumerateLossScenarios } from '@cluster/scheduler/internal'
 import { renderAmounts } from '@cluster/unit-file/internal'
-import { match } from 'ts-pattern'
+import { match, P } from 'ts-pattern'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
@@ -195,6 +195,7 @@ export function renderWhatIfQuestion(
     })
     .with({ kind: 'all' }, ({ questions }) => `all of this happens: ${renderQuestions(questions)}`)
     .with({ kind: 'remove' }, ({ units }) => `${are(units)} removed`)
+    .with({ applied: [P._, ...P.array()] }, ({ units }) => `${are(units.map(({ name }) => name))} applied`)
     .with({ kind: 'add' }, ({ units }) => `${are(units.map(({ name }) => name))} added and started`)
     .with({ kind: 'edit' }, ({ units }) => `${are(units.map(({ name }) => name))} edited`)
     .exhaustive()

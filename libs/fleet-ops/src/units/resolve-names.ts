@@ -7,7 +7,13 @@ import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
-import { baseName, isGlobPattern, isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
+import {
+  baseName,
+  isGlobPattern,
+  isTemplate,
+  templateNameOfInstance,
+  unitAndTemplatePaths,
+} from '../files/unit-argument.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { findUnits, findUnitsToDestroy } from './lookup.ts'
 
@@ -127,7 +133,11 @@ function matchName(argument: ParsedName, facts: NameFacts, includesTemplates: bo
   if (kind === 'application') return { ...argument, exists: false, units: [] }
   if (isGroupName(argument, includesTemplates)) {
     const local = new Set(paths?.map(baseName))
-    const units = select(paths === undefined ? compileName({ ...argument, units: [] }) : (unit) => local.has(unit))
+    const units = select(
+      paths === undefined
+        ? compileName({ ...argument, units: [] })
+        : (unit) => unitAndTemplatePaths(unit, unit).some((file) => local.has(file)),
+    )
     const exists = units.some((unit) => unit.name !== name)
     if (exists || kind === 'pattern') return { ...argument, exists, units }
   }

@@ -54,11 +54,13 @@ export async function resolveSubmitArguments(
     }
     const selection = toUnitSelection([resolved])
     const chosen = await selectUnitsToRun(context, selection)
-    for (const name of selection.implied) implied.add(name)
+    const fileNames = new Set(local.map(baseName))
+    // The file of a matched unit is read, for the warning that it differs.
+    for (const name of selection.implied) if (!fileNames.has(name)) implied.add(name)
     for (const { name } of chosen.loadOnly) loadOnly.add(name)
     // A pattern that matches files replaces only the units of those files.
     const isMeant = (name: string): boolean =>
-      !replace || local.includes(typed) || unitAndTemplatePaths(name, name).some((path) => local.includes(path))
+      !replace || local.includes(typed) || unitAndTemplatePaths(name, name).some((file) => fileNames.has(file))
     for (const { name } of [...chosen.loadOnly, ...chosen.toRun])
       if (isMeant(name)) paths.push(siblingPath(typed, name))
     paths.push(...local.filter((path) => path !== typed && (verb === 'submit' || !isTemplate(path))))
@@ -73,7 +75,8 @@ export async function resolveSubmitArguments(
 /** Whether an argument can only mean unit files or single units, so that it needs no lookup. */
 async function namesFiles(typed: string, { verb, files }: SubmitInput): Promise<boolean> {
   const { kind, name } = parseName(typed)
-  if (kind === 'application' || kind === 'pattern') return false
+  if (kind === 'application') return false
+  if (kind === 'pattern') return verb === 'submit' && typed.includes('/')
   if (kind === 'unit') return !isBareName(baseName(typed)) || (await files.exists(siblingPath(typed, name)))
   // As in fleet 1.0, `web@.service` is the template's own file, which cannot be started.
   return verb === 'submit' || typed.endsWith(name)
