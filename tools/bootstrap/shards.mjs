@@ -14,7 +14,7 @@ const unmeasuredSeconds = 240
 
 const secondsFile = new URL('../config/system-seconds.json', import.meta.url)
 
-/** The duration of each suite beside two others, by name. */
+/** The duration of each suite by name: beside two others, unless it is exclusive. */
 export const measuredSeconds = JSON.parse(readFileSync(secondsFile, 'utf8'))
 
 /** Saves the durations that `secondsOf` knows, and drops those of suites that no longer exist. */
@@ -30,10 +30,14 @@ export const longestFirst = (suites, seconds = measuredSeconds) =>
 /** The expected duration of a shard on a fresh machine, with the set-up of its needs. */
 export function estimateSeconds(suites, seconds = measuredSeconds) {
   const lanes = Array(parallelSuites).fill(0)
-  for (const { name } of longestFirst(suites, seconds))
-    lanes[lanes.indexOf(Math.min(...lanes))] += seconds[name] ?? unmeasuredSeconds
+  let exclusiveSeconds = 0
+  for (const { name, isExclusive } of longestFirst(suites, seconds)) {
+    const own = seconds[name] ?? unmeasuredSeconds
+    if (isExclusive) exclusiveSeconds += own
+    else lanes[lanes.indexOf(Math.min(...lanes))] += own
+  }
   const needed = [...new Set(suites.flatMap((suite) => suite.needs))]
-  return needed.reduce((sum, need) => sum + needs[need].seconds, Math.max(...lanes))
+  return needed.reduce((sum, need) => sum + needs[need].seconds, exclusiveSeconds + Math.max(...lanes))
 }
 
 /** Cuts the list into shards. It keeps the order, so that neighbours share their set-up. */

@@ -130,7 +130,11 @@ async function runSystem(words, { record }) {
   const suites = await prepare(wanted)
   if (suites.length === 0) return { results: [] }
   await ensurePromtool()
-  const results = await runSuites(suites, [], parallelSuites)
+  const results = []
+  for (const isExclusive of [false, true]) {
+    const batch = suites.filter((suite) => Boolean(suite.isExclusive) === isExclusive)
+    if (batch.length > 0) results.push(...(await runSuites(batch, [], isExclusive ? 1 : parallelSuites)))
+  }
   const green = results.filter(({ state }) => state === 'green')
   if (record) recordSeconds((suite) => green.find(({ id }) => id === `cluster:${targetOf(suite)}`)?.seconds)
   return { results, isComplete: suites.length === wanted.length }

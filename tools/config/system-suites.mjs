@@ -12,6 +12,7 @@
  * @property {string} [title] a regular expression: only the tests that it matches run
  * @property {string} [vectors] in place of `files`: a set of `npm run vectors`
  * @property {Record<string, string>} [env]
+ * @property {boolean} [isExclusive] it saturates the processor on purpose, so no other suite may run beside it
  */
 import { createRequire } from 'node:module'
 import { repository } from '../bootstrap/prepare.mjs'
@@ -83,7 +84,6 @@ export const systemSuites = [
     'forged-backup',
     'getting-started',
     'health',
-    'hostile-handshakes',
     'laptop',
     'lint',
     'local-store',
@@ -199,6 +199,7 @@ export const systemSuites = [
     files: ['tools/vectors/test/vectors.test.ts', 'tools/conformance/test/signals.test.ts'],
     env: { CLUSTER_TEST_SAMPLE: 'full' },
   },
+  { ...installed('hostile-handshakes', 'plain'), isExclusive: true },
 
   { name: 'console', needs: ['chromium'], files: systemFiles('apps/console', '!(accessibility|keyboard)') },
   { name: 'console-accessibility', needs: ['chromium'], files: systemFiles('apps/console', 'accessibility') },

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { describe, expect, it } from 'vitest'
 
-type Suite = { name: string; needs: string[]; files?: string[]; title?: string }
+type Suite = { name: string; needs: string[]; files?: string[]; title?: string; isExclusive?: boolean }
 
 const load = (path: string) => import(join(projectRoot, 'tools', path))
 const table: { systemSuites: Suite[]; packagedCluster: Suite; filesOf: (suite: Partial<Suite>) => string[] } =
@@ -82,7 +82,7 @@ describe('the system suites', () => {
     const setUpSeconds = estimateSeconds([{ name: 'all', needs: systemSuites.flatMap(({ needs }) => needs) }], {
       all: 0,
     })
-    const testSeconds = shards.map((shard): number => estimateSeconds(shard.map(({ name }) => ({ name, needs: [] }))))
+    const testSeconds = shards.map((shard): number => estimateSeconds(shard.map((suite) => ({ ...suite, needs: [] }))))
     expect(testSeconds.reduce((sum, each) => sum + each, setUpSeconds)).toBeLessThanOrEqual(150 * 60)
   })
 })
@@ -93,6 +93,11 @@ describe('a shard', () => {
   it('runs three suites at once, the longest first', () => {
     expect(estimateSeconds(suites([]), { a: 10, b: 20, c: 50, d: 60 })).toBe(60)
     expect(estimateSeconds(suites([]), { a: 40, b: 40, c: 50, d: 60 })).toBe(80)
+  })
+
+  it('runs an exclusive suite by itself', () => {
+    const exclusive = { name: 'e', needs: [], isExclusive: true }
+    expect(estimateSeconds([...suites([]), exclusive], { a: 10, b: 20, c: 50, d: 60, e: 5 })).toBe(65)
   })
 
   it('ends where the next suite and the set-up would exceed its limit', () => {
