@@ -96,7 +96,14 @@ describe('access', () => {
   it('comes with a password, whose hash is kept outside the registry as long as it counts', async () => {
     const login = (pair: string, method = 'GET'): Promise<ApiResponse> =>
       ask(over(), method, 'units/db.service', undefined, `Basic ${Buffer.from(pair).toString('base64')}`)
-    const put = (body: object): Promise<ApiResponse> => cluster.ask('PUT', '/fleet/v1/access/paul', body)
+    // `cluster.ask` would advance virtual time while scrypt runs in real time, and could reach its limit first.
+    const put = async (body: object): Promise<ApiResponse> =>
+      readApiResponse(
+        await cluster
+          .machine(0)
+          .fleet()
+          .api(createApiRequest('PUT', '/fleet/v1/access/paul', body)),
+      )
     const stored = async (prefix: string) => JSON.stringify((await cluster.store.range(prefix)).entries)
     for (const password of ['short', 'x'.repeat(257), 12345678]) expect((await put({ password })).status).toBe(400)
     await put({ password: 'canary: süß' })

@@ -2,6 +2,7 @@
 import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
 import {
+  createApiRequest,
   machineIdAt,
   sleepServiceText,
   startCluster,
@@ -68,7 +69,9 @@ const startsAndStops = ({ machines }: TestCluster): readonly string[] =>
 
 it('hashes of passwords come along, although they are outside the registry', async () => {
   const { cluster, to, there } = await start()
-  await cluster.ask('PUT', '/fleet/v1/access/ann', { password: 'long enough' })
+  // No virtual time passes while scrypt runs in real time.
+  const request = createApiRequest('PUT', '/fleet/v1/access/ann', { password: 'long enough' })
+  await cluster.machine(0).fleet().api(request)
   await copyStoreKeys(there)
   expect((await to.range(there.keyspace.passwords)).entries).toHaveLength(1)
 })
