@@ -27,7 +27,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   destroy: ['shop/', 'db shop/', 'blog/', 'd*'],
   load: [],
   cordon: [],
-  // A test below has the units that an uncordon sets in motion.
+  // previews.test.ts has an uncordon that moves a running unit.
   uncordon: [],
   move: ['db m2'],
   adopt: ['own'],

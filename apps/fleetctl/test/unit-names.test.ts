@@ -144,7 +144,9 @@ describe('a unit, a template, a pattern and an application', () => {
       for (const question of ['remove', 'all stop'])
         expect(await impact(`${question} ${name}`), name).toEqual(await impact(`${question} ${units.join(' ')}`))
       if (name !== 'www@1') {
-        expect(mentionedIn((await type(world, `destroy --dry-run ${name}`)).stdout), name).toEqual(units)
+        // The units of an application can only be destroyed with it.
+        const { exit, stdout } = await type(world, `destroy --dry-run ${name}`)
+        expect([exit, mentionedIn(stdout)], name).toEqual([units === all ? 0 : 1, units])
         expect(await done(world, `scale --dry-run ${name} 3`), name).toContain('www@3')
       }
       const screen = findUnitOrMachine({ fleet: world.cluster.client }, name)
