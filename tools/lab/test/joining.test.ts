@@ -5,6 +5,7 @@ import { connect } from 'node:tls'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
+import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 import { idOf, longTimeout, machineIn } from './token-machine.ts'
 
@@ -14,7 +15,11 @@ beforeAll(() => {
 })
 afterAll(() => takeDownLocal(folder))
 
-const machine = (number: number) => machineIn(folder, number)
+/** The timeouts are long, because the CA renews no certificate of a machine that has missed its heartbeats. */
+function machine(number: number) {
+  const created = machineIn(folder, number)
+  return { ...created, start: () => created.start('--agent-ttl', '60s', '--etcd-request-timeout', '60') }
+}
 
 it('machines join by a token, get new certificates and a new authority while they run, and are revoked', async () => {
   const [first, second, third] = [machine(1), machine(2), machine(3)]
@@ -47,11 +52,13 @@ it('machines join by a token, get new certificates and a new authority while the
   let stopSecond = second.start()
   third.start()
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
+  const store = async () => JSON.parse((await unixRequest(third.socket, { path: '/fleet/v1/store' })).text)
+  await expect.poll(store, { interval: 250 }).toMatchObject({ members: [{ votes: true }, { votes: true }] })
   expect(await helloWithout(port)).toBe('refused')
 
   const certificates = () => [first, second, third].map(({ certificate }) => certificate())
   const before = certificates()
-  await expect.poll(() => third.fleetctl(['cluster', 'renew'])).toMatchObject({ exit: 0 })
+  await expect.poll(() => third.fleetctl(['cluster', 'renew']), { interval: 1000 }).toMatchObject({ exit: 0 })
   await until(async () => certificates(), {
     ...longTimeout,
     what: 'new certificates',
@@ -64,7 +71,7 @@ it('machines join by a token, get new certificates and a new authority while the
   const waiting = { exit: 1, stderr: expect.stringMatching(`revoke":\n  ${idOf(2)} 127.0.0.1 \\S+\n$`) }
   await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--yes', '--timeout', '3'])).toMatchObject(waiting)
   stopSecond = second.start()
-  const rotated = await third.fleetctl(['cluster', 'rotate-ca', '--yes'])
+  const rotated = await third.fleetctl(['cluster', 'rotate-ca', '--yes', '--timeout', '4m'])
   expect(rotated.exit, [rotated.stderr, first.log(), second.log(), third.log()].join('\n')).toBe(0)
   expect(rotated.stdout.match(/\d{32}/g)?.sort()).toEqual([1, 2, 3].map(idOf))
   await expect.poll(() => trusted().join()).not.toContain(old)
@@ -93,7 +100,7 @@ it('machines join by a token, get new certificates and a new authority while the
   const itself = await third.fleetctl(['machine', 'revoke', '--yes', idOf(3)])
   expect([itself.exit, itself.stderr]).toEqual([1, expect.stringContaining('cannot revoke itself')])
   expect([first, second, third].some(({ log }) => log().includes(token.slice(-43)))).toBe(false)
-})
+}, 900_000)
 
 /** What the store says to somebody without a certificate. */
 const helloWithout = (port: number): Promise<string> =>

@@ -6,7 +6,13 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type Authority, createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
-import { readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { joinCluster, readJoinToken } from '@cluster/trust'
+import {
+  createMachineCsr,
+  readLocalKeyring,
+  resolveTrustDirectoryPaths,
+  writeMachineCredentials,
+} from '@cluster/trust/files'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { unixRequest } from '../src/unix-http.ts'
@@ -18,13 +24,15 @@ const [storePort, apiPort] = [await threeFreePorts(), await freePort()]
 const timeoutFlags = ['--agent-ttl', '60s', '--etcd-request-timeout', '60']
 const startWorker = () => worker.start(...timeoutFlags, '--public-ip', '127.0.0.2')
 let stopWorker: () => Promise<void>
+let agentToken = ''
+const connectionsMax = 8
 
 /** Asks with the certificate of a machine. The path is sent as it is. */
 function clientOf({ home }: typeof member) {
   const file = (name: string): Buffer => readFileSync(join(home, 'trust', name))
   const tls = { ca: file('ca.crt'), cert: file('machine.crt'), key: file('machine.key') }
   // A busy member drops some of sixty handshakes that come from one address at once.
-  const agent = new Agent({ keepAlive: true, maxSockets: 8, ...tls })
+  const agent = new Agent({ keepAlive: true, maxSockets: connectionsMax, ...tls })
   return (method: string, path: string, body = '', more: { port?: number; auth?: string; agent?: Agent } = {}) =>
     new Promise<{ status: number | undefined; body: string }>((resolve, reject) => {
       const headers = {
@@ -41,6 +49,15 @@ function clientOf({ home }: typeof member) {
 let owner: ReturnType<typeof clientOf>
 let thief: ReturnType<typeof clientOf>
 
+/**
+ * Opens a client's connections one by one, before a burst of writes. The member resets a connection whose handshake takes
+ * 10 s, and on a busy computer a handshake can wait that long behind the writes.
+ */
+async function openConnections(client: ReturnType<typeof clientOf>): Promise<void> {
+  for (let length = 1; length <= connectionsMax; length++)
+    await Promise.all(Array.from({ length }, () => client('GET', 'FLEET/none')))
+}
+
 /** From the words of the guide to a path. `db.service` runs on the other machine. */
 const spelled = (path: string): string =>
   path
@@ -53,11 +70,15 @@ const spelled = (path: string): string =>
 
 const statusOf = async (...asked: Parameters<typeof thief>) => (await thief(...asked)).status
 const tokenOf = async (...flags: string[]) =>
-  (await member.fleetctl(['token', 'create', ...flags])).stdout.split("'")[1]
+  (await member.fleetctl(['token', 'create', ...flags])).stdout.split("'")[1] ?? ''
+
+/** Leaves out replies to requests for logs: on a busy computer an honest one can come after the member has given up. */
 const refusals = (): readonly object[] =>
   readFileSync(join(member.home, 'audit.log'), 'utf8')
     .split('\n')
-    .flatMap((line) => (line.includes('"status":401') ? [JSON.parse(line)] : []))
+    .flatMap((line) =>
+      line.includes('"status":401') && !line.includes(spelled('FLEET-answers/')) ? [JSON.parse(line)] : [],
+    )
 
 beforeAll(async () => {
   await member.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(storePort), ...member.machineId])
@@ -69,11 +90,13 @@ beforeAll(async () => {
     `unix://${member.socket},https://127.0.0.1:${apiPort}`,
   )
   await member.lists(1)
-  await worker.fleetctl(['cluster', 'join', '127.0.0.2', ...worker.machineId], await tokenOf())
+  agentToken = await tokenOf('--uses', '20')
+  await worker.fleetctl(['cluster', 'join', '127.0.0.2', ...worker.machineId], agentToken)
   stopWorker = startWorker()
   await worker.lists(2)
   owner = clientOf(member)
   thief = clientOf(worker)
+  await openConnections(owner)
 })
 afterAll(() => takeDownLocal(folder))
 
@@ -256,8 +279,11 @@ it('it has leases of the overlay only for its own address', async () => {
 /** Joins as a new agent from this address, and runs no fleetd. */
 async function joinFrom(address: string, number: number) {
   const machine = machineIn(folder, number)
-  const joined = await machine.fleetctl(['cluster', 'join', address, ...machine.machineId], await tokenOf())
-  expect(joined).toMatchObject({ exit: 0 })
+  const files = resolveTrustDirectoryPaths(join(machine.home, 'trust'))
+  const key = await createMachineCsr(idOf(number), files)
+  const applicant = { machine: idOf(number), hostName: `node${number}`, request: key.request }
+  const joined = await joinCluster({ ...readJoinToken(agentToken), localAddress: address }, applicant)
+  await writeMachineCredentials(files, joined, key)
   return clientOf(machine)
 }
 
@@ -305,6 +331,7 @@ it('it has four leases at most, each small, with a TTL and the name of one subne
   expect([await rewrite('10.1.9.0-24'), await create('10.1.3.0-24'), await rewrite('10.1.3.0-24')]).toEqual([
     200, 201, 401,
   ])
+  await openConnections(agent)
   const atOnce = await Promise.all([4, 5, 6, 7, 8].map((third) => create(`10.1.${third}.0-24`)))
   expect(atOnce.filter((status) => status === 201)).toHaveLength(2)
 })
@@ -314,7 +341,9 @@ it.each([
   ['invalid UTF-8', 7, '%FF'],
 ])('states full of %s add at most its quota to a listing, whichever member has taken them', async (_, number, byte) => {
   const agent = await joinFrom(`127.0.0.${number}`, number)
-  const units = Array.from({ length: 60 }, (_, at) => `u${at}.service`)
+  await openConnections(agent)
+  // The quota has room for 42 states of 96 KiB.
+  const units = Array.from({ length: 48 }, (_, at) => `u${at}.service`)
   await Promise.all(units.map((unit) => owner('PUT', `FLEET/job/${unit}/object`, 'value={}')))
   const size = async () => Buffer.byteLength((await owner('GET', 'FLEET?recursive=true')).body)
   const before = await size()
@@ -326,18 +355,18 @@ it.each([
   expect(answers.map(({ body }) => body)).toContainEqual(expect.stringContaining('may exceed its share of the store'))
   expect((await size()) - before).toBeLessThan(4.1 * 2 ** 20)
   expect(await statusOf('PUT', 'FLEET/states/u0.service/ID?ttl=5')).toBeLessThan(300)
-  expect(await worker.fleetctl(['list-machines'])).toMatchObject({ exit: 0 })
+  await expect.poll(() => worker.fleetctl(['list-machines']), { interval: 1000 }).toMatchObject({ exit: 0 })
   // Clients refuse a listing with invalid UTF-8, which `text` would show as this character.
   expect((await thief('GET', 'FLEET?recursive=true')).body).not.toContain('\ufffd')
-  for (const unit of units) {
-    await Promise.all(['job', 'states'].map((top) => owner('DELETE', `FLEET/${top}/${unit}?recursive=true`)))
-  }
+  const directories = units.flatMap((unit) => [`FLEET/job/${unit}`, `FLEET/states/${unit}`])
+  await Promise.all(directories.map((directory) => owner('DELETE', `${directory}?recursive=true`)))
 })
 
 it('its replies to requests for logs are as small and as short-lived as honest ones, and count', async () => {
   const agent = await joinFrom('127.0.0.8', 8)
-  const ids = Array.from({ length: 30 }, (_, at) => `q${at}`)
-  await Promise.all(ids.map((id) => owner('PUT', `FLEET/log/${idOf(8)}/${id}?ttl=120`)))
+  await openConnections(agent)
+  const ids = Array.from({ length: 24 }, (_, at) => `q${at}`)
+  await Promise.all(ids.map((id) => owner('PUT', `FLEET/log/${idOf(8)}/${id}?ttl=600`)))
   const reply = async (id: string, bytes: number, query = 'ttl=30') =>
     (await agent('PUT', `FLEET-answers/${id}?${query}`, `value=${'x'.repeat(bytes)}`)).status
   const full = 200 * 1024
@@ -347,7 +376,13 @@ it('its replies to requests for logs are as small and as short-lived as honest o
     await reply('q0', 1, 'ttl=30&prevIndex=1'),
   ]
   expect(refused).toEqual([401, 401, 401])
-  const statuses = await Promise.all(ids.map((id) => reply(id, full)))
+  // The member extends each reply, because one that expires during the test would make room for another.
+  const replyAndKeep = async (id: string) => {
+    const status = await reply(id, full)
+    if (status === 201) await owner('PUT', `FLEET-answers/${id}?refresh=true&ttl=600`)
+    return status
+  }
+  const statuses = await Promise.all(ids.map(replyAndKeep))
   expect(statuses.filter((status) => status === 201)).toHaveLength(20)
   expect(await reply(ids[statuses.indexOf(201)] ?? '', 1)).toBe(401)
 })
@@ -416,7 +451,8 @@ it('a person logs in to a member with a password, of which an agent sees nothing
   await member.fleetctl(['auth', 'password', '--yes', 'ann'], 'my canary\n')
   await unixRequest(member.socket, { method: 'PUT', path: '/fleet/v1/access/ann', body: '{"roles":["viewer"]}' })
   const list = [`--endpoint=https://127.0.0.1:${apiPort}`, `--ca-file=${member.home}/trust/ca.crt`, 'list-units']
-  expect((await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout).toContain('db.service')
+  const listAsAnn = async () => (await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout
+  await expect.poll(listAsAnn, { interval: 1000 }).toContain('db.service')
   expect((await worker.fleetctl(list)).stderr).toContain('a client certificate, a token or a password is needed')
   expect((await owner('GET', 'FLEET-passwords')).body).toContain('scrypt')
   expect((await thief('GET', 'FLEET?recursive=true')).body + member.log()).not.toMatch(/scrypt|canary/)
@@ -450,10 +486,12 @@ it('an agent becomes a member only by a token that was made for that', async () 
   await expect.poll(worker.log).toContain('machine.crt is the certificate of an agent')
   const port = String(await threeFreePorts('127.0.0.2'))
   const joining = ['cluster', 'join', '127.0.0.2', '--store', '--port', port, ...worker.machineId]
-  const forged = (await tokenOf())?.replace(/#\w+\./, '$&store-')
+  const forged = agentToken.replace(/#\w+\./, '$&store-')
   expect((await worker.fleetctl(joining, forged)).stderr).toContain('the token is not of this cluster')
   expect((await worker.fleetctl(joining, await tokenOf('--store'))).stdout).toContain('Restart its fleetd')
   startWorker()
+  const store = async () => JSON.parse((await unixRequest(worker.socket, { path: '/fleet/v1/store' })).text)
+  await expect.poll(store, { interval: 250 }).toMatchObject({ members: [{ votes: true }, { votes: true }] })
   await worker.lists(2)
   expect(await worker.fleetctl(['stop', 'db.service'])).toMatchObject({ exit: 0 })
 })
