@@ -17,7 +17,13 @@ import { type RunOptions, run } from './run-kvctl.ts'
 async function startStore(options: Partial<OpenStoreOptions> = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'kvctl-v3-'))
   const serve = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
-  const store = await openStore({ dir: join(folder, 'data'), serve, threads: 'none', ...options })
+  const store = await openStore({
+    dir: join(folder, 'data'),
+    serve,
+    threads: 'none',
+    segmentSizeBytes: 2 ** 20,
+    ...options,
+  })
   onTestFinished(async () => {
     await store.close(0)
     rmSync(folder, { recursive: true })

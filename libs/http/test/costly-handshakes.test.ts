@@ -1,4 +1,5 @@
 /** Peers that try to make a TLS handshake expensive: towards a listener, and towards a client. */
+import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { connect as connectTcp, createServer, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
@@ -28,11 +29,21 @@ const issued = await issueCertificate(authority, {
   names: ['127.0.0.1', 'localhost'],
 })
 const ours = { key: renderKey(key), cert: issued.pem, ca: authority.certificate.pem }
-const costly = costlyChain(1)
+/** The screen refuses every curve with explicit parameters. Those of P-256 cost the sender no time to load. */
+const explicitKeyDer = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }).publicKey.export({
+  type: 'spki',
+  format: 'der',
+})
+const own = { key, issuer: { key }, now: new Date() }
+/** A chain like `costlyChain(1)`: a certificate of the stranger's own, followed by one with that key. */
+const costly = {
+  key: ours.key,
+  cert: unparsedCertificate(own).pem + unparsedCertificate({ ...own, subject: 'costly', keyDer: explicitKeyDer }).pem,
+}
 /** Our certificate, followed by so many with this much padding. */
 const padded = (count: number, paddingBytes: number) => {
   const extensions = [anyExtension('1.2.3.4', Buffer.alloc(paddingBytes))]
-  const { pem } = unparsedCertificate({ subject: 'padding', key, issuer: { key }, extensions, now: new Date() })
+  const { pem } = unparsedCertificate({ ...own, subject: 'padding', extensions })
   return { ...ours, cert: ours.cert + pem.repeat(count) }
 }
 

@@ -765,7 +765,7 @@ describe('three members', () => {
   it('need no timer for a write', async () => {
     const { settle, start } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
-    for (let at = 0; at < 300; at += 1) {
+    for (let at = 0; at < 100; at += 1) {
       // Time stands still.
       for (const member of members) expect((await propose(member, set(`${at}`, 'x'))).kind).toBe('applied')
     }

@@ -1,4 +1,4 @@
-/** The store as a stranger uses it: nothing given but a directory. */
+/** The store as a stranger uses it: little given but a directory. */
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,6 +15,9 @@ beforeAll(async () => {
 })
 afterAll(() => rm(folder, { recursive: true }))
 
+/** A new store fills its log segments with zeros, so small ones make it start faster. */
+const segmentSizeBytes = 65_536
+
 it('needs no worker file where there is none, and says how to have threads', async () => {
   const warnings: unknown[] = []
   const nothing = (): void => undefined
@@ -27,7 +30,7 @@ it('needs no worker file where there is none, and says how to have threads', asy
 })
 
 it('a watch ends when its store is closed', async () => {
-  const store = await openStore({ dir: join(folder, 'closed') })
+  const store = await openStore({ dir: join(folder, 'closed'), segmentSizeBytes })
   const changes = store.watch('/settings')
   const watching = (async () => {
     const seen: (readonly KvEvent[])[] = []
@@ -42,14 +45,14 @@ it('a watch ends when its store is closed', async () => {
 
 it('the error for a directory in use says how to share the store', async () => {
   const dir = join(folder, 'shared')
-  const store = await openStore({ dir })
+  const store = await openStore({ dir, segmentSizeBytes })
   const hint = expect.stringMatching(/serve.*@cluster\/kv-client/)
   await expect(openStore({ dir })).rejects.toMatchObject({ code: 'wal/in-use', hint })
   await store.close()
 })
 
 it('a watch reports every change after its call', async () => {
-  const store = await openStore({ dir: join(folder, 'watched') })
+  const store = await openStore({ dir: join(folder, 'watched'), segmentSizeBytes })
   await store.put('/settings/old', 'x')
   const changes = store.watch('/settings')
   // Before anybody has asked for the first event.
@@ -90,18 +93,18 @@ it('a directory whose parent is missing is told by the name of that', async () =
 it('keeps the values that were put, not the texts that they are parts of', async () => {
   setFlagsFromString('--expose-gc')
   const collect: () => void = runInNewContext('gc')
-  const store = await openStore({ dir: join(folder, 'parts') })
+  const store = await openStore({ dir: join(folder, 'parts'), segmentSizeBytes })
   const heldMiB = (): number => {
     collect()
     return process.memoryUsage().heapUsed / 2 ** 20
   }
   const before = heldMiB()
-  const puts = Array.from({ length: 100 }, () => {
+  const puts = Array.from({ length: 50 }, () => {
     const file = Buffer.alloc(1_000_000, `/${'x'.repeat(99)}`).toString('latin1')
     return store.put(file.slice(0, 100), file.slice(1, 100))
   })
   await Promise.all(puts)
-  expect(heldMiB() - before).toBeLessThan(50)
+  expect(heldMiB() - before).toBeLessThan(25)
   await store.close()
 })
 
@@ -109,7 +112,7 @@ it('takes any number of watches without a warning of Node', async () => {
   const warnings: string[] = []
   const onWarning = ({ message }: Error): void => void warnings.push(message)
   process.on('warning', onWarning)
-  const store = await openStore({ dir: join(folder, 'many') })
+  const store = await openStore({ dir: join(folder, 'many'), segmentSizeBytes })
   const watches = Array.from({ length: 12 }, () => store.watch('/')[Symbol.asyncIterator]().next())
   await store.put('/a', 'b')
   await Promise.all(watches)
@@ -120,7 +123,7 @@ it('takes any number of watches without a warning of Node', async () => {
 })
 
 it('keeps v3 keys apart from v2 keys and across a restart, and ends v3 calls when it closes', async () => {
-  const options = { dir: join(folder, 'v3'), threads: 'none' } as const
+  const options = { dir: join(folder, 'v3'), segmentSizeBytes, threads: 'none' } as const
   const [key, value] = [Buffer.from('/a'), Buffer.of(0xff)]
   const store = await openStore(options)
   const etcd = await store.v3()

@@ -1,4 +1,4 @@
-/** Three whole servers with their threads, as three processes would run them. */
+/** Clusters of whole servers, with real disks and sockets, as separate processes would run them. */
 // The numbers in names of tests are those of docs/rules/raft.md.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -71,7 +71,7 @@ it('a store that was alone takes in another one, which has everything then', asy
   const directories = ['first', 'second'].map((name) => join(directory, name))
   {
     // It did not know that there would be others, and told nobody where it is.
-    await using alone = await openServer({ ...common, directory: directories[0] ?? '' })
+    await using alone = await openServer({ ...common, directory: directories[0] ?? '', threads: 'none' })
     await alone.kv.put('/before', 'x')
   }
   const peersOf = (at: number) => ({
@@ -95,7 +95,10 @@ it('a store that was alone takes in another one, which has everything then', asy
   await expect.poll(() => first.kv.get('/after'), { timeout: 30_000 }).toMatchObject({ value: 'y' })
 })
 
-/** Three members by number, with directories whose names begin with `name`. */
+/**
+ * Three members by number, with directories whose names begin with `name`. They run in this thread, because they
+ * restart often and each worker thread loads its code again.
+ */
 async function openTrio(name: string) {
   const ports = await Promise.all([freePort(), freePort(), freePort()])
   const urls = ports.map((port) => `http://127.0.0.1:${port}`)
@@ -111,8 +114,8 @@ async function openTrio(name: string) {
       listen: [],
       member: { name: `m${at}`, peerUrls: urls.slice(at, at + 1), ...member },
       peerPort: { listen: [{ address: { kind: 'tcp', host: '127.0.0.1', port: ports[at] ?? 0 } }] },
-      workerFile: built.file('worker'),
-      segmentSizeBytes: 1024 * 1024,
+      threads: 'none',
+      segmentSizeBytes: 65_536,
       proposalTimeoutMs,
       signal,
       onFatal: (error) => onFatal?.(error),

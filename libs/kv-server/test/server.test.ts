@@ -32,7 +32,7 @@ const open = (at: string, options: Partial<ServerOptions> = {}): Promise<Server>
     directory: at,
     listen: [{ address: loopback }],
     workerFile: built.file('worker'),
-    segmentSizeBytes: 16 * 1024 * 1024,
+    segmentSizeBytes: 65_536,
     ...options,
   })
 const value = <T>(result: Result<T, unknown>): T => {
@@ -54,8 +54,8 @@ describe.each(['workers', 'none'] as const)('a server with threads: %s', (thread
   it('is a member with the ids of its peer URLs, for ever', async () => {
     const at = newDirectory()
     const ids = { memberId: 'ce2a822cea30bfca', clusterId: '7e27652122e8b2ae' }
-    for (const member of [{}, { peerUrls: ['http://10.0.0.1:2380'] }]) {
-      await using server = await open(at, { threads, member })
+    for (const options of [{ threads: 'none' }, { threads, member: { peerUrls: ['http://10.0.0.1:2380'] } }] as const) {
+      await using server = await open(at, options)
       expect(server.replica.status).toMatchObject({ ...ids, leaderId: ids.memberId, isLeader: true })
     }
   })
@@ -63,17 +63,18 @@ describe.each(['workers', 'none'] as const)('a server with threads: %s', (thread
   it('keeps what it has acknowledged, values of every size, in a new term', async () => {
     const at = newDirectory()
     const large = 'x'.repeat(9_000_000)
+    const options = { threads, segmentSizeBytes: 10 * 2 ** 20 }
     let revision = 0
     let term = 0
     {
-      await using server = await open(at, { threads })
+      await using server = await open(at, options)
       const { kv } = server
       await Promise.all(Array.from({ length: 500 }, (_, count) => kv.put(`/many/${count}`, `value ${count}`)))
       await Promise.all([kv.put('/small', 'a'), kv.put('/large', large), kv.put('/after', 'b')])
       revision = value(await kv.put('/umlaut', 'Grüße'))
       term = server.replica.appliedTerm
     }
-    await using server = await open(at, { threads })
+    await using server = await open(at, options)
     const { kv } = server
     expect((await kv.range('/many')).entries.length).toBe(500)
     expect((await kv.get('/large'))?.value.length).toBe(large.length)
@@ -115,6 +116,11 @@ describe('a store that is served on loopback', () => {
   const access = { hosts: ['store.lab'], settings: { hosts: '--host-whitelist', origins: '--cors' } }
   const member = { clientUrls: ['http://core1.lab:2379'] }
   const corsOrigins = ['https://ui.example']
+  let server: Server
+  beforeAll(async () => {
+    server = await open(newDirectory(), { threads: 'none', access, member, corsOrigins })
+  })
+  afterAll(() => server.close(1000))
 
   it.each<[what: string, fields: HttpHeaders, status: number]>([
     ['not under a name made to point there', [['Host', 'evil.example:2379']], 403],
@@ -122,14 +128,14 @@ describe('a store that is served on loopback', () => {
     ['under a name that was given', [['Host', 'store.lab:2379']], 201],
     ['under the name that it publishes', [['Host', 'core1.lab:2379']], 201],
     ['for a page whose origin is listed', [['Origin', 'https://ui.example']], 201],
-  ])('writes %s', async (_, headers, status) => {
-    await using server = await open(newDirectory(), { threads: 'none', access, member, corsOrigins })
+  ])('writes %s', async (what, headers, status) => {
+    const key = `/${what.replaceAll(' ', '-')}`
     await using client = createHttpClient()
-    const url = `${server.listeners[0]?.url}/v2/keys/line`
+    const url = `${server.listeners[0]?.url}/v2/keys${key}`
     const answer = await client.fetch({ url, method: 'POST', headers, body: 'value=x' })
     const text = await readText(answer.body)
     expect([answer.status, text.includes('--')]).toEqual([status, status === 403])
-    expect(await server.kv.range('/line')).toMatchObject({ entries: { length: status === 403 ? 0 : 1 } })
+    expect(await server.kv.range(key)).toMatchObject({ entries: { length: status === 403 ? 0 : 1 } })
   })
 })
 
@@ -139,12 +145,12 @@ it('refuses to start threads without a worker, and says what to do', async () =>
 })
 
 describe('the options of a server', () => {
-  const small = { threads: 'none', segmentSizeBytes: 2 ** 20 } as const
+  const oneThread = { threads: 'none' } as const
 
   it('set the limits of v3, and the number of snapshots', async () => {
     const at = newDirectory()
     const v3 = { txnOperationsMax: 1, requestBytesMax: 100 }
-    await using server = await open(at, { ...small, v3, snapshots: { keep: 2 } })
+    await using server = await open(at, { ...oneThread, v3, snapshots: { keep: 2 } })
     const { local } = await server.v3()
     const success = ['a', 'b'].map((key) => ({ requestPut: { key: Buffer.from(key) } }))
     await expect(local.txn({ success })).rejects.toThrow('too many operations')
@@ -159,18 +165,18 @@ describe('the options of a server', () => {
   it("reset the password of v3's root, who keeps the role", async () => {
     const at = newDirectory()
     {
-      await using before = await open(at, small)
+      await using before = await open(at, oneThread)
       const { local } = await before.v3()
       await local.userAdd({ name: 'root', options: { noPassword: true } })
       await local.userGrantRole({ user: 'root', role: 'root' })
     }
-    await using server = await open(at, { ...small, newRootPassword: 'new' })
+    await using server = await open(at, { ...oneThread, newRootPassword: 'new' })
     const { users } = createV3AuthReader(server.replica.store)()
     expect(users.get('root')).toEqual({ hash: expect.stringMatching(/^\$2/), roles: ['root'] })
   })
 
   it('leave v3 closed while only v2 has authentication', async () => {
-    await using server = await open(newDirectory(), small)
+    await using server = await open(newDirectory(), oneThread)
     const statusOf = async (method: string, path: string, body = ''): Promise<number> =>
       (await fetch(`${server.listeners[0]?.url}${path}`, { method, body })).status
     expect(await statusOf('POST', '/v3/kv/range', '{"key":"YQ=="}')).toBe(200)

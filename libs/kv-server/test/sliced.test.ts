@@ -5,8 +5,8 @@ import { createTestApi, type TestApi } from './test-api.ts'
 /** More than the store renders in one turn. */
 const keyCount = 5000
 
-function fill(api: TestApi): void {
-  for (let at = 0; at < keyCount; at += 1) {
+function fill(api: TestApi, count = keyCount): void {
+  for (let at = 0; at < count; at += 1) {
     const path = `/1/big/${String(at).padStart(6, '0')}`
     const command = {
       kind: 'set',
@@ -92,9 +92,12 @@ describe('a large directory in a quorum read', () => {
 })
 
 describe('many large directories', () => {
+  /** Just above the 2,000 nodes of one slice. */
+  const twoSlices = 2100
+
   it('are read 16 at a time, the others in turn, those who left not at all', () => {
     const api = createTestApi()
-    fill(api)
+    fill(api, twoSlices)
     const readings = Array.from({ length: 20 }, () => api.send('GET /v2/keys/big'))
     expect(readings.filter(({ answer }) => answer !== undefined).length).toBe(16)
     readings[16]?.leave()
@@ -104,7 +107,7 @@ describe('many large directories', () => {
 
   it('that are gone when their turn comes leave it to the next', () => {
     const api = createTestApi()
-    fill(api)
+    fill(api, twoSlices)
     const readings = Array.from({ length: 20 }, () => api.send('GET /v2/keys/big'))
     api.send('DELETE /v2/keys/big?recursive=true')
     api.settle()
@@ -113,7 +116,8 @@ describe('many large directories', () => {
 })
 
 describe('a long value', () => {
-  const value = 'long "value" '.repeat(100_000)
+  /** More than two slices of 256 KiB. */
+  const value = 'long "value" '.repeat(45_000)
   const withLong = (): TestApi => {
     const api = createTestApi()
     api.ask({ method: 'PUT', target: '/v2/keys/long', body: `value=${value}` })

@@ -97,7 +97,7 @@ describe.each(['workers', 'one thread'])('with %s', (threads) => {
 
   it('a new member gets the snapshot and what came behind it, and ends when it is removed', async () => {
     const [a, b] = [await freeUrl(), await freeUrl()]
-    const before = await open('a', { a })
+    const before = await openJournal('a', { a })
     await Promise.all([1, 2, 3].map((amount) => before.propose(amount)))
     await Promise.all([before.snapshot(), before.propose(4)])
     await before.close()
@@ -117,7 +117,7 @@ describe.each(['workers', 'one thread'])('with %s', (threads) => {
 
   it('the directory of another member is refused, and port and directory are free again', async () => {
     const url = await freeUrl()
-    await (await open('a', { a: url })).close()
+    await (await openJournal('a', { a: url })).close()
     await expect(open('b', { b: url }, { directory: join(folder, 'a') })).rejects.toMatchObject({
       code: 'replica/wrong-identity',
     })

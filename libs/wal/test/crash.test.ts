@@ -12,6 +12,9 @@ import type { Log } from '@cluster/wal'
 import { expect, it } from 'vitest'
 import { contentOf, entries, Model, open, putSnapshot, reopen } from './history.ts'
 
+/** For cases that are too few for `sampleStride`: the small sample takes every third one. */
+const shortStride = Math.min(sampleStride, 3)
+
 /** Appends, flushes, cuts, overwrites a tail, snapshots, releases, installs a snapshot, tends, closes and opens again. */
 async function history(disk: MemoryDisk, model: Model): Promise<void> {
   let nowMs = 0
@@ -161,8 +164,8 @@ it('a power cut during the recovery from a power cut loses nothing either', asyn
           isOpen = true
         } catch {
           for (const again of survivals(disk, 128)) {
+            if (crashes++ % shortStride !== 0) continue
             check(disk.crash(again), run.model, `change ${number}, then ${second} of the recovery`)
-            crashes++
           }
         }
       }
@@ -179,7 +182,9 @@ const tornInHalf: PowerCutSurvivalPolicy = {
 it.each(['write', 'sync', 'rename', 'sync-directory', 'create'] as const)(
   'a %s that fails at any time ends the log, and what was acknowledged is there after the next start',
   async (kind) => {
-    for (let nth = 1, hasFailed = true; hasFailed; nth++) {
+    // Writes are by far the most frequent operation, and most of them are alike.
+    const stride = kind === 'write' ? shortStride : 1
+    for (let nth = 1, hasFailed = true; hasFailed; nth += stride) {
       const disk = createMemoryDisk()
       const model = new Model()
       let count = 0

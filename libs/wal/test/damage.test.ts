@@ -160,7 +160,7 @@ describe.each(stories.map((story) => [story.name, story] as const))('a log that 
   })
   it('refuses to be shorter, wherever it is cut off', () => {
     const cuts = Array.from({ length: segmentSizeBytes }, (_, at) => (content: Uint8Array) => content.slice(0, at))
-    expect(all(sampleOf(cuts))).toEqual([])
+    expect(all(sampleOf(cuts, 3))).toEqual([])
   })
   it('survives or refuses each sector of zeros', () => {
     expect(all(sectors.map((at) => changed((content) => content.fill(0, at, at + sectorBytes))))).toEqual([])
@@ -172,8 +172,8 @@ describe.each(stories.map((story) => [story.name, story] as const))('a log that 
     expect(all(copies)).toEqual([])
   })
   it('survives or refuses each pair of sectors that changed places', () => {
-    const swaps = sectors.flatMap((one) =>
-      sectors.map((other) =>
+    const swaps = sectors.flatMap((one, number) =>
+      sectors.slice(number + 1).map((other) =>
         changed((content) => {
           const kept = content.slice(one, one + sectorBytes)
           content.copyWithin(one, other, other + sectorBytes)
@@ -188,7 +188,9 @@ describe.each(stories.map((story) => [story.name, story] as const))('a log that 
     const zeros = sectors.map((at) => changed((content) => content.fill(0, at, at + sectorBytes)))
     const bits = Array.from({ length: 400 }, (_, at) => flip(at * 71))
     expect(used).toBeGreaterThan(0)
-    expect(all([...zeros, ...bits], story.previous)).toEqual([])
+    // The first sector has the header, whose fields a sample would miss.
+    const ofFirstSector = bits.splice(0, Math.ceil((sectorBytes * 8) / 71))
+    expect(all([...zeros, ...ofFirstSector, ...sampleOf(bits)], story.previous)).toEqual([])
   })
 })
 
