@@ -118,9 +118,8 @@ describe('kvd', () => {
   })
 
   it('gives a large directory no Content-Length for HEAD', async () => {
-    for (let at = 0; at < 3000; at += 100) {
-      await Promise.all(Array.from({ length: 100 }, (_, one) => put(`/large/${at + one}`, `value=${'x'.repeat(500)}`)))
-    }
+    // More than one slice of a listing, which is 256 KiB. No value is large enough to be sent in pieces itself.
+    for (let at = 0; at < 20; at += 1) await put(`/large/${at}`, `value=${'x'.repeat(30_000)}`)
     expect((await ask('HEAD', '/v2/keys/large')).headers.get('content-length')).toBeNull()
     expect((await ask('HEAD', '/v2/keys/made')).headers.get('content-length')).toMatch(/^\d+$/)
   })

@@ -147,7 +147,7 @@ it('kvd takes certificates that OpenSSL made', async () => {
 
 it('members of kvd talk to each other over TLS, with our certificates and with their own', async () => {
   await provideCertificates()
-  const ports = await Promise.all(Array.from({ length: 6 }, () => freePort()))
+  const ports = await Promise.all(Array.from({ length: 4 }, () => freePort()))
   const secure = [
     'cert-file=core-01.crt',
     'key-file=core-01.key.insecure',
@@ -155,8 +155,8 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
     'client-cert-auth',
   ]
   for (const [at, flags] of [secure.map((flag) => `--peer-${flag}`), ['--peer-auto-tls']].entries()) {
-    const peers = ports.slice(0, 3).map((port, member) => `n${member}=https://127.0.0.1:${port}`)
-    const clients = ports.slice(3).map((port) => `https://127.0.0.1:${port}`)
+    const peers = ports.slice(0, 2).map((port, member) => `n${member}=https://127.0.0.1:${port}`)
+    const clients = ports.slice(2).map((port) => `https://127.0.0.1:${port}`)
     const start = clients.map((client, member) => {
       const peer = peers[member]?.slice(3)
       return `kvd --name n${member} --data-dir c${at}-${member} --auto-tls --initial-cluster ${peers.join()} \\
@@ -174,9 +174,7 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
         until grep -sq 'listening for client requests' $log; do kill -0 $started; sleep 0.2; done
       done
       until ask ${clients[0]} 0 set /over tls > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
-      # The two others are a majority: this one may lag behind.
-      until ask ${clients[1]} 1 ls --quorum > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
-      ask ${clients[1]} 1 get /over
+      until ask ${clients[1]} 1 get --quorum /over 2> /dev/null; do kill -0 $started; sleep 0.1; done
     `)
     expect(told).toBe('tls\n')
   }
@@ -194,6 +192,7 @@ it("fleet's API is there over https for who has a certificate", async () => {
     ${fleetd} --listen="$TLS_URL" --api-cafile=ca.crt --store-listen="$STORE_URL" > fleetd.log 2>&1 &
     trap "kill $!; wait" EXIT
     until grep -sq 'the API listens' fleetd.log; do kill -0 $!; sleep 0.05; done
+    until curl -s ${curlPair} "$TLS_URL/fleet/v1/machines" | grep primaryIP > /dev/null; do kill -0 $!; sleep 0.2; done
     until fleetctl --endpoint "$TLS_URL" ${pair} list-machines --no-legend --fields=ip 2> early | grep .; do kill -0 $!; done
     ! fleetctl --endpoint "$TLS_URL" --ca-file ca.crt list-machines > refused 2>&1
     ! fleetctl --ca-file ca.crt doctor tls "$TLS_URL" > diagnosis

@@ -2,17 +2,23 @@
 import { connectEtcd, connectEtcd2 } from '@cluster/kv-client'
 import { kvContract } from '@cluster/testing/contracts/kv'
 import { freePort } from '@cluster/testing/support/free-port'
-import { expect, it } from 'vitest'
+import { beforeAll, expect, it } from 'vitest'
 import { openPrograms } from './programs.ts'
 import { startV3Store } from './v3-store.ts'
 
 const requestTimeoutMs = 60_000
 const prefix = '/_below/a b'
 
+// The keys and the histories of the two APIs are separate, so one store serves both suites.
+let store: Awaited<ReturnType<typeof startV3Store>>
+beforeAll(async () => {
+  store = await startV3Store(1)
+  return () => store[Symbol.asyncDispose]()
+})
+
 kvContract({
   name: 'the v2 client on kvd',
   async open() {
-    const store = await startV3Store(1)
     const kv = connectEtcd2({ endpoints: store.urls, requestTimeoutMs, prefix })
     return {
       kv,
@@ -23,7 +29,7 @@ kvContract({
           await Promise.all(Array.from({ length: 50 }, (_, count) => foreign.put(`/${count}`, String(round))))
         }
       },
-      close: () => closeInTurn(kv, store),
+      close: async () => await kv[Symbol.asyncDispose](),
     }
   },
   supports: { found: false, directories: true },
@@ -32,7 +38,6 @@ kvContract({
 kvContract({
   name: 'the v3 client on kvd',
   async open() {
-    const store = await startV3Store(1)
     const kv = connectEtcd({ endpoints: store.urls.map((url) => `v3+${url}`), requestTimeoutMs, prefix })
     return {
       kv,
@@ -41,15 +46,11 @@ kvContract({
         await kv.put('/compacted', '')
         await store.connect().compact({ revision: (await kv.range('/compacted')).revision })
       },
-      close: () => closeInTurn(kv, store),
+      close: async () => await kv[Symbol.asyncDispose](),
     }
   },
   supports: { found: true, directories: false, remakes: false },
 })
-
-async function closeInTurn(...resources: readonly AsyncDisposable[]): Promise<void> {
-  for (const resource of resources) await resource[Symbol.asyncDispose]()
-}
 
 it('a store without the v2 API is used by v3, unless it had v2 before: then it is not taken for an empty one', async () => {
   await using programs = openPrograms()

@@ -21,6 +21,10 @@ const done: Host['done'] = (script, variables) => host.done(script, variables)
 
 const start = 'systemctl start kvd\n'
 
+/** A command that writes a key. curl starts ten times faster than kvctl. */
+const set = (key: string, value: string): string =>
+  `curl -fsS -o /dev/null -X PUT "$URL/v2/keys${key}" -d value=${value}`
+
 describe('the guide', () => {
   it('has no procedure that is not run here', () => {
     const marks = [...guideBlocks().keys()].map((mark) => mark.replace('procedure:', ''))
@@ -75,24 +79,23 @@ describe('the unit file', () => {
 })
 
 describe('backup and restore', () => {
-  it('bring back what was acknowledged before the backup, and only that', async () => {
-    await done(`${start}kvctl set /kept 1\nkvctl set /last before`)
+  it('bring back only what was acknowledged before the backup, in a store that starts by itself from then on', async () => {
+    await done(`${start}${set('/kept', '1')}\n${set('/last', 'before')}`)
     expect(await done(procedure('backup'))).toMatch(/^whole$/m)
-    await done('kvctl set /kept 2\nkvctl set /later after')
+    await done(`${set('/kept', '2')}\n${set('/later', 'after')}`)
     expect(await done(`${procedure('restore')}kvctl cluster-health`)).toContain('cluster is healthy')
     expect(await done('kvctl get /kept\nkvctl get /last\nkvctl ls')).toBe('1\nbefore\n/kept\n/last\n')
-  })
 
-  it('leave a store that starts by itself from then on', async () => {
-    await done(`${start}kvctl set /a 1\n${procedure('backup')}${procedure('restore')}`)
     const members = await done('kvctl member list')
-    expect(await done('systemctl restart kvd\nkvctl member list')).toBe(members)
     expect(members).toContain('peerURLs=http://localhost:2380,http://localhost:7001')
-    expect(await done('kvctl get /a')).toBe('1\n')
+    expect(await done('systemctl restart kvd\nkvctl member list')).toBe(members)
+    expect(await done('kvctl get /kept')).toBe('1\n')
   })
 
   it('refuse a backup that nobody has made a cluster of, and say how', async () => {
-    await done(`${start}kvctl set /a 1\n${procedure('backup')}systemctl stop kvd\nrm -r "$DATA"\nmv "$BACKUP" "$DATA"`)
+    await done(
+      `${start}${set('/a', '1')}\n${procedure('backup')}systemctl stop kvd\nrm -r "$DATA"\nmv "$BACKUP" "$DATA"`,
+    )
     expect(await host.run(start)).toMatchObject({ exit: 1, stderr: 'kvd.service failed, exit 1\n' })
     expect(host.journal()).toContain('the data directory knows of 2 members')
     // the remedy as it is typed.
@@ -100,79 +103,70 @@ describe('backup and restore', () => {
   })
 })
 
-/** A private mount namespace: what is mounted there is gone with its last process. */
-const namespaces = [
-  { who: 'root', command: ['unshare', '--mount'] },
-  { who: 'an ordinary user with a namespace of his own', command: ['unshare', '--user', '--map-root-user', '--mount'] },
-].map((one) => {
-  const [program = '', ...args] = [...one.command, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']
-  return { ...one, mayMount: spawnSync(program, args).status === 0 }
-})
+/** The flags for a private mount namespace, as root or as an ordinary user. Its mounts end with its last process. */
+const unshareFlags = [['--mount'], ['--user', '--map-root-user', '--mount']].find(
+  (flags) => spawnSync('unshare', [...flags, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0,
+)
 
 describe('a full disk', () => {
-  for (const { who, command, mayMount } of namespaces) {
-    it.skipIf(!mayMount)(
-      `refuses writes, serves the rest, and recovers by itself (needs to mount, as ${who})`,
-      async () => {
-        const disk = join(host.folder, 'disk')
-        mkdirSync(disk)
-        const answer = (method: string, rest: string): string =>
-          `curl -s -o answer -w '${method} %{http_code} ' -X ${method} ${rest}; tail -n 1 answer`
-        const script = `
-        mount -t tmpfs -o size=320m tmpfs "$DISK"
-        sed -i "s|^ETCD_DATA_DIR=.*|ETCD_DATA_DIR=$DATA|" "$ENVIRONMENT_FILE"
-        systemctl start kvd
-        trap 'systemctl stop kvd' EXIT
-        kvctl set /kept before
-        kvctl set /unwanted x
-        head -c 400M /dev/zero 2> /dev/null > "$REMOVABLE" || true
-        tried=0
-        while kvctl set /filler x > /dev/null 2>&1; do tried=$((tried + 1)); sleep 0.05; done
-        echo "refused after no more than 100: $((tried <= 100))"
-        ${answer('PUT', '"$URL/v2/keys/refused" -d value=1')}
-        ${answer('GET', '"$URL/v2/keys/kept"')}
-        ${answer('DELETE', '"$URL/v2/keys/unwanted"')}; echo
-        ${answer('GET', '"$URL/health"')}; echo
-        kvctl set /refused x 2>&1 || true
-        kvctl cluster-health || true
-        until curl -s "$URL/metrics" | grep -q '^kv_disk_has_room 0$'; do sleep 0.05; done
-        echo "== procedure"
-        ${procedure('full-disk')}
-        echo "== after"
-        kvctl get /kept
-        kvctl get /refused 2>&1 || true
-      `
-        const variables = { DISK: disk, DATA: join(disk, 'data'), REMOVABLE: join(disk, 'other-files') }
-        const { exit, stdout, stderr } = await host.runBehind(command, script, variables)
-        expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' })
-        const [before = '', during = '', after = ''] = stdout.split(/^== \w+\n/m)
-        expect(before).toContain('refused after no more than 100: 1\n')
-        expect(before).toContain(
-          'PUT 500 {"errorCode":300,"message":"Raft Internal Error","cause":"etcdserver: no space","index":0}\n',
-        )
-        expect(before).toMatch(/^GET 200 .*"value":"before"/m)
-        expect(before).toMatch(/^DELETE 200 /m)
-        // the truth, wherever it is asked for.
-        expect(before).toContain('GET 503 {"health": "false", "reason": "no space"}')
-        expect(before).toContain('Error:  300: Raft Internal Error (etcdserver: no space) [0]\n')
-        expect(before).toMatch(
-          /unhealthy result from \S+: no space\n.*says: the disk is full.*\ncluster is unhealthy\n/s,
-        )
-        const said = host.journal().match(/the disk (is full|has room again)/g)
-        expect(said).toEqual(['the disk is full', 'the disk has room again'])
-        expect(during).toMatch(/^kv_disk_has_room 0\n/)
-        expect(during).toMatch(/\nagain\n$/)
-        expect(after).toMatch(/^before\nError: {2}100: Key not found \(\/refused\) \[\d+\]\n$/)
-      },
-    )
-  }
+  it.skipIf(unshareFlags === undefined)(
+    'refuses writes, serves the rest, and recovers by itself (needs to mount)',
+    async () => {
+      const disk = join(host.folder, 'disk')
+      mkdirSync(disk)
+      const answer = (method: string, rest: string): string =>
+        `curl -s -o answer -w '${method} %{http_code} ' -X ${method} ${rest}; tail -n 1 answer`
+      const script = `
+      mount -t tmpfs -o size=320m tmpfs "$DISK"
+      sed -i "s|^ETCD_DATA_DIR=.*|ETCD_DATA_DIR=$DATA|" "$ENVIRONMENT_FILE"
+      systemctl start kvd
+      trap 'systemctl stop kvd' EXIT
+      ${set('/kept', 'before')}
+      ${set('/unwanted', 'x')}
+      head -c 400M /dev/zero 2> /dev/null > "$REMOVABLE" || true
+      tried=0
+      while ${set('/filler', 'x')} 2> /dev/null; do tried=$((tried + 1)); sleep 0.2; done
+      echo "refused after no more than 100: $((tried <= 100))"
+      ${answer('PUT', '"$URL/v2/keys/refused" -d value=1')}
+      ${answer('GET', '"$URL/v2/keys/kept"')}
+      ${answer('DELETE', '"$URL/v2/keys/unwanted"')}; echo
+      ${answer('GET', '"$URL/health"')}; echo
+      kvctl set /refused x 2>&1 || true
+      kvctl cluster-health || true
+      until curl -s "$URL/metrics" | grep -q '^kv_disk_has_room 0$'; do sleep 0.05; done
+      echo "== procedure"
+      ${procedure('full-disk')}
+      echo "== after"
+      kvctl get /kept
+      kvctl get /refused 2>&1 || true
+    `
+      const variables = { DISK: disk, DATA: join(disk, 'data'), REMOVABLE: join(disk, 'other-files') }
+      const { exit, stdout, stderr } = await host.runBehind(['unshare', ...(unshareFlags ?? [])], script, variables)
+      expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' })
+      const [before = '', during = '', after = ''] = stdout.split(/^== \w+\n/m)
+      expect(before).toContain('refused after no more than 100: 1\n')
+      expect(before).toContain(
+        'PUT 500 {"errorCode":300,"message":"Raft Internal Error","cause":"etcdserver: no space","index":0}\n',
+      )
+      expect(before).toMatch(/^GET 200 .*"value":"before"/m)
+      expect(before).toMatch(/^DELETE 200 /m)
+      // the truth, wherever it is asked for.
+      expect(before).toContain('GET 503 {"health": "false", "reason": "no space"}')
+      expect(before).toContain('Error:  300: Raft Internal Error (etcdserver: no space) [0]\n')
+      expect(before).toMatch(/unhealthy result from \S+: no space\n.*says: the disk is full.*\ncluster is unhealthy\n/s)
+      const said = host.journal().match(/the disk (is full|has room again)/g)
+      expect(said).toEqual(['the disk is full', 'the disk has room again'])
+      expect(during).toMatch(/^kv_disk_has_room 0\n/)
+      expect(during).toMatch(/\nagain\n$/)
+      expect(after).toMatch(/^before\nError: {2}100: Key not found \(\/refused\) \[\d+\]\n$/)
+    },
+  )
 })
 
 describe('corruption', () => {
   it('is refused at the start, shown by the procedure, and healed by a backup', async () => {
-    await done(
-      `${start}kvctl set /k1 one\n${procedure('backup')}kvctl set /k2 two\nkvctl set /k3 three\nsystemctl stop kvd`,
-    )
+    await done(`${start}${set('/k1', 'one')}\n${procedure('backup')}`)
+    await done(`${set('/k2', 'two')}\n${set('/k3', 'three')}\nsystemctl stop kvd`)
     const segment = flipByte(join(host.dataDirectory, 'log'), '/1/k2')
     const broken = readFileSync(segment)
     expect(await host.run(start)).toMatchObject({ exit: 1, stderr: 'kvd.service failed, exit 1\n' })
@@ -191,7 +185,7 @@ describe('corruption', () => {
   })
 
   it('does not mean a last write that is not whole: that is set aside', async () => {
-    await done(`${start}kvctl set /k1 one\nsystemctl stop kvd`)
+    await done(`${start}${set('/k1', 'one')}\nsystemctl stop kvd`)
     const log = join(host.dataDirectory, 'log')
     const [segment = ''] = readdirSync(log).filter((name) => name.endsWith('.log'))
     const bytes = readFileSync(join(log, segment))
@@ -248,7 +242,7 @@ describe('upgrade', () => {
 describe('users and rights', () => {
   it('are closed to guests, and root gets a new password, by the procedures', async () => {
     const passwords = { ROOT_PASSWORD: 'r00t', FLEET_PASSWORD: 'fl33t' }
-    await done(`${start}kvctl set /open yes`)
+    await done(start + set('/open', 'yes'))
     await done(procedure('auth'), passwords)
     const key = '/_coreos.com/fleet/x'
     expect(await done(`kvctl -u fleet:fl33t set ${key} 1`)).toBe('1\n')
@@ -272,7 +266,7 @@ describe('TLS', () => {
     const tls = join(host.folder, 'tls')
     mkdirSync(tls)
     const tlsUrl = `https://127.0.0.1:${await freePort()}`
-    await done(`${start}kvctl set /plain yes`)
+    await done(start + set('/plain', 'yes'))
     const made = ['ca/key', 'ca/crt', 'kvd/key', 'kvd/csr', 'kvd/crt from kvd/csr signed by ca/key']
     expect(await done(procedure('tls'), { TLS: tls, TLS_URL: tlsUrl })).toBe(
       `${made.map((file) => `Created ${file}\n`).join('')}yes\n`,

@@ -122,17 +122,6 @@ it('a member that was forced while the others did not answer ends none of them, 
   expect(first.hasEnded()).toBe(false)
 })
 
-it('--force-new-cluster is refused while a member with a longer log answers', async () => {
-  const [a, b, c] = await createMembers(3)
-  await startAll(a, b, c)
-  await a.stop()
-  await b.put('meanwhile')
-  await c.stop()
-  await expect.poll(async () => (await ask(`${b.peerUrl}/status`)).includes('"leader"')).toBe(false)
-  const refused = a.spawn(forced)
-  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('has a longer log')])
-})
-
 it('an addition whose client hung up while there was no leader is not made when there is one again', async () => {
   const [a, b, c] = await createMembers(2)
   const [first] = await startAll(a, b)
@@ -188,14 +177,20 @@ it('a web server that answers 410 at the URL of a learner ends no member', async
   expect(member.hasEnded()).toBe(false)
 })
 
-it('--force-new-cluster is refused while the others have a leader, and ignored after it has acted', async () => {
+it('--force-new-cluster is refused while the others have a leader or a longer log, and ignored after it has acted', async () => {
   const [a, b, c] = await createMembers(3)
   await startAll(a, b, c)
   await a.stop()
   await b.put('meanwhile')
-  const refused = a.spawn(forced)
-  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('the old one still works')])
-  await stopAll(b, c)
+  const expectRefusal = async (reason: string): Promise<void> => {
+    const refused = a.spawn(forced)
+    expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining(reason)])
+  }
+  await expectRefusal('the old one still works')
+  await c.stop()
+  await expect.poll(async () => (await ask(`${b.peerUrl}/status`)).includes('"leader"')).toBe(false)
+  await expectRefusal('has a longer log')
+  await b.stop()
   expect((await b.start(forced)).said()).toMatch(/forcing a new cluster of this member alone dropped="?\w+, \w+/)
   c.wipe()
   await grow(b, c)

@@ -1,8 +1,9 @@
-/** The table of handshakes.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
+/** Cases of handshakes.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
+import { sampleOf } from '@cluster/testing/support/sample-size'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
 import {
   http2Alone,
@@ -42,6 +43,21 @@ const kvd = (name: string, client: string, peer: string): string =>
 const says = ({ said }: Program, text: string): Promise<void> =>
   vi.waitFor(() => expect(said()).toContain(text), { timeout: 120_000 })
 
+/** The cases that depend on how a program sets up TLS: its authority, its revocation list, the purpose and the address. */
+const setupCases = [
+  'of a stranger with the name of our authority',
+  'for the other side',
+  'without a purpose',
+  'revoked',
+  'for another address',
+]
+
+/** Those cases, and a sample of the rest. The libraries decide the rest, and handshakes.test.ts checks all of it. */
+function casesOf<Case extends readonly [string, ...unknown[]]>(table: readonly Case[]): readonly Case[] {
+  const sample = sampleOf(table)
+  return table.filter((one) => setupCases.includes(one[0]) || sample.includes(one))
+}
+
 describe('listeners', () => {
   const doors = new Map<string, { readonly port: number; readonly program: Program }>()
   beforeAll(async () => {
@@ -74,13 +90,15 @@ describe('listeners', () => {
     'fleetd: joining',
   ])('%s refuses all of it, says why, and is well afterwards', async (name) => {
     const { port, program } = doors.get(name) ?? expect.unreachable()
+    // The client port of a store has HTTP/2, for gRPC. It must check certificates there as well.
+    const hasHttp2 = name === 'kvd: clients' || name === 'fleetd: store'
+    // handshakes.test.ts has no listener with HTTP/2, so one gets the whole table here.
+    const table = name === 'kvd: clients' ? refusedByAll : casesOf(refusedByAll)
     const certificates = [
       ['none', 'no client certificate', {}] as const,
       ['P-224', 'client certificate with a weak key', withP224('client')] as const,
-      ...refusedByAll.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
+      ...table.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
     ]
-    // The client port of a store has HTTP/2, for gRPC. It must check certificates there as well.
-    const hasHttp2 = name === 'kvd: clients' || name === 'fleetd: store'
     const [, , http2] = http2Alone
     const protocols = (hasHttp2 ? oldProtocols : [...oldProtocols, http2Alone]).map(
       ([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const,
@@ -131,7 +149,7 @@ describe('clients', () => {
     ],
     ['kvd as a member', member],
   ])('%s sends nothing to a server with a bad certificate, and says why', async (_, lineFor) => {
-    const table = refusedByClients
+    const table = casesOf(refusedByClients)
     const shown = [...table.map(([, , make]) => pair(make())), ours.server]
     const servers = await Promise.all(shown.map(startHostile))
     const line = await lineFor(servers.map(({ url }) => url))
@@ -150,7 +168,7 @@ describe('clients', () => {
     expect(servers.slice(0, -1).map(({ requests }) => requests())).toEqual(table.map(() => 0))
   })
 
-  it.each(refusedByClients)('fleetctl refuses an API with a certificate %s', async (_, reason, make) => {
+  it.each(casesOf(refusedByClients))('fleetctl refuses an API with a certificate %s', async (_, reason, make) => {
     const { url, requests } = await startHostile(pair(make()))
     const { ended, said } = programs.start(`fleetctl ${files} --endpoint=${url} list-units`)
     expect([await ended, said(), requests()]).toEqual([1, expect.stringMatching(reason), 0])

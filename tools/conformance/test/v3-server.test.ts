@@ -4,6 +4,7 @@ import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { etcdMethods } from '@cluster/etcd-api'
 import { freePort } from '@cluster/testing/support/free-port'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { waitUntil } from '../src/other-programs.ts'
 import { startServer } from '../src/server-process.ts'
@@ -39,24 +40,26 @@ function connectWithoutReading(url: string | undefined): (path: string, messages
 }
 
 describe('bad input', { timeout }, () => {
-  it('10,000 watchers on one stream all get their events, and other clients are served meanwhile', async () => {
+  it('thousands of watchers on one stream all get their events, and other clients are served meanwhile', async () => {
+    // At least 9 MB of events, which is twice the flow-control window of the connection.
+    const watcherCount = Math.max(3000, sampleSize(10_000))
     await using store = await startV3Store(1)
     const [watching, other] = [store.connect(), store.connect()]
     const stream = await watching.watch()
-    for (let index = 0; index < 10_000; index += 1) stream.send({ createRequest: { key } })
+    for (let index = 0; index < watcherCount; index += 1) stream.send({ createRequest: { key } })
     const counts = new Map<bigint, number>()
     let [eventCount, eventsWhenServed] = [0, Number.NaN]
     for await (const { watchId, created, events } of stream) {
       counts.set(watchId, (counts.get(watchId) ?? 0) + events.length)
       eventCount += events.length
-      if (created && counts.size === 10_000) {
+      if (created && counts.size === watcherCount) {
         for (let index = 0; index < 3; index += 1) await other.put({ key, value: Buffer.alloc(1000) })
         await other.range({ key })
         eventsWhenServed = eventCount
       }
-      if (eventCount === 30_000) break
+      if (eventCount === 3 * watcherCount) break
     }
-    expect([eventsWhenServed, counts.size, new Set(counts.values())]).toEqual([0, 10_000, new Set([3])])
+    expect([eventsWhenServed, counts.size, new Set(counts.values())]).toEqual([0, watcherCount, new Set([3])])
     await waitUntil('the watchers are freed', [], async () => (await metricOf(store.urls[0], 'kv_mvcc_watchers')) === 0)
   })
 
