@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { createPrivateKey } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -25,6 +26,16 @@ afterEach(() => rmSync(folder, { recursive: true }))
 const done = (stdout: string, stderr = '') => ({ exit: 0, stdout, stderr })
 const openssl = (...args: readonly string[]): string =>
   execFileSync('openssl', args, { cwd: folder, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
+
+/** Checks a depot key's passphrase, and encrypts the key again with Node's 2,048 iterations instead of 600,000. */
+function makeCheapToDecrypt(name: string, passphrase: string): void {
+  const path = join(folder, 'depot', name)
+  const pem = readFileSync(path, 'utf8')
+  expect(pem).toContain('BEGIN ENCRYPTED PRIVATE KEY')
+  const key = createPrivateKey({ key: pem, passphrase })
+  rmSync(path)
+  writeFileSync(path, key.export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase }), { mode: 0o400 })
+}
 
 it('the etcd-ca workflow produces certificates that work for mutual TLS', async () => {
   expect(await cactl('init')).toEqual(done('Created ca/key\nCreated ca/crt\n'))
@@ -81,6 +92,7 @@ describe('passphrases', () => {
   it('are asked for twice, and again when the key is used', async () => {
     const questions = 'Enter passphrase (empty for no passphrase): \nEnter same passphrase again: \n'
     expect((await cactl('init', { typed: ['secret', 'secret'] })).stderr).toBe(questions)
+    makeCheapToDecrypt('ca.key', 'secret')
     await cactl('new-cert core-01')
     expect(await cactl('sign core-01', { typed: ['wrong'] })).toMatchObject({ exit: 1 })
     expect((await cactl('sign core-01', { typed: ['secret'] })).stderr).toBe('Enter passphrase for CA key: \n')
@@ -142,7 +154,9 @@ describe('a depot that etcd-ca made', () => {
     const revoked = await cactl('revoke --yes core-01', surroundings)
     expect(revoked).toMatchObject({ exit: 1, stdout: 'Revoked 1 certificate of core-01\n' })
     expect(revoked.stderr).toContain('replace it by a new one')
-    for (const step of ['prepare', 'sign', 'finish'])
+    expect(await cactl('rotate-ca --yes --step prepare', surroundings)).toMatchObject({ exit: 0 })
+    makeCheapToDecrypt('ca.next.key', 'secret')
+    for (const step of ['sign', 'finish'])
       expect(await cactl(`rotate-ca --yes --step ${step}`, surroundings)).toMatchObject({ exit: 0 })
     expect(await cactl('crl', surroundings)).toMatchObject({ exit: 0 })
     expect((await cactl('verify core-01', surroundings)).stdout).toContain('does not lead to a trusted authority')
@@ -170,7 +184,9 @@ describe('files from other tools', () => {
       'req',
       '-new',
       '-newkey',
-      'rsa:2048',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
       '-nodes',
       '-subj',
       '/CN=web',

@@ -128,7 +128,9 @@ it('a revocation removes leases, and the completion records only of an agent wit
   }
   const running = run()
   closers.push(() => running)
-  await expect.poll(async () => (await authority.status(new AbortController().signal)).revoking).toEqual([])
+  const revoking = async () => (await authority.status(new AbortController().signal)).revoking
+  // The cleanup begins after 2.5 s, and each status parses certificates.
+  await expect.poll(revoking, { interval: 500 }).toEqual([])
   expect((await kv.range('/coreos.com')).entries).toEqual([])
   expect((await kv.range(keyspace.jobs)).entries.map(({ key }) => key)).toEqual(
     ['agent-identity.service', 'member-nothing.service'].map((unit) => keyspace.ended(unit)),

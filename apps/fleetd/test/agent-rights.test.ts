@@ -198,7 +198,7 @@ it('a reply to a request for a log expires, and the keys that shared its lease s
   await member.put(`${fleet}/log/${agentId}/asked`, '{}')
   await agent.put(presence, '{}', { ttlSeconds: 4 })
   await agent.put(reply, '{}', { ttlSeconds: 4 })
-  await expect.poll(() => refresh().then(() => member.get(reply)), patiently).toBeUndefined()
+  await expect.poll(() => refresh().then(() => member.get(reply)), { ...patiently, interval: 300 }).toBeUndefined()
   // The key was never created again.
   expect(await member.get(presence)).toMatchObject({ createdRevision: 3 })
 })

@@ -100,7 +100,6 @@ it('an authority comes back as it was, with its passphrase only', async () => {
   const root = await createAuthority({ subject: 'root' })
   const middle = await createIntermediate(root, { subject: 'issuing' })
   await depot.createAuthority(middle, 'secret')
-  await expect(depot.readAuthority('wrong')).rejects.toThrowError(refusedWith('pki/wrong-passphrase'))
   await expect(depot.readAuthority()).rejects.toThrowError(refusedWith('pki/wrong-passphrase'))
   const again = await depot.readAuthority('secret')
   expect(again.chain.map(({ serial }) => serial)).toEqual(middle.chain.map(({ serial }) => serial))
@@ -246,7 +245,13 @@ it('a certificate of etcd-ca can still be revoked after it was renewed', async (
 })
 
 it('a new authority has the passphrase of the old one', async () => {
-  await depot.createAuthority(await createAuthority({ subject: 'old root' }), 'secret')
+  const old = await createAuthority({ subject: 'old root' })
+  await depot.createAuthority(old)
+  // Node encrypts with 2,048 iterations instead of 600,000, so an attempt to decrypt is cheap.
+  const encrypted = old.key.export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' })
+  rmSync(join(folder, 'ca.key'))
+  writeFileSync(join(folder, 'ca.key'), encrypted, { mode: 0o400 })
+  await expect(depot.readAuthority('wrong')).rejects.toThrowError(refusedWith('pki/wrong-passphrase'))
   const next = await createAuthority({ subject: 'new root' })
   await expect(depot.prepareRotation(next, 'wrong')).rejects.toThrowError(refusedWith('pki/wrong-passphrase'))
 })

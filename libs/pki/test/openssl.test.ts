@@ -24,12 +24,15 @@ import {
   signCsr,
 } from '@cluster/pki'
 import { unusualChains } from '@cluster/testing/support/openssl-chains'
+import { sampleOf } from '@cluster/testing/support/sample-size'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { anyCertificate, anyNames } from './any-certificate.ts'
 
 let folder: string
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'pki-'))
+  // An RSA key is slow to generate, so OpenSSL's requests and key files share this one.
+  openssl('genpkey', '-algorithm', 'RSA', '-out', 'rsa.key')
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
@@ -130,7 +133,9 @@ describe('OpenSSL accepts what is issued here', () => {
     expect(openssl('req', '-in', path, '-noout', '-verify', '-text')).toContain('DNS:core-01, IP Address:10.0.0.1')
   })
 
-  it.each<KeyType>(['ecdsa-p256', 'rsa-2048'])('a PKCS#12 file with an %s key', async (keyType) => {
+  // Each passphrase costs 600,000 iterations here and in OpenSSL. These two samples and cactl's test of `export --p12`
+  // each take another key type.
+  it.each(sampleOf<KeyType>(['rsa-2048', 'ecdsa-p256']))('a PKCS#12 file with an %s key', async (keyType) => {
     const root = await createAuthority({ subject: 'example root' })
     const key = await createKey(keyType)
     const certificate = await issueCertificate(root, { profile: 'operator', subject: 'ann', key })
@@ -144,7 +149,7 @@ describe('OpenSSL accepts what is issued here', () => {
     expect(() => openssl('pkcs12', '-in', path, '-passin', 'pass:password', '-nodes')).toThrowError('invalid password')
   })
 
-  it.each<KeyType>(['ecdsa-p256', 'rsa-2048', 'ed25519'])('an encrypted %s key', async (keyType) => {
+  it.each(sampleOf<KeyType>(['ed25519', 'ecdsa-p256', 'rsa-2048']))('an encrypted %s key', async (keyType) => {
     const key = await createKey(keyType)
     const path = file('secret.key', renderKey(key, 'correct horse'))
     expect(openssl('pkey', '-in', path, '-passin', 'pass:correct horse').replace(/\s/g, '')).toBe(
@@ -163,7 +168,7 @@ describe('what OpenSSL accepts is accepted here', () => {
   })
 
   it('a request signed with RSA-PSS, unless its hash is SHA-1', () => {
-    const pss = 'req -new -newkey rsa:2048 -nodes -keyout pss.key -subj /CN=web -sigopt rsa_padding_mode:pss'.split(' ')
+    const pss = 'req -new -key rsa.key -subj /CN=web -sigopt rsa_padding_mode:pss'.split(' ')
     expect(readCsr(openssl(...pss, '-sha384')).subject).toEqual([['CN', 'web']])
     expect(() => readCsr(openssl(...pss, '-sha1'))).toThrowError(expect.objectContaining({ code: 'pki/bad-signature' }))
   })
@@ -209,15 +214,12 @@ describe('what OpenSSL made is read here', () => {
     openssl(
       'req',
       '-new',
-      '-newkey',
-      'rsa:2048',
-      '-nodes',
+      '-key',
+      'rsa.key',
       '-subj',
       '/O=example/CN=web',
       '-addext',
       'subjectAltName=DNS:web.example.org,IP:10.0.0.1,URI:cluster:operator:root',
-      '-keyout',
-      'web.key',
       '-out',
       'web.csr',
     )
@@ -235,15 +237,12 @@ describe('what OpenSSL made is read here', () => {
   })
 
   it.each([
-    ['PKCS#1 with DEK-Info', ['rsa', '-aes256', '-traditional']],
-    ['SEC 1 with DEK-Info', ['ec', '-des3']],
-    ['PKCS#8', ['pkey', '-aes256']],
-  ])('a key in %s, with its passphrase', async (_, [program = '', ...cipher]) => {
-    const algorithm =
-      program === 'rsa' ? ['-algorithm', 'RSA'] : ['-algorithm', 'EC', '-pkeyopt', 'ec_paramgen_curve:P-256']
-    openssl('genpkey', ...algorithm, '-out', 'plain.key')
-    const encrypted = openssl(program, '-in', 'plain.key', ...cipher, '-passout', 'pass:secret')
-    expect(renderKey(await readKey(encrypted, 'secret'))).toBe(openssl('pkey', '-in', 'plain.key'))
+    ['PKCS#1 with DEK-Info', 'rsa.key', ['rsa', '-aes256', '-traditional']],
+    ['SEC 1 with DEK-Info', 'their.key', ['ec', '-des3']],
+    ['PKCS#8', 'their.key', ['pkey', '-aes256']],
+  ])('a key in %s, with its passphrase', async (_, plain, command) => {
+    const encrypted = openssl(...command, '-in', plain, '-passout', 'pass:secret')
+    expect(renderKey(await readKey(encrypted, 'secret'))).toBe(openssl('pkey', '-in', plain))
     await expect(() => readKey(encrypted, 'wrong')).rejects.toThrowError(
       expect.objectContaining({ code: 'pki/wrong-passphrase' }),
     )

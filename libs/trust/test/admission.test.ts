@@ -157,6 +157,8 @@ it("an agent gets another machine's address only with a token", async () => {
 
 it('repeated requests of one machine do not grow the ledger without a limit', async () => {
   const first = await createTestCluster().found()
+  // Admission does not need the CA's loop, which would make a pass after each request.
+  await first.stop()
   const join = await applicant('a')
   const { certificate } = await join(first.authority, (await tokenOf(first)).secret)
   expect((await join(first.authority, undefined)).certificate.serial).toBe(certificate.serial)

@@ -227,7 +227,8 @@ it('no replayed, foreign or malformed update rolls a machine back after two rota
   ]
   for (const _ of [1, 2]) {
     const next = await first.authority.beginRotation()
-    await until(async () => (await first.held()).authorities.at(-1)?.fingerprint === next)
+    // Short pauses catch the update from the middle of the rotation.
+    await until(async () => (await first.held()).authorities.at(-1)?.fingerprint === next, 2)
     seen.push({ ...(await updateOf(cluster, first)), certificate: undefined })
     await rotated([first], next)
   }

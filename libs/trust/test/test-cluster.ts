@@ -26,18 +26,26 @@ export const startMs = Date.parse('2030-01-01T12:00:00Z')
 const lifetimeMs = 30 * dayMs
 
 /** Waits until the loops have reached a state. The test's own timeout ends a wait in vain. */
-export async function until(isDone: () => unknown): Promise<void> {
-  while (!(await isDone())) await delay(2)
+export async function until(isDone: () => unknown, pauseMs = 25): Promise<void> {
+  while (!(await isDone())) await delay(pauseMs)
 }
 
-/** A clock whose sleeps end at once, and advance only its monotonic time. */
+/** The loops sleep for this long when they have nothing to do. */
+const idleMs = 60_000
+
+/**
+ * A clock whose sleeps end at once, and advance only its monotonic time. Each pass of a loop parses certificates, so an
+ * idle loop sleeps for half a second, unless it is woken or the date changes.
+ */
 function hurriedClock(nowMs: () => number): Clock {
   let monotonicMs = 0
   return {
     nowMs,
     monotonicMs: () => monotonicMs,
     async sleep(ms, signal) {
-      await delay(ms > 1000 ? 10 : 1)
+      const [dateMs, endMs] = [nowMs(), performance.now() + 500]
+      if (ms >= idleMs) await until(() => signal?.aborted || nowMs() !== dateMs || performance.now() > endMs, 10)
+      else await delay(ms > 1000 ? 10 : 1)
       if (signal?.aborted !== true) monotonicMs += Math.min(ms, 1000)
     },
   }
