@@ -127,8 +127,9 @@ const hasKernel =
 describe.skipIf(!hasKernel)('a real kernel (needs root, nft, iptables and ping)', () => {
   it.each(['nft', 'iptables'] as const)('with 1,000 peers in %s drops only the packets of strangers', async (mode) => {
     const [M, S] = [randomUUID(), randomUUID()]
+    // Without --norc, bash reads ~/.bashrc when its standard input is a socket, as Node's pipes are.
     const sh = (script: string) =>
-      execFileSync('bash', ['-ec', script], { env: { ...process.env, M, S }, encoding: 'utf8' })
+      execFileSync('bash', ['--norc', '-ec', script], { env: { ...process.env, M, S }, encoding: 'utf8' })
     onTestFinished(() => void sh('ip netns delete $M; ip netns delete $S'))
     sh(topology)
     const many = Array.from({ length: 1000 }, (_, n) => `10.100.${n >> 7}.${(n % 128) * 2}/32`)
@@ -143,7 +144,7 @@ describe.skipIf(!hasKernel)('a real kernel (needs root, nft, iptables and ping)'
 
     let port = 9000
     const arrives = (device: string, source: string, to = '10.5.1.1'): boolean =>
-      sh(`ip netns exec $S bash -ec 'ip route replace ${to} dev ${device} src ${source}; echo > /dev/udp/${to}/${++port}'
+      sh(`ip netns exec $S bash --norc -ec 'ip route replace ${to} dev ${device} src ${source}; echo > /dev/udp/${to}/${++port}'
         ip netns exec $M nft list set ip test seen`).includes(String(port))
     expect(packets.map(([name, , device, source]) => [name, arrives(device, source), device, source])).toEqual(packets)
     expect(arrives('eth0', '10.78.0.66', '10.78.0.11'), 'a published port').toBe(true)

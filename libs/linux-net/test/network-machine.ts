@@ -44,6 +44,11 @@ export function hasProgram(name: string): boolean {
 
 const uniqueName = (): string => `ln-${process.pid}-${randomBytes(3).toString('hex')}`
 
+/** Runs lines of `ip` in a namespace with one process, because starting it costs more than the commands do. */
+export function runIpBatch(namespace: string, lines: readonly string[]): void {
+  execFileSync('ip', ['-n', namespace, '-batch', '-'], { input: `${lines.join('\n')}\n`, stdio: 'pipe' })
+}
+
 export type NetworkMachine = Disposable & {
   /** Words in front of every command that is to run on the machine. */
   readonly prefix: readonly string[]
@@ -60,11 +65,13 @@ export function openNetworkMachine(): NetworkMachine {
     const [program = '', ...words] = [...prefix, ...line.split(' ')]
     return execFileSync(program, words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
   }
-  run('ip link set lo up')
-  run('ip link add eth0 type veth peer name far0')
-  run('ip address add 10.78.0.2/24 dev eth0')
-  run('ip link set eth0 up')
-  run('ip link set far0 up')
-  run('ip route add default via 10.78.0.1')
+  runIpBatch(name, [
+    'link set lo up',
+    'link add eth0 type veth peer name far0',
+    'address add 10.78.0.2/24 dev eth0',
+    'link set eth0 up',
+    'link set far0 up',
+    'route add default via 10.78.0.1',
+  ])
   return { prefix, run, [Symbol.dispose]: () => void execFileSync('ip', ['netns', 'delete', name]) }
 }

@@ -7,6 +7,7 @@ import { accessSync, constants } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { UdpTunnelCounters } from '../src/state/udp-tunnel.ts'
 import { type Built, buildEntries } from './build-worker.ts'
+import { runIpBatch } from './network-machine.ts'
 import { makePacket } from './packets.ts'
 import type { MachineAnswer, MachineRequest } from './tunnel-machine.ts'
 
@@ -29,7 +30,7 @@ const run = (program: string, ...args: readonly string[]): string =>
   execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 120_000 })
 const inside = (space: string, ...command: readonly string[]): string =>
   run('ip', 'netns', 'exec', `${prefix}${space}`, ...command)
-const ip = (space: string, words: string): string => run('ip', '-n', `${prefix}${space}`, ...words.split(' '))
+const ip = (space: string, ...lines: readonly string[]): void => runIpBatch(`${prefix}${space}`, lines)
 
 /** A process in a namespace; one request at a time. */
 class Machine implements AsyncDisposable {
@@ -86,12 +87,11 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
       },
     })
     const space = index === 0 ? 'a' : 'b'
-    ip(space, `addr add 10.5.${own}.0/16 dev ${device}`)
-    ip(space, `link set ${device} mtu 1472 up`)
+    ip(space, `addr add 10.5.${own}.0/16 dev ${device}`, `link set ${device} mtu 1472 up`)
   }
   /** Three, each with a ping of its own: once it has an answer, ping waits for the others no longer than its interval. */
   const ping = (space: string, to: string, ...more: readonly string[]): string =>
-    [1, 2, 3].map(() => inside(space, 'ping', '-n', '-c', '1', '-W', '60', ...more, to)).join('')
+    inside(space, 'sh', '-ec', `for _ in 1 2 3; do ping -n -c 1 -W 60 ${more.join(' ')} ${to}; done`)
 
   beforeAll(async () => {
     built = await buildEntries({ worker: '../src/udp-tunnel/worker.ts', machine: './tunnel-machine.ts' })
@@ -100,11 +100,9 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
       ip(space, 'link set lo up')
     }
     const wire = (one: string, oneAddress: string, other: string, otherAddress: string): void => {
-      ip(one, `link add to-${other} type veth peer name to-${one} netns ${prefix}${other}`)
-      ip(one, `addr add ${oneAddress} dev to-${other}`)
-      ip(other, `addr add ${otherAddress} dev to-${one}`)
-      ip(one, `link set to-${other} up`)
-      ip(other, `link set to-${one} up`)
+      const pair = `link add to-${other} type veth peer name to-${one} netns ${prefix}${other}`
+      ip(one, pair, `addr add ${oneAddress} dev to-${other}`, `link set to-${other} up`)
+      ip(other, `addr add ${otherAddress} dev to-${one}`, `link set to-${one} up`)
     }
     wire('a', '10.78.0.1/24', 'b', '10.78.0.2/24')
     wire('a', '10.5.1.1/24', 'ca', '10.5.1.2/24')
@@ -144,7 +142,7 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     if (isFirstBundling) expect(counters.deviceReads * 2).toBeLessThan(counters.sentPackets)
     await machine(0).ask({ do: 'close' })
     await machine(1).ask({ do: 'close' })
-    expect(ip('a', 'link show type tun')).toBe('')
+    expect(inside('a', 'ip', 'link', 'show', 'type', 'tun')).toBe('')
   })
 
   it('keeps to the length of the path', async () => {

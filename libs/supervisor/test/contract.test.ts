@@ -3,18 +3,18 @@ import { afterAll, beforeAll, describe, it } from 'vitest'
 import { createProcessWorld, type ProcessWorld } from './process-machine.ts'
 
 let world: ProcessWorld
+let directory: string
 
 beforeAll(async () => {
   world = await createProcessWorld()
+  directory = await world.newDirectory()
 })
 
 afterAll(() => world.close())
 
 unitManagerContract({
   name: 'processes',
-  machine: () => {
-    const directory = world.newDirectory()
-    return async () => world.open(await directory)
-  },
+  // Each case has its own unit names and unloads them, so one supervisor serves all.
+  machine: () => () => world.open(directory),
   runner: { describe, it },
 })

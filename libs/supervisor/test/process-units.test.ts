@@ -11,7 +11,7 @@ import { failingUnitFixtures } from '@cluster/testing/contracts/unit-manager'
 import type { JournalEntry, UnitRuntimeState } from '@cluster/unit-manager'
 import { diagnose, diagnoseError, loadableUnit } from '@cluster/unit-manager'
 import { build } from 'esbuild'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { processFileSetsDirectory } from '../src/file-sets.ts'
 import { readUnitDescription } from '../src/process-description.ts'
 import { readProcessJournal } from '../src/process-journal.ts'
@@ -20,23 +20,43 @@ import { processCredentialsDirectory, processSecretSetsDirectory } from '../src/
 import { listProcesses } from '../src/service/process-table.ts'
 import { createProcessWorld, type ProcessWorld } from './process-machine.ts'
 
+type Machine = { readonly directory: string; readonly units: ProcessUnitManager }
+type UnitTexts = Readonly<Record<string, string>>
+
 let world: ProcessWorld
+let shared: Machine
 
 beforeAll(async () => {
   world = await createProcessWorld()
+  shared = await machineWith({})
 })
 
 afterAll(() => world.close())
 
-type Machine = { readonly directory: string; readonly units: ProcessUnitManager }
-
-/** A machine with these units, loaded and read. */
-async function machineWith(files: Readonly<Record<string, string>>): Promise<Machine> {
-  const directory = await world.newDirectory()
-  const units = await world.open(directory)
+async function loadAll(units: ProcessUnitManager, files: UnitTexts): Promise<void> {
   for (const [name, text] of Object.entries(files)) await units.load(name, loadableUnit(text))
   await units.reload()
+}
+
+/** A machine with a supervisor of its own and these units, loaded and read. */
+async function machineWith(files: UnitTexts): Promise<Machine> {
+  const directory = await world.newDirectory()
+  const units = await world.open(directory)
+  await loadAll(units, files)
   return { directory, units }
+}
+
+/**
+ * The shared machine with only these units, which saves starting a supervisor. Journals outlive their units, so each
+ * test uses unit names of its own.
+ */
+async function sharedMachineWith(files: UnitTexts): Promise<Machine> {
+  const { units } = shared
+  onTestFinished(async () => {
+    for (const name of (await units.list()).keys()) await units.unload(name)
+  })
+  await loadAll(units, files)
+  return shared
 }
 
 const look = async (units: ProcessUnitManager, name: string): Promise<UnitRuntimeState> => {
@@ -149,70 +169,64 @@ it('kill -9 of the agent leaves its units, and the next agent finds the same pro
 })
 
 it('kill -9 of a service brings it back under Restart=always, as another invocation', async () => {
-  const { units } = await machineWith({ 'a.service': `${sleeper}Restart=always\nRestartSec=10ms\n` })
-  const first = await startAnd(units, 'a.service')
+  const { units } = await sharedMachineWith({ 'killed.service': `${sleeper}Restart=always\nRestartSec=10ms\n` })
+  const first = await startAnd(units, 'killed.service')
   process.kill(mainPidOf(first), 'SIGKILL')
   const second = await until(
     units,
-    'a.service',
+    'killed.service',
     (seen) => seen.subState === 'running' && seen.mainPid !== first.mainPid,
   )
   expect(second.invocationId).not.toBe(first.invocationId)
-  await units[Symbol.asyncDispose]()
 })
 
 it('a service that dies again and again is given up', async () => {
-  const { units } = await machineWith({
-    'a.service': '[Unit]\nStartLimitBurst=3\n[Service]\nExecStart=/bin/false\nRestart=on-failure\nRestartSec=1ms\n',
+  const { units } = await sharedMachineWith({
+    'dying.service': '[Unit]\nStartLimitBurst=3\n[Service]\nExecStart=/bin/false\nRestart=on-failure\nRestartSec=1ms\n',
   })
-  await units.start('a.service')
-  const seen = await until(units, 'a.service', subState('failed'))
+  await units.start('dying.service')
+  const seen = await until(units, 'dying.service', subState('failed'))
   expect([seen.result, seen.exit]).toEqual(['exit-code', { kind: 'exited', status: 1 }])
-  await units[Symbol.asyncDispose]()
 })
 
 it('a variable that is too long for the kernel is a program that cannot be executed, as under systemd', async () => {
-  const { units } = await machineWith({ 'a.service': `${sleeper}Environment=A=${'x'.repeat(200_000)}\n` })
-  await units.start('a.service')
-  const seen = await until(units, 'a.service', subState('failed'))
+  const { units } = await sharedMachineWith({ 'long.service': `${sleeper}Environment=A=${'x'.repeat(200_000)}\n` })
+  await units.start('long.service')
+  const seen = await until(units, 'long.service', subState('failed'))
   expect(seen.exit).toEqual({ kind: 'exited', status: 203 })
-  await units[Symbol.asyncDispose]()
 })
 
 it('a process that ignores SIGTERM is killed when its time is over', async () => {
-  const machine = await machineWith({
-    'a.service': `[Service]\nExecStart=/bin/sh -c 'trap "" TERM; echo deaf; while :; do sleep 0.1; done'\nTimeoutStopSec=200ms\n`,
+  const machine = await sharedMachineWith({
+    'stubborn.service': `[Service]\nExecStart=/bin/sh -c 'trap "" TERM; echo deaf; while :; do sleep 0.1; done'\nTimeoutStopSec=200ms\n`,
   })
   const { units } = machine
-  const { mainPid } = await startAnd(units, 'a.service')
-  await heard(machine, 'a.service', 'deaf')
-  await units.stop('a.service')
-  const seen = await until(units, 'a.service', subState('failed'))
+  const { mainPid } = await startAnd(units, 'stubborn.service')
+  await heard(machine, 'stubborn.service', 'deaf')
+  await units.stop('stubborn.service')
+  const seen = await until(units, 'stubborn.service', subState('failed'))
   expect(listProcesses().some(({ pid }) => pid === mainPid)).toBe(false)
   expect(seen.result).toBe('timeout')
-  await units[Symbol.asyncDispose]()
 })
 
 it('a stop ends processes that left the session, too', async () => {
-  const { units } = await machineWith({
-    'a.service': `[Service]\nExecStart=/bin/sh -c 'setsid sleep 4711 & exec sleep 4711'\n`,
+  const { units } = await sharedMachineWith({
+    'forking.service': `[Service]\nExecStart=/bin/sh -c 'setsid sleep 4711 & exec sleep 4711'\n`,
   })
-  const { mainPid } = await startAnd(units, 'a.service')
-  await units.stop('a.service')
-  await until(units, 'a.service', subState('dead'))
+  const { mainPid } = await startAnd(units, 'forking.service')
+  await units.stop('forking.service')
+  await until(units, 'forking.service', subState('dead'))
   expect(listProcesses().filter(({ pid, session }) => pid === mainPid || session === mainPid)).toEqual([])
-  await units[Symbol.asyncDispose]()
 })
 
 it('a changed text has its hash only after the reload', async () => {
-  const { units } = await machineWith({ 'a.service': sleeper })
-  const before = await look(units, 'a.service')
+  const { units } = await sharedMachineWith({ 'changed.service': sleeper })
+  const before = await look(units, 'changed.service')
   const other = loadableUnit(`${sleeper}Environment=A=1\n`)
-  await units.load('a.service', other)
-  expect((await look(units, 'a.service')).hash).toBe(before.hash)
+  await units.load('changed.service', other)
+  expect((await look(units, 'changed.service')).hash).toBe(before.hash)
   await units.reload()
-  expect((await look(units, 'a.service')).hash).toBe(other.hash)
-  await units[Symbol.asyncDispose]()
+  expect((await look(units, 'changed.service')).hash).toBe(other.hash)
 })
 
 it('kill -9 of the supervisor costs neither a process nor a line', async () => {
@@ -270,7 +284,7 @@ it('a process that died while there was no supervisor is brought back by the nex
 })
 
 it('a command sees its environment, files before assignments, and specifiers', async () => {
-  const machine = await machineWith({})
+  const machine = await sharedMachineWith({})
   const file = join(machine.directory, 'unit.env')
   await writeFile(file, 'FROM_FILE="two words"\nBOTH=file\n')
   const { units } = machine
@@ -296,12 +310,11 @@ it('a command sees its environment, files before assignments, and specifiers', a
     'name',
   ])
   expect(entries.find(({ message }) => message === 'bad')?.priority).toBe(3)
-  await units[Symbol.asyncDispose]()
 })
 
 it('commands run in the order of systemd, and ExecStopPost= is told how it ended', async () => {
-  const machine = await machineWith({
-    'a.service': `[Service]
+  const machine = await sharedMachineWith({
+    'ordered.service': `[Service]
 ExecCondition=/bin/echo condition
 ExecStartPre=/bin/echo pre
 ExecStart=/bin/sh -c 'trap "exit 3" TERM; echo start; while :; do sleep 0.05; done'
@@ -312,16 +325,16 @@ ExecStopPost=/bin/sh -c 'echo "stop-post $SERVICE_RESULT $EXIT_CODE $EXIT_STATUS
 `,
   })
   const { units } = machine
-  const { mainPid } = await startAnd(units, 'a.service')
-  await heard(machine, 'a.service', 'start')
-  await units.reloadUnit('a.service')
-  await heard(machine, 'a.service', `reload of ${mainPid}`)
-  await until(units, 'a.service', subState('running'))
-  await units.stop('a.service')
-  const { result } = await until(units, 'a.service', subState('failed'))
+  const { mainPid } = await startAnd(units, 'ordered.service')
+  await heard(machine, 'ordered.service', 'start')
+  await units.reloadUnit('ordered.service')
+  await heard(machine, 'ordered.service', `reload of ${mainPid}`)
+  await until(units, 'ordered.service', subState('running'))
+  await units.stop('ordered.service')
+  const { result } = await until(units, 'ordered.service', subState('failed'))
   expect(result).toBe('exit-code')
-  await heard(machine, 'a.service', 'stop-post')
-  const printed = await printedBy(machine, 'a.service')
+  await heard(machine, 'ordered.service', 'stop-post')
+  const printed = await printedBy(machine, 'ordered.service')
   // The first two lines race with other output; the third is the shell's message about its killed `sleep`.
   const others = ['start', 'post', 'Terminated']
   expect(printed.filter((line) => !others.includes(line))).toEqual([
@@ -331,18 +344,16 @@ ExecStopPost=/bin/sh -c 'echo "stop-post $SERVICE_RESULT $EXIT_CODE $EXIT_STATUS
     'stop',
     'stop-post exit-code exited 3',
   ])
-  await units[Symbol.asyncDispose]()
 })
 
 it('a unit finds its file set in the directory of its supervisor, and keeps the hash of its text', async () => {
   const fileSet = 'ab'.repeat(32)
   const text = `[Service]\nExecStart=/var/lib/fleet/files/${fileSet}/run\n`
-  const machine = await machineWith({ 'a.service': text })
+  const machine = await sharedMachineWith({ 'files.service': text })
   const run = { path: 'run', content: Buffer.from('#!/bin/sh\necho mapped; exec sleep 1000'), isExecutable: true }
   await createFileSetDirectory(processFileSetsDirectory(machine.directory)).write(fileSet, [run])
-  expect((await startAnd(machine.units, 'a.service')).hash).toBe(loadableUnit(text).hash)
-  await heard(machine, 'a.service', 'mapped')
-  await machine.units[Symbol.asyncDispose]()
+  expect((await startAnd(machine.units, 'files.service')).hash).toBe(loadableUnit(text).hash)
+  await heard(machine, 'files.service', 'mapped')
 })
 
 it('a unit gets its secrets as credentials in shared memory, which go with the supervisor', async () => {
@@ -372,7 +383,7 @@ it('a unit gets its secrets as credentials in shared memory, which go with the s
 })
 
 it('what one unit requires is there before it, and a stop takes it along', async () => {
-  const { units } = await machineWith({
+  const { units } = await sharedMachineWith({
     'db.service': '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/sleep 0.2\n',
     'web.service': `[Unit]\nRequires=db.service\nAfter=db.service network-online.target\n${sleeper}`,
     'side.service': `[Unit]\nBindsTo=web.service\nAfter=web.service\n${sleeper}`,
@@ -384,23 +395,21 @@ it('what one unit requires is there before it, and a stop takes it along', async
   await until(units, 'db.service', subState('dead'))
   const states = [...(await units.list())].map(([name, { subState }]) => `${name} ${subState}`)
   expect(states.sort()).toEqual(['db.service dead', 'side.service dead', 'web.service dead'])
-  await units[Symbol.asyncDispose]()
 })
 
 it('a unit bound to another goes down with it', async () => {
-  const { units } = await machineWith({
-    'web.service': sleeper,
-    'side.service': `[Unit]\nBindsTo=web.service\nAfter=web.service\n${sleeper}`,
+  const { units } = await sharedMachineWith({
+    'main.service': sleeper,
+    'bound.service': `[Unit]\nBindsTo=main.service\nAfter=main.service\n${sleeper}`,
   })
-  await startAnd(units, 'side.service')
-  process.kill(mainPidOf(await look(units, 'web.service')), 'SIGKILL')
-  await until(units, 'side.service', subState('dead'))
-  await until(units, 'web.service', subState('failed'))
-  await units[Symbol.asyncDispose]()
+  await startAnd(units, 'bound.service')
+  process.kill(mainPidOf(await look(units, 'main.service')), 'SIGKILL')
+  await until(units, 'bound.service', subState('dead'))
+  await until(units, 'main.service', subState('failed'))
 })
 
 it('a start stops what conflicts, and what it requires must exist', async () => {
-  const { units } = await machineWith({
+  const { units } = await sharedMachineWith({
     'one.service': `[Unit]\nConflicts=other.service\n${sleeper}`,
     'other.service': sleeper,
     'lonely.service': `[Unit]\nRequires=missing.service\n${sleeper}`,
@@ -412,24 +421,22 @@ it('a start stops what conflicts, and what it requires must exist', async () => 
   await until(units, 'one.service', subState('running'))
   expect(await refusal(units.start('lonely.service'))).toContain('Unit missing.service not found.')
   await startAnd(units, 'wanting.service')
-  await units[Symbol.asyncDispose]()
 })
 
 it('a unit whose requirement fails is not started', async () => {
-  const machine = await machineWith({
-    'db.service': '[Service]\nType=oneshot\nExecStart=/bin/false\n',
-    'web.service': `[Unit]\nRequires=db.service\nAfter=db.service\n${sleeper}`,
+  const machine = await sharedMachineWith({
+    'broken.service': '[Service]\nType=oneshot\nExecStart=/bin/false\n',
+    'needy.service': `[Unit]\nRequires=broken.service\nAfter=broken.service\n${sleeper}`,
   })
   const { units } = machine
-  await units.start('web.service')
-  await until(units, 'db.service', subState('failed'))
-  await heard(machine, 'web.service', 'Dependency failed: db.service')
-  expect((await look(units, 'web.service')).activeState).toBe('inactive')
-  await units[Symbol.asyncDispose]()
+  await units.start('needy.service')
+  await until(units, 'broken.service', subState('failed'))
+  await heard(machine, 'needy.service', 'Dependency failed: broken.service')
+  expect((await look(units, 'needy.service')).activeState).toBe('inactive')
 })
 
 it('a timer starts its unit again and again', async () => {
-  const machine = await machineWith({
+  const machine = await sharedMachineWith({
     'tick.service': '[Service]\nType=oneshot\nExecStart=/bin/echo tick\n',
     'tick.timer': '[Timer]\nOnActiveSec=10ms\nOnUnitActiveSec=50ms\nAccuracySec=1ms\n',
   })
@@ -450,66 +457,61 @@ it('a timer starts its unit again and again', async () => {
   expect((await look(units, 'tick.timer')).activeState).toBe('active')
   await units.stop('tick.timer')
   await until(units, 'tick.timer', subState('dead'))
-  await units[Symbol.asyncDispose]()
 })
 
 it('a target starts what is wanted by it', async () => {
-  const { units } = await machineWith({
+  const { units } = await sharedMachineWith({
     'all.target': '[Unit]\nDescription=everything\n',
-    'a.service': `${sleeper}[Install]\nWantedBy=all.target\n`,
+    'wanted.service': `${sleeper}[Install]\nWantedBy=all.target\n`,
   })
   await units.start('all.target')
-  await until(units, 'a.service', subState('running'))
+  await until(units, 'wanted.service', subState('running'))
   await until(units, 'all.target', subState('active'))
-  await units[Symbol.asyncDispose]()
 })
 
 it('output goes to files where the unit says so', async () => {
-  const machine = await machineWith({})
+  const machine = await sharedMachineWith({})
   const { units, directory } = machine
   const path = join(directory, 'out.txt')
   await units.load(
-    'a.service',
+    'output.service',
     loadableUnit(
       `[Service]\nType=oneshot\nRemainAfterExit=yes\nStandardOutput=append:${path}\nStandardError=journal\nExecStart=/bin/sh -c 'echo out; echo err >&2'\n`,
     ),
   )
   await units.reload()
-  await startAnd(units, 'a.service', 'exited')
-  await heard(machine, 'a.service', 'err')
+  await startAnd(units, 'output.service', 'exited')
+  await heard(machine, 'output.service', 'err')
   expect(await readFile(path, 'utf8')).toBe('out\n')
-  expect(await printedBy(machine, 'a.service')).toEqual(['err'])
-  await units[Symbol.asyncDispose]()
+  expect(await printedBy(machine, 'output.service')).toEqual(['err'])
 })
 
 it('a drop-in counts', async () => {
-  const machine = await machineWith({
-    'a.service': '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/echo file\n',
+  const machine = await sharedMachineWith({
+    'extended.service': '[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/echo file\n',
   })
   const { units, directory } = machine
-  await mkdir(join(directory, 'units', 'a.service.d'))
-  await writeFile(join(directory, 'units', 'a.service.d', 'x.conf'), '[Service]\nExecStart=/bin/echo drop-in\n')
+  await mkdir(join(directory, 'units', 'extended.service.d'))
+  await writeFile(join(directory, 'units', 'extended.service.d', 'x.conf'), '[Service]\nExecStart=/bin/echo drop-in\n')
   await units.reload()
-  await startAnd(units, 'a.service', 'exited')
-  await heard(machine, 'a.service', 'drop-in')
-  await units[Symbol.asyncDispose]()
+  await startAnd(units, 'extended.service', 'exited')
+  await heard(machine, 'extended.service', 'drop-in')
 })
 
 it('a persistent timer runs at once if its time has passed since the stamp that it is given', async () => {
   const timer = '[Timer]\nOnCalendar=2020-01-02 UTC\nOnCalendar=2199-01-01 UTC\nPersistent=true\n'
-  const { units } = await machineWith({
-    'a.timer': timer,
-    'a.service': '[Service]\nType=oneshot\nExecStart=/bin/true\n',
+  const { units } = await sharedMachineWith({
+    'missed.timer': timer,
+    'missed.service': '[Service]\nType=oneshot\nExecStart=/bin/true\n',
   })
-  await units.advanceTimerStamp('a.timer', Date.UTC(2020, 0, 1))
-  await units.start('a.timer')
-  const after = await until(units, 'a.timer', ({ timer }) => timer?.nextElapseMs === Date.UTC(2199, 0, 1))
-  expect([after.timer?.lastTriggerMs, (await look(units, 'a.service')).invocationId]).not.toContain(undefined)
-  await units[Symbol.asyncDispose]()
+  await units.advanceTimerStamp('missed.timer', Date.UTC(2020, 0, 1))
+  await units.start('missed.timer')
+  const after = await until(units, 'missed.timer', ({ timer }) => timer?.nextElapseMs === Date.UTC(2199, 0, 1))
+  expect([after.timer?.lastTriggerMs, (await look(units, 'missed.service')).invocationId]).not.toContain(undefined)
 })
 
 it('options that need systemd are refused at load, by name and line', async () => {
-  const { units } = await machineWith({})
+  const { units } = await sharedMachineWith({})
   const load = (text: string, name = 'a.service'): Promise<string> => refusal(units.load(name, loadableUnit(text)))
   expect(await load('[Service]\nExecStart=/bin/true\nMemoryMax=1G\n')).toContain('MemoryMax= in line 3')
   expect(await load('[Service]\nType=notify\nExecStart=/bin/true\n')).toContain('Type= in line 2 (notify)')
@@ -517,7 +519,6 @@ it('options that need systemd are refused at load, by name and line', async () =
   expect(await load('[Timer]\nWakeSystem=yes\nOnCalendar=daily\n', 'a.timer')).toContain('WakeSystem= in line 2')
   expect(await load('[Socket]\nListenStream=80\n', 'a.socket')).toContain('units of type socket need systemd')
   expect((await units.list()).size).toBe(0)
-  await units[Symbol.asyncDispose]()
 })
 
 it('units that cannot come up are told apart as under systemd, or refused with the line', async () => {
