@@ -1,7 +1,16 @@
 /** `apply` and the other commands of applications, as an operator types them, against the real leader and agents. */
 import { describe, expect, it } from 'vitest'
 import type { FleetctlOptions } from './run-fleetctl.ts'
-import { advance, fleetctlIn, loseMachine, unitsIn, type World, worldWith } from './world.ts'
+import {
+  advance,
+  fleetctlIn,
+  loseMachine,
+  readOnlyEmptyWorld,
+  readOnlyWorld,
+  unitsIn,
+  type World,
+  worldWith,
+} from './world.ts'
 
 const web = (program = 'web', ...fleet: string[]): string =>
   [
@@ -12,7 +21,7 @@ const web = (program = 'web', ...fleet: string[]): string =>
     'Replicas=2',
     'Port=auto',
     'DrainSec=0',
-    'MinReadySec=2',
+    'MinReadySec=1',
     'ReadyTimeoutSec=10',
     ...fleet,
     '',
@@ -28,6 +37,8 @@ async function deployed(files: Readonly<Record<string, string>> = { 'shop/web@.s
   expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   return world
 }
+
+const readOnlyDeployed = readOnlyWorld(deployed)
 
 /** The program of each instance of web@ that runs. */
 const running = ({ cluster }: World): readonly string[] =>
@@ -305,7 +316,8 @@ describe('apply', () => {
       /^blog\/a.service.d\/place.conf:2: error: a.service would fit on no machine\n.*\n {2}2 machines: .*\n {2}m3: .*\n.*--force/m,
     ],
   ])('refuses the whole directory for %s, and writes nothing', async (_, files, says) => {
-    const world = await deployed({ 'shop/web@.service': web(), 'blog/fine.service': mail, ...files })
+    const world = await readOnlyDeployed()
+    for (const [path, text] of Object.entries({ 'blog/fine.service': mail, ...files })) world.files.set(path, text)
     const before = await lastingKeys(world)
     expect(await type(world, 'apply --yes blog/')).toMatchObject({
       exit: 1,
@@ -560,7 +572,8 @@ it('destroy removes an application, but not one of its instances, nor for anothe
 })
 
 it.each(['status', 'destroy'])('%s of a directory that was never applied exits with 1', async (verb) => {
-  const world = await worldWith({ 'shop/web@.service': web() })
+  const world = await readOnlyEmptyWorld()
+  world.files.set('shop/web@.service', web())
   expect(await type(world, `${verb} shop/`)).toMatchObject({ exit: 1, stdout: '' })
 })
 
@@ -574,7 +587,7 @@ it.each([
   ['rollback --yes shop/', 1, /no earlier successful revision/],
   ['rollback --yes --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],
 ])('"%s" exits with %i', async (line, exit, says) => {
-  expect(await type(await deployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
+  expect(await type(await readOnlyDeployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
 })
 
 it('names lists the instances of a name, and apply refuses a second group with that name until it is renamed', async () => {

@@ -8,16 +8,30 @@ import { readContexts, updateContexts } from '../src/files/contexts-file.ts'
 import { createLaptop, openRemoteCluster, type Port } from './remote-cluster.ts'
 import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 
+/**
+ * Lets no virtual time pass. Otherwise every head start would end before a real reply arrives, and each command would
+ * check the health of all members again and again.
+ */
+const standStill = (): Promise<void> => new Promise(() => undefined)
+
 async function openLoggedIn(role = 'admin') {
   const remote = await openRemoteCluster()
-  const laptop = createLaptop(remote.passTime)
+  let isWaiting = false
+  const laptop = createLaptop((ms) => (isWaiting ? remote.passTime(ms) : standStill()))
   const line = await remote.loginLine('ann', '--role', role)
   const login = await laptop.run('login', { stdin: line })
   const saved = () => readContexts(laptop.path).contexts[0]
   const preferred = (): Port =>
     remote.state.ports.find(({ url }) => url === saved()?.members[0]?.url) ?? remote.ports[0]
   laptop.files.set('web.service', '[Service]\nExecStart=/bin/sleep infinity\n')
-  return { ...remote, ...laptop, line, login, saved, preferred }
+  /** Starts a unit and waits for it. Time passes only during this command. */
+  async function startWeb() {
+    isWaiting = true
+    const outcome = await laptop.run('start web.service')
+    isWaiting = false
+    return outcome
+  }
+  return { ...remote, ...laptop, line, login, saved, preferred, startWeb }
 }
 
 const works = { exit: 0, stderr: expect.not.stringContaining('Error') }
@@ -25,14 +39,14 @@ const failsWith = (text: string) => ({ exit: 1, stderr: expect.stringContaining(
 
 describe('login', () => {
   it('sets up a computer from one line, in a file that only its owner can read', async () => {
-    const { line, login, run, path, onMember, saved } = await openLoggedIn()
+    const { line, login, run, path, onMember, saved, startWeb } = await openLoggedIn()
     expect(line).toMatch(/^echo '[^']+' \| fleetctl login\n$/)
     expect(login).toMatchObject({
       exit: 0,
       stdout: 'Logged in to a cluster of 3 members as ann (admin). The current context is ann@127.0.0.1.\n',
     })
     expect([path, dirname(path)].map((one) => statSync(one).mode & 0o777)).toEqual([0o600, 0o700])
-    expect(await run('start web.service')).toMatchObject(works)
+    expect(await startWeb()).toMatchObject(works)
     expect((await onMember('auth', 'list')).stdout).toBe('ann\tadmin\thas 1 login\n')
     expect(line).not.toContain(saved()?.token)
     chmodSync(path, 0o644)
@@ -40,8 +54,8 @@ describe('login', () => {
   })
 
   it('makes a new user a viewer, and the role holds without "auth on"', async () => {
-    const { loginLine, passTime, onMember } = await openRemoteCluster()
-    const { run } = createLaptop(passTime)
+    const { loginLine, onMember } = await openRemoteCluster()
+    const { run } = createLaptop(standStill)
     await run('login', { stdin: await loginLine('bob') })
     expect(await run('list-machines')).toMatchObject(works)
     expect(await run('auth login-line bob --role admin')).toMatchObject(failsWith('user bob may not manage'))
@@ -64,8 +78,8 @@ describe('login', () => {
   })
 
   it('refuses a line that was used, and saves nothing', async () => {
-    const { line, passTime } = await openLoggedIn()
-    const { run, path } = createLaptop(passTime)
+    const { line } = await openLoggedIn()
+    const { run, path } = createLaptop(standStill)
     expect(await run('login', { stdin: line })).toMatchObject(failsWith('was used already\nan admin prints a new line'))
     expect(readContexts(path).contexts).toEqual([])
   })
@@ -74,24 +88,24 @@ describe('login', () => {
     ['another CA', false, 'is not the cluster of this login line'],
     ["a copy of the cluster's CA certificate", true, 'no TLS with'],
   ])('sends nothing to a server that presents %s', async (_, showsCopy, message) => {
-    const { loginLine, reissue, authority, state, passTime } = await openRemoteCluster()
+    const { loginLine, reissue, authority, state } = await openRemoteCluster()
     const line = await loginLine('ann')
     const impostor = await createAuthority({ subject: 'cluster a' })
     await reissue(impostor, showsCopy ? authority : impostor)
-    expect((await createLaptop(passTime).run('login', { stdin: line })).stderr).toContain(message)
+    expect((await createLaptop(standStill).run('login', { stdin: line })).stderr).toContain(message)
     expect(state.ports.flatMap(({ requests }) => requests)).toEqual([])
   })
 
   it('works while the first member is down', async () => {
-    const { loginLine, ports, passTime } = await openRemoteCluster()
+    const { loginLine, ports } = await openRemoteCluster()
     const line = await loginLine('ann')
     await ports[0].close()
-    expect(await createLaptop(passTime).run('login', { stdin: line })).toMatchObject(works)
+    expect(await createLaptop(standStill).run('login', { stdin: line })).toMatchObject(works)
   })
 
   it('does not spend the line if it cannot save the result', async () => {
-    const { loginLine, passTime } = await openRemoteCluster()
-    const { run, directory } = createLaptop(passTime)
+    const { loginLine } = await openRemoteCluster()
+    const { run, directory } = createLaptop(standStill)
     const stdin = await loginLine('ann')
     writeFileSync(join(directory, 'file'), '')
     const env = { XDG_CONFIG_HOME: join(directory, 'file') }
@@ -132,18 +146,18 @@ describe('a context', () => {
     ['hangs', (port) => Object.assign(port, { intercept: () => new Promise(() => undefined) })],
     ['answers 503', (port) => Object.assign(port, { intercept: () => ({ status: 503 }) })],
   ])('fails over from a member that %s, and remembers the next one', async (_, fail) => {
-    const { run, preferred } = await openLoggedIn()
+    const { startWeb, preferred } = await openLoggedIn()
     const before = preferred()
     await fail(before)
-    expect(await run('start web.service')).toMatchObject(works)
+    expect(await startWeb()).toMatchObject(works)
     expect(preferred()).not.toBe(before)
   })
 
   it('finishes a wait on another member', async () => {
-    const { run, preferred, cluster } = await openLoggedIn()
+    const { startWeb, preferred, cluster } = await openLoggedIn()
     const port = preferred()
     port.intercept = ({ path }) => void (path.endsWith('/state') && port.close())
-    expect(await run('start web.service')).toMatchObject(works)
+    expect(await startWeb()).toMatchObject(works)
     expect([preferred() === port, cluster.runsOn('web.service').length]).toEqual([false, 1])
   })
 
@@ -196,7 +210,7 @@ describe('a context', () => {
   })
 
   it('that has missed a whole rotation says how to log in again, and that works', async () => {
-    const { run, state, reissue, onMember, path } = await openLoggedIn()
+    const { run, state, reissue, onMember, path, startWeb } = await openLoggedIn()
     const next = await createAuthority({ subject: 'cluster a, 2' })
     state.authorities = [next]
     await reissue(next)
@@ -204,7 +218,7 @@ describe('a context', () => {
     expect(stderr).toContain('certificate authority that this computer does not know')
     const remedy = /"fleetctl (auth [^"]+)"/.exec(stderr)?.[1] ?? ''
     expect(await run('login', { stdin: (await onMember(...remedy.split(' '))).stdout })).toMatchObject(works)
-    expect(await run('start web.service')).toMatchObject(works)
+    expect(await startWeb()).toMatchObject(works)
     expect(readContexts(path).contexts).toHaveLength(1)
   })
 
@@ -285,8 +299,8 @@ describe('the cluster of a command', () => {
   })
 
   it('can be a list of https endpoints, between which the command fails over', async () => {
-    const { ports, authority, onMember, passTime } = await openRemoteCluster()
-    const { run, directory } = createLaptop(passTime)
+    const { ports, authority, onMember } = await openRemoteCluster()
+    const { run, directory } = createLaptop(standStill)
     await onMember('auth', 'grant', 'ci', 'viewer')
     writeFileSync(join(directory, 'token'), (await onMember('auth', 'token', 'ci')).stdout)
     writeFileSync(join(directory, 'ca'), authority.certificate.pem)

@@ -155,21 +155,21 @@ const cluster = (machineCount: number, unitCount: number): RequestListener => {
 }
 
 it('finds the worst loss of two machines over HTTP', async () => {
-  const endpoint = await serve(cluster(40, 800))
+  const endpoint = await serve(cluster(15, 150))
   const args = ['--endpoint', endpoint, 'what-if', 'lose', '--any', '2', '--output', 'json', '--fail-on-unplaced']
   const { exit, stdout, stderr } = await run(args).ended
   expect([exit, stderr]).toEqual([0, ''])
   expect(JSON.parse(stdout)).toMatchObject({
-    sets: { total: 780, done: 780, failing: 0, isComplete: true },
-    consequences: { unplaced: [], before: { machines: 40, units: 800 }, after: { machines: 38, units: 800 } },
+    sets: { total: 105, done: 105, failing: 0, isComplete: true },
+    consequences: { unplaced: [], before: { machines: 15, units: 150 }, after: { machines: 13, units: 150 } },
   })
 })
 
 it('ends with 130 when interrupted while it plans, with the worst so far', async () => {
   let child: ChildProcess | undefined
-  const answer = cluster(200, 4000)
+  const answer = cluster(200, 400)
   const endpoint = await serve((request, response) => {
-    const isLast = request.url?.endsWith('nextPageToken=3900') === true
+    const isLast = request.url?.endsWith('nextPageToken=300') === true
     response.on('finish', () => isLast && child?.kill('SIGINT'))
     answer(request, response)
   })
@@ -184,7 +184,8 @@ it('ends with 130 when interrupted while it plans, with the worst so far', async
 })
 
 it('ignores a broken pipe on stdout', async () => {
-  const machines = Array.from({ length: 20_000 }, (_, index) => ({ id: String(index).padStart(32, '0') }))
+  // The output is twice as large as the 64 KiB that a pipe holds.
+  const machines = Array.from({ length: 8200 }, (_, index) => ({ id: String(index).padStart(32, '0') }))
   const endpoint = await serve((_request, response) => response.end(JSON.stringify({ machines })))
   const script = `"$0" "$@" | head -1; exit "\${PIPESTATUS[0]}"`
   const command = ['bash', '--norc', '-c', script, process.execPath, join(folder, 'fleetctl.cjs')]

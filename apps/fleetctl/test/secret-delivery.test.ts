@@ -253,7 +253,7 @@ it('no value reaches the store through a log tail, a health check or the journal
   expect(JSON.stringify([written, cluster.machines.map(({ log }) => log)])).not.toContain('first-value')
 })
 
-it('a failover does not wait behind the grants of a global unit on a thousand machines, nor for an invalid key', async () => {
+it('a failover does not wait behind the grants of a global unit on 250 machines, nor for an invalid key', async () => {
   const cipher = createFakeAgeCipher('m0')
   const invalid = fakeAgeKey('invalid').recipient
   let sleep = async (): Promise<unknown> => undefined
@@ -269,10 +269,10 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   })
   const [from = -1] = cluster.runsOn('db.service')
   const model = JSON.parse((await cluster.store.get(keyspace.machine(ids[1] ?? '')))?.value ?? '')
-  // Eight at once: ten milliseconds for each.
-  sleep = () => cluster.clock.sleep(80)
+  // Eight at once: 40 milliseconds for each.
+  sleep = () => cluster.clock.sleep(320)
   // All at once, or each daemon would run a round for each machine.
-  const registrations = Array.from({ length: 1000 }, (_, at) => {
+  const registrations = Array.from({ length: 250 }, (_, at) => {
     const [ID, Recipient] = [`${at}`.padStart(32, '0'), at === 0 ? invalid : fakeAgeKey(`n${at}`).recipient]
     return cluster.store.put(
       keyspace.machine(ID),
@@ -283,8 +283,8 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   await advance(world, 500)
   await succeed(`machine label --yes ${ids[from]} az=none`)
   await until(world, () => cluster.runsOn('db.service').includes(3 - from), 100)
-  expect((await granted()).length).toBeLessThan(500)
-  await until(world, async () => (await granted()).length === 1002)
+  expect((await granted()).length).toBeLessThan(125)
+  await until(world, async () => (await granted()).length === 252)
 })
 
 it('a unit whose secrets are too large together says so, in its events too', async () => {

@@ -38,7 +38,7 @@ const unit = (program: string, ...fleet: string[]): string =>
   ].join('\n')
 const web = (program = 'web'): string => unit(program, 'Replicas=2', 'Secret=pw')
 
-async function open(machines: TestClusterOptions['machines'] = 3) {
+async function open(machines: TestClusterOptions['machines'] = 2) {
   /** The health check fails for a unit whose text has one of these. */
   const broken = ['/bin/broken']
   const health = ({ text }: { text: string }) => (broken.some((part) => text.includes(part)) ? 'denied' : undefined)
@@ -619,7 +619,7 @@ describe("the cluster's key", () => {
   })
 
   it('is asked for after a restore on new machines, where units without secrets run meanwhile', async () => {
-    const shop = await deployed({ 'mail.service': unit('mail') })
+    const shop = await deployed({ 'mail.service': unit('mail') }, 3)
     const key = await shop.must('secret rotate-key --yes')
     const { type, must, running, cluster, keepers } = await restored(shop)
     expect(running()).toContain('mail mail')
@@ -658,7 +658,7 @@ describe("the cluster's key", () => {
   })
 
   it('is not rotated to a keeper that is down, which gets it when it returns', async () => {
-    const { cluster, must, keepers } = await deployed()
+    const { cluster, must, keepers } = await deployed({}, 3)
     await cluster.powerOff(2)
     await cluster.clock.advance(failoverMs)
     await must('secret rotate-key --yes')

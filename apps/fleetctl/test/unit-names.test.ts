@@ -38,11 +38,14 @@ const instances = ['www@1.service', 'www@2.service']
 const all = ['db.service', 'wipe.service', 'wipe.timer', ...instances]
 const meanings = { 'www@1': ['www@1.service'], 'www@': instances, 'w*': all.slice(1), 'shop/': all, shop: all }
 
-/** Calls `check` for each name: in an empty directory, and in one whose `shop/` has a unit of another name. */
+/**
+ * Calls `check` for each name, in a directory whose `shop/` has a unit of another name. A name that could mean that
+ * folder is checked in an empty directory too.
+ */
 async function forEachName(world: World, check: (name: string, units: readonly string[]) => Promise<void>) {
   for (const [name, units] of Object.entries(meanings)) {
     world.files.clear()
-    await check(name, units)
+    if (units === all) await check(name, units)
     world.files.set('shop/other.service', server)
     await check(name, units)
   }

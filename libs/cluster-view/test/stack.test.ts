@@ -1,4 +1,4 @@
-/** The views of capacity, names, secrets, reboots and rebalancing, on the playground's shop. */
+/** The views of capacity, names, secrets, reboots and rebalancing, on the playground. */
 import { type Control, createPlayground, type Script } from '@cluster/testing/internal/playground'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Action } from '../src/actions.ts'
@@ -54,6 +54,11 @@ it('shows what the units of a machine reserve, and how much each machine is shor
   const { list } = await read('machines', { sort: '-memory', window: { start: 0, end: 9, isHeld: false } })
   const shares = list.rows.map(({ row }) => row?.gauges[0]?.share ?? 0)
   expect(shares).toEqual(shares.toSorted((one, other) => other - one))
+  // The preview of a rebalance leaves out the GPUs, which no move affects.
+  const gaugeCounts = (rows: readonly ({ readonly gauges: readonly unknown[] } | undefined)[]) =>
+    new Set(rows.map((row) => row?.gauges.length))
+  expect(gaugeCounts(list.rows.map(({ row }) => row))).toEqual(new Set([2, 3]))
+  expect(gaugeCounts((await read('rebalance', { maxMoves: 1 })).machines)).toEqual(new Set([2]))
 
   const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMemory=7G\n'
   await playground.fleet.putUnit('big.service', { text, targetState: 'launched' })
@@ -79,7 +84,7 @@ it('lists names with their instances, puts one without a ready instance first, a
   expect(after.headline).toBe('prometheus.cluster.internal has no ready instance')
   expect(after.names[0]).toMatchObject({ name: 'prometheus.cluster.internal', status: { tone: 'failed' } })
   await control({ kind: 'stop-store' })
-  await expect(names(60_000)).rejects.toThrow('This cannot be read while the store is unavailable.')
+  await expect(names(15_000)).rejects.toThrow('This cannot be read while the store is unavailable.')
 })
 
 it('lists secrets with their units and machines for a viewer, and never a value', async () => {
@@ -133,18 +138,22 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
 })
 
 it('reports a machine that does not return from its reboot, and a cancellation frees the slot', async () => {
-  // Half an hour must pass, so the machines have no units to simulate.
+  // Half an hour must pass, so there are no units to simulate, and the other machines join afterwards.
   const { control, follow, read, machine, act } = await open({ scene: 'empty' })
-  const machines: string[] = []
-  for (const name of ['fra-c3', 'fra-c2', 'fra-c1']) {
-    await control({ kind: 'add-machine', name, metadata: {} })
-    machines.push((await machine(name)).id)
+  async function addAndReboot(...names: readonly string[]): Promise<void> {
+    const machines: string[] = []
+    for (const name of names) {
+      await control({ kind: 'add-machine', name, metadata: {} })
+      machines.push((await machine(name)).id)
+    }
+    await act({ kind: 'reboot', machines })
   }
-  await act({ kind: 'reboot', machines })
+  await addAndReboot('fra-c3')
   const reboots = follow('reboots', undefined)
   while ((await reboots(1000)).rows[0]?.status.word !== 'Rebooting');
   await control({ kind: 'power-off', machines: ['fra-c3'] })
   for (let minute = 0; minute < 30; minute++) await reboots(60_000)
+  await addAndReboot('fra-c2', 'fra-c1')
   const { headline, problems, rows } = await reboots(60_000)
   expect(headline).toBe('The reboot of fra-c3 is stuck')
   expect(problems).toMatchObject([{ command: 'fleetctl reboot --cancel fra-c3' }])
@@ -158,7 +167,16 @@ it('reports a machine that does not return from its reboot, and a cancellation f
 })
 
 it('previews a rebalance with the loads that the machines have after it', async () => {
-  const { control, read, follow, act } = await open()
+  const { control, read, follow, act } = await open({ scene: 'empty' })
+  const service = (...fleet: readonly string[]) =>
+    ['[Service]', 'ExecStart=/bin/true', '[X-Fleet]', 'MinReadySec=1', ...fleet, ''].join('\n')
+  const files = {
+    'worker@.service': service('Replicas=4', 'Memory=2G', 'CPU=50%'),
+    'proxy@.service': service('MachineOf=worker@%i.service', 'Memory=256M', 'CPU=10%'),
+    'metrics.service': service('Global=true', 'Memory=64M', 'CPU=5%'),
+  }
+  await control({ kind: 'add-files', files })
+  await control({ kind: 'wait', ms: 10_000 })
   await control({ kind: 'add-machine', name: 'fra-a4', metadata: { zone: 'a', disk: 'ssd' } })
   const [rebalance, activity] = [follow('rebalance', { maxMoves: 3 }), follow('activity', undefined)]
   const plan = await rebalance(8000)
@@ -173,8 +191,7 @@ it('previews a rebalance with the loads that the machines have after it', async 
   expect((await activity(0)).at(-1)).toMatchObject({ word: 'Done' })
   await control({ kind: 'wait', ms: 30_000 })
   const { list } = await read('machines', { window: { start: 0, end: 10, isHeld: false } })
-  // The preview leaves out the GPUs, which no move affects.
-  expect(list.rows.map(({ row }) => row?.gauges.slice(0, 2).map(({ text }) => text))).toEqual(
+  expect(list.rows.map(({ row }) => row?.gauges.map(({ text }) => text))).toEqual(
     plan.machines.map(({ gauges }) => gauges.map(({ text }) => text.replace(/.* → /, ''))),
   )
   expect((await read('actionPreview', plan.action ?? expect.unreachable())).problem).toMatch(/is no longer on/)

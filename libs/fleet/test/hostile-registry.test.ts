@@ -198,9 +198,8 @@ it('an order from the far future does not keep later ones from being carried out
 
 it('of many units that fail in one way the log names some, and their states say the rest', async () => {
   const names = Array.from({ length: 25 }, (_, number) => `n${number}.service`)
-  for (const { systemd } of cluster.machines) {
-    for (const name of names) systemd.addMachineUnit(name, `/etc/systemd/system/${name}`)
-  }
+  for (const index of [1, 2]) await cluster.machine(index).stop()
+  for (const name of names) cluster.machine(0).systemd.addMachineUnit(name, `/etc/systemd/system/${name}`)
   for (const name of names) await cluster.put(name, sleepServiceText('Global=true'))
   await cluster.clock.advance(2000)
   const lines = cluster.machine(0).log.filter(({ message }) => message === 'task failed')

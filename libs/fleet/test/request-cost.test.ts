@@ -65,6 +65,12 @@ async function longestTurnMs(work: () => Promise<unknown>): Promise<number> {
   return longestMs
 }
 
+/** Measures again after 100 ms or more, because a sample may include compilation or the garbage of other tests. */
+async function bestOfTwoTurnMs(work: () => Promise<unknown>): Promise<number> {
+  const firstMs = await longestTurnMs(work)
+  return firstMs < 100 ? firstMs : Math.min(firstMs, await longestTurnMs(work))
+}
+
 const putText = (name: string, text: string) =>
   createApiRequest('PUT', `/fleet/v1/units/${name}/text`, { text, desiredState: 'launched' })
 
@@ -96,10 +102,9 @@ describe('the main thread', () => {
       const chunks = async function* () {
         yield bytes
       }
-      const measure = () =>
-        longestTurnMs(() => send({ ...createApiRequest(method, path, '', Object.entries(headers)), body: chunks() }))
-      // The smaller of two samples leaves out compilation, and the garbage collection of other tests.
-      const ms = Math.min(await measure(), await measure())
+      const ms = await bestOfTwoTurnMs(() =>
+        send({ ...createApiRequest(method, path, '', Object.entries(headers)), body: chunks() }),
+      )
       expect(ms, `request ${at}`).toBeLessThan(100)
     }
   })
@@ -120,9 +125,9 @@ describe('the main thread', () => {
     const large = createApi({ ...context, tokenLimit: 100, readView: async () => view })
     for (const [name, { method, path }] of Object.entries<Route>(routes)) {
       if (method !== 'GET' || workerRoutes.has(name)) continue
-      const measure = () =>
-        longestTurnMs(async () => large(createApiRequest(method, path.replace('{name}', 'w@9.service'))))
-      const ms = Math.min(await measure(), await measure())
+      const ms = await bestOfTwoTurnMs(async () =>
+        large(createApiRequest(method, path.replace('{name}', 'w@9.service'))),
+      )
       expect(ms, name).toBeLessThan(100)
     }
   })
@@ -173,8 +178,7 @@ describe('stored data', () => {
     const context = createStoreContext({ kv, clock, prefix: '/fleet', version: '1', onFailure: () => undefined })
     const api = createApi(context)
     const get = async (path: string) => await api(createApiRequest('GET', `/fleet/v1/${path}`))
-    const measure = async (path: string) =>
-      Math.min(await longestTurnMs(() => get(path)), await longestTurnMs(() => get(path)))
+    const measure = (path: string) => bestOfTwoTurnMs(() => get(path))
     return { ...context, api, get, measure }
   }
   const commit = (texts: readonly string[]) => {

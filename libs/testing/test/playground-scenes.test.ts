@@ -7,32 +7,46 @@ async function play(playground: Playground, ...controls: readonly Control[]): Pr
   for (const control of controls) expect(await playground.control(control)).toMatchObject({ isDone: true })
 }
 
+/** Lets time pass until `read` gives the expected value, for at most `secondsMax`. */
+async function expectWithin<Value>(
+  playground: Playground,
+  secondsMax: number,
+  read: () => Value | Promise<Value>,
+  expected: Value,
+): Promise<void> {
+  for (let second = 0; second < secondsMax && (await read()) !== expected; second++) await play(playground, wait(1))
+  expect(await read()).toBe(expected)
+}
+
 it('a good version of the shop rolls out, and a bad one is rolled back', async () => {
   await using playground = await createPlayground({ scene: 'update' })
   const shop = () => playground.fleet.getApplication('shop')
-  expect(await shop()).toMatchObject({ state: 'rolling' })
-  await play(playground, wait(60))
-  expect(await shop()).toMatchObject({ state: 'done', good: 2 })
-  await play(playground, { kind: 'roll-out', isBad: true }, wait(60))
-  expect(await shop()).toMatchObject({ state: 'rolled-back', good: 2 })
+  const state = () => shop().then((found) => (typeof found === 'string' ? found : found.state))
+  expect(await state()).toBe('rolling')
+  await expectWithin(playground, 60, state, 'done')
+  expect(await shop()).toMatchObject({ good: 2 })
+  await play(playground, { kind: 'roll-out', isBad: true })
+  await expectWithin(playground, 60, state, 'rolled-back')
+  expect(await shop()).toMatchObject({ good: 2 })
 })
 
 it('a unit on a machine that is cut off runs twice until the network heals', async () => {
   await using playground = await createPlayground({ scene: 'shop' })
   const places = () => [...(playground.running().get('redis.service') ?? [])]
   const machines = places()
-  await play(playground, { kind: 'cut', machines }, wait(20))
-  expect(places()).toHaveLength(2)
-  await play(playground, { kind: 'heal', machines }, wait(20))
-  expect(places()).toHaveLength(1)
+  await play(playground, { kind: 'cut', machines })
+  await expectWithin(playground, 20, () => places().length, 2)
+  await play(playground, { kind: 'heal', machines })
+  await expectWithin(playground, 20, () => places().length, 1)
 })
 
 it('the shop comes through an outage of the store without a move', async () => {
   await using playground = await createPlayground({ scene: 'shop' })
   const before = playground.running()
-  await play(playground, { kind: 'stop-store' }, wait(30))
+  // Each wait outlasts the TTL of the machines and the lease of the engine.
+  await play(playground, { kind: 'stop-store' }, wait(15))
   await expect(playground.fleet.listUnits()).rejects.toThrow('503')
-  await play(playground, { kind: 'start-store' }, wait(30))
+  await play(playground, { kind: 'start-store' }, wait(20))
   expect([playground.running(), (await playground.fleet.listMachines()).length]).toEqual([before, 9])
 })
 
@@ -44,8 +58,7 @@ it('the large scene moves the units of a lost machine, and changes states at the
   expect(await fleet.anomalies()).toMatchObject({ staleMachines: [] })
   await play(playground, { kind: 'power-off', machines: ['lon-100'] })
   expect(playground.running().size).toBe(10_000 - 16)
-  await play(playground, wait(20))
-  expect(playground.running().size).toBe(10_000 - 6)
+  await expectWithin(playground, 20, () => playground.running().size, 10_000 - 6)
   await play(playground, { kind: 'churn', perSecond: 500 }, wait(1))
   expect(playground.running().size).toBeCloseTo(10_000 - 6 - 25, -1)
 })

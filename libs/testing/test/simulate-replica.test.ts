@@ -42,8 +42,9 @@ it.each(seeds)('a correct state machine passes, and has each confirmed command o
   const { machine, history } = await run(seed, Ledger, { members: [3, 3, 5, 1, 2][seed % 5] })
   const confirmed = history.filter(({ kind }) => kind === 'applied').map(({ command }) => command)
   expect(confirmed.length).toBeGreaterThan(5)
-  expect(machine.numbers).toEqual(expect.arrayContaining(confirmed))
-  expect(new Set(machine.numbers).size).toBe(machine.numbers.length)
+  const applied = new Set(machine.numbers)
+  expect(confirmed.filter((number) => !applied.has(number))).toEqual([])
+  expect(applied.size).toBe(machine.numbers.length)
 })
 
 it('a seed repeats its run, also if restore waits for real work', async () => {
@@ -55,15 +56,19 @@ it('a seed repeats its run, also if restore waits for real work', async () => {
       for await (const part of parts) [this.numbers, this.sum] = JSON.parse(String(await promisify(gunzip)(part)))
     }
   }
-  const [first, again, other] = await Promise.all([run(1, Compressed), run(1, Compressed), run(2, Compressed)])
+  const [first, again, other] = await Promise.all([
+    run(1, Compressed),
+    run(1, Compressed),
+    run(2, Compressed, { durationMs: 3000 }),
+  ])
   expect(again).toEqual(first)
-  expect(other.transcript).not.toEqual(first.transcript)
+  expect(other.transcript.slice(0, 20)).not.toEqual(first.transcript.slice(0, 20))
   for (const event of ['loses power', 'is paused', 'restores a snapshot'])
     expect(first.transcript.join()).toContain(event)
 })
 
 it('without faults, every command is confirmed', async () => {
-  const { history } = await run(3, Ledger, { faults: [] })
+  const { history } = await run(3, Ledger, { faults: [], durationMs: 10_000 })
   expect(new Set(history.map(({ kind }) => kind))).toEqual(new Set(['applied']))
 })
 
