@@ -294,6 +294,8 @@ module.exports = {
     enhancedResolveOptions: {
       exportsFields: ['exports'],
       conditionNames: ['@cluster/source', 'import', 'node', 'default'],
+      // No file changes during a run. The default of four seconds would read each package.json again and again.
+      cachedInputFileSystem: { cacheDuration: 1_800_000 },
     },
   },
 }

@@ -1,9 +1,11 @@
 /** Each rule of the lint is broken once, in a copy of the workspace, and must be seen. */
 import { spawnSync } from 'node:child_process'
-import { join } from 'node:path'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { copyWorkspace, projectRoot, type WorkspaceCopy } from '@cluster/testing/support/workspace-copy'
-import glob from 'fast-glob'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let copy: WorkspaceCopy
@@ -113,11 +115,9 @@ describe('layers', () => {
 
   it('a package that declares no layer stops the lint', () => {
     copy.plant('libs/planted/package.json', '{ "name": "@cluster/planted" }\n')
-    copy.plant('libs/planted/src/index.ts', 'export {}\n')
     try {
-      const { status, output } = layers('libs/planted')
-      expect(status).not.toBe(0)
-      expect(output).toContain('libs/planted/package.json: declare one of layer:')
+      const loadRules = () => createRequire(import.meta.url)(join(copy.root, 'tools/config/dependency-cruiser.cjs'))
+      expect(loadRules).toThrow('libs/planted/package.json: declare one of layer:')
     } finally {
       copy.remove('libs/planted')
     }
@@ -170,15 +170,17 @@ describe('style and purity', () => {
     let seen: LintResult
 
     beforeAll(() => {
-      using empty = copyWorkspace()
+      const root = mkdtempSync(join(tmpdir(), 'cluster-lint-'))
       // Biome infers the types of the whole project, whichever files it checks. The planted files need none of them.
-      for (const folder of glob.sync('{libs,apps,tools}/*/*', { cwd: empty.root, onlyDirectories: true }))
-        if (folder !== 'tools/gates/grit') empty.remove(folder)
-      empty.remove('node_modules')
+      for (const path of ['biome.json', 'package.json', 'tools/gates/grit'])
+        cpSync(join(projectRoot, path), join(root, path), { recursive: true })
       styleViolations.forEach(([, path, text], index) => {
-        empty.plant(plantedPath(path, index), text)
+        const file = join(root, plantedPath(path, index))
+        mkdirSync(dirname(file), { recursive: true })
+        writeFileSync(file, text)
       })
-      seen = style(empty.root, ...planted.map(([, path]) => path))
+      seen = style(root, ...planted.map(([, path]) => path))
+      return () => rmSync(root, { recursive: true })
     })
 
     it.each(planted)('%s is seen in %s', (rule, path) => {

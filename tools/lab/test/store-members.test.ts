@@ -10,6 +10,7 @@ import {
   killMachine,
   type LocalCluster,
   type LocalMachine,
+  listedMachines,
   makeLocalFolder,
   peerUrlOf,
   restartMachine,
@@ -72,13 +73,17 @@ async function follow(name: string, machine: LocalMachine, other?: LocalMachine)
       expect(printed).toMatch(/exit 0\n$/)
     }
     if (verb === 'stop' || verb === 'cluster') await killMachine(machine).catch(() => 'it is down already')
-    if (verb === 'cluster') restartMachine(cluster, machine, programs)
+    if (verb === 'cluster') {
+      restartMachine(cluster, machine, programs)
+      // A request costs far less than the fleetctl with which the caller would poll.
+      await expect.poll(() => listedMachines(machine), { interval: 250 }).not.toEqual([])
+    }
   }
   return printed
 }
 
 const eventually = (machine: LocalMachine, line: string, other?: LocalMachine) =>
-  expect.poll(() => type(machine, line, other), { interval: 500 })
+  expect.poll(() => type(machine, line, other), { interval: 1000 })
 
 function returnEmpty(machine: LocalMachine, variables: Readonly<Record<string, string>>): void {
   rmSync(storeOf(machine), { recursive: true })

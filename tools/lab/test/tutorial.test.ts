@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it, onTestFinished } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
-import { clusterMark } from '../src/local-cluster.ts'
+import { clusterMark, listedMachines, openLocal } from '../src/local-cluster.ts'
 import { killMarked, markedProcesses } from '../src/marked-processes.ts'
 import { programs } from '../src/repository.ts'
 import { until } from '../src/until.ts'
@@ -53,6 +53,15 @@ it('the tutorial deploys a program, updates it, survives a lost machine, and Ctr
   const type = (step: string) =>
     runOrThrow('sh', ['-ec', `${pasted}\n${blocks.get(`tutorial:${step}`) ?? 'false'}`], { env, signal })
   const request = async () => (await type('request')).trim().split('\n').toSorted()
+  const node1 = openLocal(dirname(examples)).machines[0] ?? expect.unreachable()
+  // A request costs far less than a step of the tutorial, so the steps are repeated only after this wait.
+  const untilListed = (count: number) =>
+    until(() => listedMachines(node1), {
+      what: `${count} machines`,
+      everyMs: 250,
+      is: ({ length }) => length === count,
+      signal,
+    })
 
   expect(await type('machines')).toContain('node3')
   saveFiles('tutorial.md', examples)
@@ -61,9 +70,11 @@ it('the tutorial deploys a program, updates it, survives a lost machine, and Ctr
   await type('update')
   expect(await request()).toEqual(['Welcome from node1', 'Welcome from node2', 'Welcome from node3'])
   await type('lose')
+  await untilListed(2)
   await until(request, { what: 'three answers', is: (lines) => lines.length === 3, signal })
   await until(() => type('events'), { what: 'the event', is: (text) => text.includes('moved from node3'), signal })
   await type('return')
+  await untilListed(3)
   await until(() => type('machines'), {
     what: 'the return of node3',
     is: (text) => /node3 +\w+ +up/.test(text.replaceAll('\t', ' ')),
