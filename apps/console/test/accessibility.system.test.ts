@@ -40,7 +40,8 @@ async function findingsOn(page: Page, routes: readonly string[]): Promise<readon
   return findings
 }
 
-describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', () => {
+// Each test runs axe on many screens, which takes minutes on a busy computer.
+describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', { timeout: 900_000 }, () => {
   it('axe finds nothing on any screen in either theme, and each is marked as the playground', async () => {
     const page = await openPlayground({ scene: 'update' })
     const findings: string[] = []
