@@ -53,6 +53,7 @@ async function createMembers(founderCount: number) {
       keys: async () => (await ask(`${url}/v2/keys?quorum=true&sorted=true`)).match(/(?<="key":"\/)\w+/g),
       status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
         JSON.parse(await ask(`${member.peerUrl}/status`)),
+      knowsLeader: async () => (await ask(`${member.peerUrl}/status`)).includes('"leader"'),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
       add: (peerUrl: string, query = '', signal: AbortSignal | null = null) =>
         ask(`${url}/v2/members${query}`, {
@@ -124,9 +125,11 @@ it('a member that was forced while the others did not answer ends none of them, 
 
 it('an addition whose client hung up while there was no leader is not made when there is one again', async () => {
   const [a, b, c] = await createMembers(2)
-  const [first] = await startAll(a, b)
+  await startAll(a, b)
+  await a.put('before')
   await b.stop()
-  await expect.poll(first?.said ?? String).toContain('no leader')
+  // The log cannot tell: after a slow start it already has a line about a missing leader.
+  await expect.poll(a.knowsLeader).toBe(false)
   await a.add(c.peerUrl, '?learner=true', AbortSignal.timeout(500))
   await b.start()
   await a.put('after')
@@ -188,7 +191,7 @@ it('--force-new-cluster is refused while the others have a leader or a longer lo
   }
   await expectRefusal('the old one still works')
   await c.stop()
-  await expect.poll(async () => (await ask(`${b.peerUrl}/status`)).includes('"leader"')).toBe(false)
+  await expect.poll(b.knowsLeader).toBe(false)
   await expectRefusal('has a longer log')
   await b.stop()
   expect((await b.start(forced)).said()).toMatch(/forcing a new cluster of this member alone dropped="?\w+, \w+/)
