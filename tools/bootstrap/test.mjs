@@ -99,6 +99,8 @@ async function runSuites(suites, targets, parallel) {
 }
 
 async function runDefault() {
+  // The type checker and esbuild are Go programs. With Go's default, they spend a quarter of their time collecting garbage.
+  process.env.GOGC ??= '400'
   const fromDebian = requireNeed('tools').then(() => prepare([packagedCluster]))
   const [suites] = await Promise.all([fromDebian, ensurePackages()])
   await ensurePromtool()
