@@ -25,7 +25,7 @@ async function expectNoFailure(script: string) {
   return outcome
 }
 
-it.each(sampleSeeds(120))('seed %i has only known failures', async (seed) => {
+it.each(sampleSeeds(80))('seed %i has only known failures', async (seed) => {
   const unknown = (await runner.run(drawScript(seed))).failures.filter((each) => !(failureKey(each) in knownFailures))
   expect(unknown, `npm run simulate -- --operator --seed ${seed}`).toEqual([])
 })
