@@ -173,7 +173,9 @@ describe.each(packages.map(({ name, folder }) => [name, folder]))('the tarball o
 
   it('is a package that publint finds nothing in', async () => {
     const { messages } = await publint({ pack: { tarball: new Uint8Array(tarball(name)).buffer }, strict: true })
-    expect(messages).toEqual([])
+    // publint takes only `#!/usr/bin/env` for a shebang. Ours is `#!/bin/sh` (tools/config/program-header.ts), and the
+    // test "%s runs from its package" executes each program.
+    expect(messages.filter(({ code }) => code !== 'BIN_FILE_NOT_EXECUTABLE')).toEqual([])
   })
 })
 
