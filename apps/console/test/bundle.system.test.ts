@@ -17,13 +17,13 @@ it('the console that fleetd serves holds nothing of the playground', async () =>
 })
 
 describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', () => {
-  it('the first screen loads no more than its budgets, and the size of the editor is reported', async () => {
+  it('the first screen and the editor load no more than their budgets', async () => {
     const [files, cluster] = await Promise.all([buildApp('production'), createTestCluster({ machines: 1 })])
     onTestFinished(async () => void (await cluster[Symbol.asyncDispose]()))
     const { url, requested } = await serveFiles(files, cluster.machine(0).fleet().api)
     const page = await openPage(url)
     await page.locator('.page:not(:has(.skeleton)) h1').waitFor()
-    // The worker loads the code for these two answers after the first picture.
+    // The worker loads the code for these two answers after the first picture. It must not count for the editor.
     for (const text of ['checking…', 'Loading…']) await page.getByText(text).first().waitFor({ state: 'detached' })
     await page.evaluate('document.fonts.ready.then(() => true)')
     const first = [...requested].filter((path) => files.has(path))
@@ -43,6 +43,6 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     expect.soft(kilobytes(inPage.filter((path) => !path.endsWith('.woff2'))), 'page').toBeLessThanOrEqual(200)
     expect.soft(kilobytes(inWorker), 'worker').toBeLessThanOrEqual(120)
     expect.soft(kilobytes(first), 'first screen, with fonts').toBeLessThanOrEqual(350)
-    console.info(`the editor loads ${Math.round(kilobytes(editor))} KB more, gzipped`)
+    expect.soft(kilobytes(editor), 'editor').toBeLessThanOrEqual(200)
   })
 })
