@@ -11,6 +11,12 @@ import {
 
 const lease = (key: string, value: string): string => `${key}\n${value}`
 
+/** Whether a value has a number that JSON can read but not write: `1e999` is written as `null`, and `-0` as `0`. */
+function hasUnwritableNumber(value: unknown): boolean {
+  if (typeof value === 'number') return !Number.isFinite(value) || Object.is(value, -0)
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasUnwritableNumber)
+}
+
 /** A line with the key, then the value; a subnet file is read as one, too. */
 fuzz(import.meta.url, {
   examples: [
@@ -35,6 +41,8 @@ fuzz(import.meta.url, {
     const subnet = reading.kind === 'lease' ? reading.lease.subnet : reading.subnet
     expect(parseSubnetKey(subnetKey(subnet))).toEqual(subnet)
     if (reading.kind === 'blocked') return reading.fault
+    const { backendData, backendV6Data } = reading.lease.attributes
+    if (hasUnwritableNumber([backendData, backendV6Data])) return 'lease with an unwritable number'
     const written = readLease({ key, value: encodeLeaseAttributes(reading.lease.attributes) })
     expect(written).toEqual(reading)
     return `lease ${reading.lease.attributes.backendType}`
