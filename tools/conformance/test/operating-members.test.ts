@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { clusterTimeoutFlags } from '../src/server-process.ts'
 import { createHost, guideBlocks, type Host, procedure } from './guide.ts'
 
@@ -56,15 +56,6 @@ async function expectCluster(...members: readonly Machine[]): Promise<void> {
     await expect.poll(async () => JSON.parse(await ask(`${peerUrl}/status`)).voters).toHaveLength(members.length)
   }
 }
-
-/** The values of `key` in v3 and of `/old` in v2, by quorum reads. Only a read that fails is repeated. */
-const readBothApis = ({ url }: Machine): Promise<readonly string[]> =>
-  vi.waitFor(async () => {
-    const range = await fetch(`${url}/v3/kv/range`, { method: 'POST', body: JSON.stringify({ key: btoa('key') }) })
-    const { kvs } = JSON.parse(await range.text())
-    const { node } = JSON.parse(await ask(`${url}/v2/keys/old?quorum=true`))
-    return [atob(kvs[0].value), node.value]
-  }, 120_000)
 
 let a: Machine
 let b: Machine
@@ -165,19 +156,19 @@ it('a saved snapshot restores three members, or one, with the keys of both APIs'
 
   await onAll('systemctl stop kvd')
   await onAll(`exec 2> /dev/null\n${step('snapshot-restore')}`)
-  for (const machine of machines) expect(await readBothApis(machine)).toEqual(['saved', 'saved'])
+  const read = 'kvctl v3 get key --print-value-only\nkvctl get --quorum /old'
+  expect(await onAll(read)).toEqual(machines.map(() => 'saved\nsaved\n'))
   expect((await on(z, 'kvctl v3 member list')).match(/ started, /g)).toHaveLength(3)
   const status = async () => JSON.parse(await ask(`${z.url}/status`))
   await expect.poll(async () => (await status()).comparedIndex).toBeGreaterThan(0)
   await on(x, kill)
   await on(y, 'until kvctl v3 put key new 2> /dev/null; do :; done')
   await on(x, 'systemctl start kvd')
-  for (const machine of machines) expect(await readBothApis(machine)).toEqual(['new', 'saved'])
+  expect(await onAll(read)).toEqual(machines.map(() => 'new\nsaved\n'))
   await onAll('systemctl stop kvd')
 
   const alone = await newMachine('alone')
   const restore = 'kvctl v3 snapshot restore "$SNAPSHOT" --data-dir "$DATA" 2> /dev/null\nsystemctl start kvd\n'
-  const read = 'kvctl v3 get key --print-value-only\nkvctl get --quorum /old'
   expect(await on(alone, restore + read, variables)).toBe('saved\nsaved\n')
   expect(await on(alone, 'kvctl v3 member list')).toContain(`, started, alone, ${alone.peerUrl}, `)
 })

@@ -71,14 +71,10 @@ const spelled = (path: string): string =>
 const statusOf = async (...asked: Parameters<typeof thief>) => (await thief(...asked)).status
 const tokenOf = async (...flags: string[]) =>
   (await member.fleetctl(['token', 'create', ...flags])).stdout.split("'")[1] ?? ''
-
-/** Leaves out replies to requests for logs: on a busy computer an honest one can come after the member has given up. */
 const refusals = (): readonly object[] =>
   readFileSync(join(member.home, 'audit.log'), 'utf8')
     .split('\n')
-    .flatMap((line) =>
-      line.includes('"status":401') && !line.includes(spelled('FLEET-answers/')) ? [JSON.parse(line)] : [],
-    )
+    .flatMap((line) => (line.includes('"status":401') ? [JSON.parse(line)] : []))
 
 beforeAll(async () => {
   await member.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(storePort), ...member.machineId])
@@ -355,7 +351,7 @@ it.each([
   expect(answers.map(({ body }) => body)).toContainEqual(expect.stringContaining('may exceed its share of the store'))
   expect((await size()) - before).toBeLessThan(4.1 * 2 ** 20)
   expect(await statusOf('PUT', 'FLEET/states/u0.service/ID?ttl=5')).toBeLessThan(300)
-  await expect.poll(() => worker.fleetctl(['list-machines']), { interval: 1000 }).toMatchObject({ exit: 0 })
+  expect(await worker.fleetctl(['list-machines'])).toMatchObject({ exit: 0 })
   // Clients refuse a listing with invalid UTF-8, which `text` would show as this character.
   expect((await thief('GET', 'FLEET?recursive=true')).body).not.toContain('\ufffd')
   const directories = units.flatMap((unit) => [`FLEET/job/${unit}`, `FLEET/states/${unit}`])
@@ -451,8 +447,7 @@ it('a person logs in to a member with a password, of which an agent sees nothing
   await member.fleetctl(['auth', 'password', '--yes', 'ann'], 'my canary\n')
   await unixRequest(member.socket, { method: 'PUT', path: '/fleet/v1/access/ann', body: '{"roles":["viewer"]}' })
   const list = [`--endpoint=https://127.0.0.1:${apiPort}`, `--ca-file=${member.home}/trust/ca.crt`, 'list-units']
-  const listAsAnn = async () => (await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout
-  await expect.poll(listAsAnn, { interval: 1000 }).toContain('db.service')
+  expect((await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout).toContain('db.service')
   expect((await worker.fleetctl(list)).stderr).toContain('a client certificate, a token or a password is needed')
   expect((await owner('GET', 'FLEET-passwords')).body).toContain('scrypt')
   expect((await thief('GET', 'FLEET?recursive=true')).body + member.log()).not.toMatch(/scrypt|canary/)
