@@ -16,6 +16,7 @@ const runner = openScriptRunner(bundle)
 afterAll(() => runner[Symbol.asyncDispose]())
 
 const knownFolder = `${import.meta.dirname}/known-failures`
+const regressionFolder = `${import.meta.dirname}/regressions`
 const fileOf = (key: string): string => `${key.replace('/', '.')}.txt`
 
 /** Runs a script that must keep every promise. */
@@ -32,8 +33,12 @@ it.each(sampleSeeds(80))('seed %i has only known failures', async (seed) => {
 
 it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (key) => {
   const { failures } = await runner.run(scriptLines(readFileSync(`${knownFolder}/${fileOf(key)}`, 'utf8')), key)
-  expect(failures.map(failureKey), 'if it is fixed, delete its row, and move its script into this file').toContain(key)
+  expect(failures.map(failureKey), 'if it is fixed, delete its row, and move its script to regressions/').toContain(key)
 })
+
+it.each(readdirSync(regressionFolder))('the script %s keeps every promise', (file) =>
+  expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8')),
+)
 
 it('the list of known failures only shrinks', () => {
   expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(15)
@@ -59,14 +64,6 @@ it('a database waits for its machine through a drain and a power cut', async () 
   `)
   expect(succeeded).toEqual(['apply', 'uncordon', 'status'])
 })
-
-it('all reports agree about a unit that keeps crashing', () =>
-  expectNoFailure(`
-    write shop/web.service Restart=always crash=12
-    fleetctl apply --yes shop/
-    sleep 35
-    check
-  `))
 
 it('a removed label moves instances within their budget', () =>
   expectNoFailure(`
