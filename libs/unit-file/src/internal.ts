@@ -6,6 +6,7 @@
 export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './fleet/amounts.ts'
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
+export { type DataPlace, dataKey, dataName, findDataPlaces } from './fleet/data-places.ts'
 export {
   checkFleetUnitName,
   fleetUnitTypes,

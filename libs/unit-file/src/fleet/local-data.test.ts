@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { lintUnits } from '../lint/lint.ts'
+import { dataKey, dataName, findDataPlaces } from './data-places.ts'
 import { findLocalData } from './local-data.ts'
 import { readOptionsOrEmpty } from './read-options.ts'
 
@@ -36,6 +37,46 @@ it.each([
   ['ExecStartPre=podman --log-level=info play kube a.yaml', ['volumes of its Kubernetes YAML']],
   ['ExecStart=/usr/bin/podman kube play a.yaml\nX-KubeVolumes=none', []],
 ])('finds the data of %j', (lines, expected) => expect(dataOf(lines)).toEqual(expected))
+
+const placesOf = (name: string, lines: string) => findDataPlaces(name, readOptionsOrEmpty(`[Service]\n${lines}\n`))
+
+it.each([
+  ['db.service', 'StateDirectory=a b/c/:link "d e" f::ro', ['state:a', 'state:b/c', 'state:d e']],
+  ['db@1.service', 'StateDirectory=%p/%i %N', ['state:db/1', 'state:db@1']],
+  ['db@.service', 'StateDirectory=%p/%i %N', ['state:db/%i', 'state:db@%i']],
+  ['db.service', run('-v %p-data:/a -v /srv//x/../db/.:/b -v /srv/db/:/c'), ['volume:db-data', 'path:/srv/db']],
+  ['db.service', run('-v %h/a:/a -v /srv/%H:/b'), ['path:/root/a', 'path:/srv/%H']],
+  ['db.service', `ReadWritePaths=%S/db /var/lib/private/db\nStateDirectory=db`, ['state:db']],
+  ['db.service', `Environment=DIR=/srv/%p RUN=/run\n${run(`-v \${DIR}/a:/a -v $RUN:/b -v $X:/c`)}`, ['path:/srv/db/a']],
+  ['db.service', run('-v /etc/letsencrypt:/a -v ./relative:/b'), ['path:/etc/letsencrypt']],
+  ['db.service', 'ExecStart=/usr/bin/podman kube play a.yaml', []],
+])('names the data of %s with %j', (name, lines, expected) =>
+  expect(placesOf(name, lines).map(dataName)).toEqual(expected),
+)
+
+it.each([
+  '/',
+  '/etc/localtime',
+  '/etc/timezone',
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/lib/modules/',
+  '/usr/share/zoneinfo/UTC',
+  '/srv/app/api.sock',
+  '/var/lib/docker/volumes',
+])('does not take %s for data', (path) => expect(dataOf(run(`-v ${path}:/a`))).toEqual([]))
+
+it('tells which engine has a volume', () =>
+  expect(placesOf('a.service', `ExecStartPre=podman run -v a:/a i\n${run('-v b:/b')}`)).toMatchObject([
+    { name: 'b', engine: 'docker' },
+    { name: 'a', engine: 'podman' },
+  ]))
+
+it.each([
+  ['StateDirectory=db', 'BindPaths=/var/lib/db'],
+  [run('-v db:/a'), 'ReadWritePaths=/var/lib/docker/volumes/db/_data'],
+])('knows that %j and %j are the same data', (one, other) =>
+  expect(placesOf('a.service', one).map(dataKey)).toEqual(placesOf('b.service', other).map(dataKey)),
+)
 
 it('finds a named volume among any other options', () => {
   const others = fc.array(

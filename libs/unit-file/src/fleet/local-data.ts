@@ -1,4 +1,5 @@
 /** Finds the lines of a unit that keep data on its machine. Such a unit starts on an empty disk if it moves. */
+import { simplifyPath } from '../names/path-text.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import { findContainerRunCommands } from '../values/container-run.ts'
@@ -12,6 +13,8 @@ export type LocalData = {
   readonly text: string
   /** The path or the name of the volume, if the data is mounted. */
   readonly source?: string
+  /** The container client that mounts it, as written: `/usr/bin/podman`. */
+  readonly client?: string
 }
 
 /**
@@ -51,13 +54,14 @@ const pathsOf = (value: string): readonly string[] =>
   wordsUntilError(value, quotedWordSyntax).words.map((word) => word.replace(/^[-+]+/, ''))
 
 function containerData(command: string): readonly Place[] {
-  return findContainerRunCommands(command, ['run', 'create']).flatMap(({ options, image }) =>
+  return findContainerRunCommands(command, ['run', 'create']).flatMap(({ client, options, image }) =>
     // After an unknown flag without a value, the value of `-v` is taken for the image.
     [...options, image].flatMap((word, at, words) => {
       const [, flag, attached] = /^(--volume(?==|$)|--mount(?==|$)|-[dit]*v)=?(.*)$/s.exec(word) ?? []
       if (flag === undefined) return []
       const spec = attached || (words[at + 1] ?? '')
-      return mountedData(flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec))
+      const source = flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec)
+      return mountedData(source).map((data) => ({ ...data, client }))
     }),
   )
 }
@@ -77,7 +81,21 @@ function writableMountSource(spec: string): string | undefined {
 const volatile =
   /^(?:%[tTd]|\$\{?(?:RUNTIME_DIRECTORY|CREDENTIALS_DIRECTORY|XDG_RUNTIME_DIR|FLEET_FILES|FLEET_SECRETS)\}?|\/+(?:var\/run|var\/lock|run|dev|proc|sys|tmp|var\/lib\/fleet\/files\/[0-9a-f]{64}))(?:\/|$)/
 
+/** Sockets, and files of the operating system. Containers often mount them without `:ro`, and each machine has its own. */
+const systemPaths = [
+  /\.sock(?:et)?$/,
+  /^(?:\/|\/etc|\/usr|\/var|\/var\/lib|\/var\/log|\/var\/lib\/(?:docker|containers(?:\/storage)?)(?:\/volumes|\/containers)?)$/,
+  /^\/etc\/(?:localtime|timezone|TZ|machine-id|hosts|hostname|resolv\.conf|nsswitch\.conf|passwd|group|shadow|os-release|ssl|pki)$/,
+  /^\/(?:boot|s?bin|lib(?:64)?|usr\/(?:s?bin|lib(?:64)?|src|share\/(?:zoneinfo|fonts))|var\/(?:log\/journal|lib\/dbus))(?:\/|$)/,
+  /^\/(?:etc\/(?:ssl\/(?:certs|cert\.pem)|pki\/(?:ca-trust|tls\/certs))|(?:etc|usr(?:\/local)?\/share)\/ca-certificates)(?:\/|$)/,
+]
+
+/** Whether a volume or path can hold an application's data. */
+export const canHoldData = (source: string): boolean =>
+  source.includes('/../') ||
+  !(source === '' || volatile.test(source) || systemPaths.some((pattern) => pattern.test(simplifyPath(source))))
+
 function mountedData(source = ''): readonly Place[] {
-  if (source === '' || (volatile.test(source) && !source.includes('/../'))) return []
+  if (!canHoldData(source)) return []
   return [{ source, text: /^(?:\w|%[nNpi])[^/]*$/.test(source) ? `volume ${source}` : source }]
 }
