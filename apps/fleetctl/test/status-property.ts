@@ -30,7 +30,7 @@ const bystanders = [
   ['prepare.service', service('Type=oneshot', '[X-Fleet]', 'Global=true'), 'launched'],
   ['backup.service', service('Type=oneshot'), 'loaded'],
   ['backup.timer', '[Timer]\nOnCalendar=daily\n', 'launched'],
-  ['optional.service', `[Unit]\nConditionPathExists=/nonexistent\n${service()}`, 'launched'],
+  ['optional.service', `[Unit]\nConditionPathExists=/nonexistent\n${service('Type=oneshot')}`, 'launched'],
 ] as const
 
 const faultKinds = [

@@ -158,7 +158,7 @@ export const instance = wireObject({
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),
   isReady: withOpenApiDescription(
-    'It is ready, or need not run: it is skipped, or only meant to be loaded',
+    'It is ready, or need not run: it is a skipped oneshot or global unit, or only meant to be loaded',
     v.boolean(),
   ),
 })

@@ -3,7 +3,7 @@
  * `unitStatusOf`, so they cannot disagree. A combination that no rule here knows counts as `stopped`. Pure.
  */
 import type { UnitFailureKind } from '@cluster/unit-file'
-import { parseBoolean } from '@cluster/unit-file/internal'
+import { mayBeSkipped, parseBoolean } from '@cluster/unit-file/internal'
 import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
 
 const healthyKinds = [
@@ -11,7 +11,7 @@ const healthyKinds = [
   'running',
   /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
   'finished',
-  /** A condition of the unit is not met. */
+  /** A condition of a oneshot or a global unit is not met. Any other unit that systemd skips is `failed`. */
   'skipped',
   /** Loaded, and not meant to be started by fleet. */
   'loaded',
@@ -164,7 +164,7 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
   const { reason, job, order, start, hasEnded } = report ?? {}
   if (job?.result === 'running' && job.kind !== 'stop') return 'starting'
   if (reason?.kind === 'stopped') return 'stopped'
-  if (reason?.kind === 'condition' || start?.outcome === 'skipped') return 'skipped'
+  if (isSkipped(report)) return unit === undefined || mayBeSkipped(unit.options, unit.isGlobal) ? 'skipped' : 'failed'
   // A global unit has no record of its end.
   const hasSucceeded = reason === undefined && (hasEnded || start?.outcome === 'ended')
   if (hasSucceeded && (unit === undefined || isOneshot(unit))) return 'finished'
@@ -176,6 +176,9 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
   const hasRun = (isLaunched || unit.isGlobal) && job?.kind !== 'stop'
   return hasRun && (isPlainOneshot(unit) || unit.hasActiveTrigger?.()) ? 'finished' : 'stopped'
 }
+
+const isSkipped = (report: State['report']): boolean =>
+  report?.reason?.kind === 'condition' || report?.start?.outcome === 'skipped'
 
 const serviceSetting = ({ options }: NonNullable<Unit>, key: string): string =>
   options.findLast(({ section, name }) => section === 'Service' && name === key)?.value ?? ''
@@ -192,6 +195,7 @@ function endOf({ activeState, loadState, report = {} }: State): UnitStatus['ende
   // A unit that was stopped with a requirement starts again with it.
   if (reason?.kind === 'stopped' && reason.about === undefined) return 'operator'
   if (job?.kind === 'stop' && job.result === 'done' && order !== undefined) return 'operator'
+  if (isSkipped(report)) return 'failure'
   if (start === undefined || start.status === 'pending') return undefined
   // Other failures of a start, such as a dependency that is not loaded yet, are retried by the agent.
   const isGivenUp = activeState === 'failed' || loadState === 'bad-setting' || (hasEnded && reason !== undefined)

@@ -1,6 +1,7 @@
 /**
  * A cluster for the planner's tests, with a placement by load and agents that act within a second. The first word of a
- * unit's version decides what it does: `bad` never gets ready, `dies` is given up by systemd, and `unfetchable` is not loaded.
+ * unit's version decides what it does: `bad` never gets ready, `dies` is given up by systemd, `unfetchable` is not loaded,
+ * and `skipped` has a condition that is not met, except on the machine that ends its name.
  */
 import { assert } from '@cluster/prelude/internal'
 import { unitFromText } from '@cluster/scheduler'
@@ -174,6 +175,10 @@ export function createFakeCluster() {
     }
     const isNew = before?.version !== version || before.order !== order
     if (isNew) log.push(`start ${short(unit.name)} ${version}`)
+    if (version.startsWith('skipped') && !version.endsWith(key.slice(-2))) {
+      runs.set(key, { hash, version, order, status: 'skipped', restarts: 0, problem: { text: 'ConditionHost=x' } })
+      return
+    }
     const isSick = version.startsWith('bad') || sick.has(unit.name) || sick.has(key)
     const status = isNew
       ? 'unready'
@@ -196,6 +201,7 @@ export function createFakeCluster() {
       status,
       order,
       problem,
+      isAlive: status === 'ready' || status === 'unready',
       restarts: 0,
       invocation: isNew ? `${state.nowMs}` : before.invocation,
     })

@@ -186,6 +186,7 @@ describe('a failed update', () => {
   it.each([
     ['bad', { reason: { kind: 'ready-timeout', timeoutMs: 120_000, detail: 'GET /: 500' } }],
     ['dies', { reason: { kind: 'failed', detail: 'exited with status 1' }, log: ['out of luck'] }],
+    ['skipped', { reason: { kind: 'failed', detail: 'ConditionHost=x' } }],
     ['unfetchable', { reason: { kind: 'not-prepared', detail: 'no such image' } }],
   ])('of version %s ends on the spare, with its reason', (version, failure) => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))
@@ -304,6 +305,55 @@ describe('a failed update', () => {
       cluster.apply(group('new', 'v1'), group('old', 'v1'), web('dies')).filter((line) => !line.includes('web')),
     ).toEqual(['start new v1', 'stop new'])
     expect(cluster.owners.get('old.service')).toBe('shop')
+  })
+})
+
+describe('a skipped unit', () => {
+  it('fails the update with its first instance', () => {
+    const cluster = clusterWith(web('v1'))
+    expect(cluster.apply(web('skipped'))).toEqual([...starts('skipped', 1), ...starts('v1', 1)])
+    expect(cluster.application()).toMatchObject({ state: 'rolled-back', good: 1 })
+  })
+
+  it('that is a oneshot gets one spare, and the update goes on', () => {
+    const task = (version: string) => web(version, 'MaxSurge=1', '[Service]\nType=oneshot')
+    const cluster = clusterWith(task('v1'))
+    expect(cluster.apply(task('skipped')).filter((line) => line.startsWith('start'))).toEqual(
+      starts('skipped', 4, 1, 2, 3),
+    )
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 2 })
+  })
+})
+
+describe('a unit with data that outlasts ReadyTimeoutSec=', () => {
+  const db = (version: string, mode: string) => group('db', version, 'Sticky=yes', 'AutoRollback=no', `Recover=${mode}`)
+  const site = (version: string) => web(version, 'StartAfter=db.service')
+
+  it.each(['on-failure', 'no'])('is waited for with Recover=%s, also by the next revision', (mode) => {
+    const cluster = clusterWith(db('v1', mode), site('v1'))
+    cluster.sick.add('db.service')
+    expect(cluster.apply(db('v2', mode), site('v1'))).toEqual(['start db v2'])
+    expect(cluster.waitsFor('db')).toMatchObject({ blocker: { unit: 'db.service', state: 'overdue' } })
+    expect([cluster.apply(db('v2', mode), site('v2')), cluster.application().state]).toEqual([[], 'rolling'])
+    cluster.sick.clear()
+    expect([cluster.pass(40), cluster.application().good]).toEqual([starts('v2', 1, 2, 3), 3])
+  })
+
+  it('fails the update if its file says Recover=restart', () => {
+    const cluster = clusterWith(db('v1', 'restart'))
+    cluster.apply(db('bad', 'restart'))
+    expect([cluster.application().state, cluster.pass(5)]).toEqual(['halted', []])
+    expect(cluster.pass(200)).toEqual(['start db bad'])
+  })
+
+  it('holds up the next instance of a rolling restart, and does not halt it', () => {
+    const cluster = clusterWith(web('v1', 'Recover=on-failure', 'MaxUnavailable=2'))
+    cluster.sick.add('web@1.service')
+    for (const number of [1, 2]) cluster.requests.set(`web@${number}.service`, { kind: 'restart' })
+    expect(cluster.pass(200)).toEqual(starts('v1', 1))
+    expect(cluster.waitsFor('web@')).toMatchObject({ blocker: { state: 'overdue' } })
+    cluster.sick.clear()
+    expect(cluster.pass(20)).toEqual(starts('v1', 2))
   })
 })
 

@@ -38,6 +38,7 @@ export {
   fleetSettingKeys,
   hashProcessOptions,
   isInAutomaticPortRange,
+  mayBeSkipped,
   portVariable,
   secretSetsDirectory,
   secretsPlaceholder,

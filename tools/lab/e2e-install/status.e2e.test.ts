@@ -23,7 +23,10 @@ it('finished oneshots, waiting timers and unmet conditions are well, on a member
   await submit('once.service', '[Service]\\nType=oneshot\\nExecStart=/bin/true\\n')
   await submit('job.service', '[Service]\\nType=oneshot\\nExecStart=/bin/true\\n', 'load')
   await submit('job.timer', '[Timer]\\nOnCalendar=daily\\n')
-  await submit('optional.service', '[Unit]\\nConditionPathExists=/none\\n[Service]\\nExecStart=/bin/true\\n')
+  await submit(
+    'optional.service',
+    '[Unit]\\nConditionPathExists=/none\\n[Service]\\nType=oneshot\\nExecStart=/bin/true\\n',
+  )
   await untilWell('m4')
   const printed = await cluster.type('m2', 'status:look', operating)
   expect(printed).toContain('3 store members: failure tolerance 1')

@@ -79,14 +79,19 @@ describe('defaults', () => {
     [
       'db@.service',
       service('Replicas=3\nPort=80', 'StateDirectory=db'),
-      'Sticky=true MaxUnavailable=1 AutoRollback=no Recover=restart Spread=machine',
+      'Sticky=true MaxUnavailable=1 AutoRollback=no Recover=on-failure Spread=machine',
     ],
     [
       'db.service',
       service('Sticky=no', 'StateDirectory=db'),
       'Sticky=no MaxUnavailable=1 AutoRollback=yes Recover=move Spread=machine',
     ],
-    ['log.service', service('Global=true', 'StateDirectory=log'), 'MaxUnavailable=1 AutoRollback=yes Recover=restart'],
+    [
+      'log.service',
+      service('Global=true', 'StateDirectory=log'),
+      'MaxUnavailable=1 AutoRollback=yes Recover=on-failure',
+    ],
+    ['edge.service', service('Global=true'), 'MaxUnavailable=1 AutoRollback=yes Recover=restart'],
     [
       'own.service',
       service('MaxUnavailable=50%\nRecover=no\nSpread=zone\nAutoRollback=no'),
@@ -617,7 +622,9 @@ it('a file of exactly 1 MiB is accepted', () =>
 
 it('a template with Sticky=yes gets no spare, rollback or move, also without data that apply can see', () => {
   const built = build({ 'db@.service': service('Replicas=2\nPort=80\nSticky=yes') })
-  expect(linesOf(built, 'MaxSurge|AutoRollback|Recover')).toEqual({ 'db@.service': 'AutoRollback=no Recover=restart' })
+  expect(linesOf(built, 'MaxSurge|AutoRollback|Recover')).toEqual({
+    'db@.service': 'AutoRollback=no Recover=on-failure',
+  })
 })
 
 it('a follower of a unit with data is rolled back, but not moved', () => {
@@ -634,7 +641,7 @@ it('an instance with data of its own is sticky, although its template is not', (
   expect(text?.match(/^(?:Sticky|AutoRollback|Recover)=.*/gm)).toEqual([
     'Sticky=true',
     'AutoRollback=no',
-    'Recover=restart',
+    'Recover=on-failure',
   ])
 })
 

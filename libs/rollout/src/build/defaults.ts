@@ -1,7 +1,7 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
 import { hasFleetKey } from '@cluster/quadlet/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import { findImpliedNeeds, readAtMostOne, readRequirements } from '@cluster/unit-file/internal'
+import { findImpliedNeeds, findLocalData, readAtMostOne, readRequirements } from '@cluster/unit-file/internal'
 import { type Draft, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
@@ -17,11 +17,13 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
   )
   const isSingular = keepsData || sticky === true || readAtMostOne(name, options) !== undefined
   const canHaveSpare = replicas !== undefined && ports.length > 0 && !(global || isSingular || needsInstance)
+  // A global unit is never sticky, but has its data on each of its machines.
+  const hasData = keepsData || (global && sticky !== false && findLocalData(options).length > 0)
   const defaults = {
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
     AutoRollback: keepsData ? 'no' : 'yes',
-    Recover: isAnchored || global ? 'restart' : 'move',
+    Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
   return withMissingKeys(draft, defaults)

@@ -65,6 +65,7 @@ describe('another instance', () => {
     ['is not ready', { run: { status: 'unready' } }],
     ['is about to restart', { run: { isOutdated: true } }],
     ['has yet to load its text', { run: { hash: 'earlier' } }],
+    ['is skipped by a condition', { run: { status: 'skipped' } }],
     ['is on a missing machine', { machine: { status: 'missing' } }],
     ['is in a step on a lost machine', { machine: { status: 'lost' }, stored: interrupting('web@3.service') }],
   ])('that %s uses up the budget, and --force takes one step at a time', (_, facts) => {
@@ -81,7 +82,6 @@ describe('another instance', () => {
 
   it.each<[string, Facts]>([
     ['was stopped by hand', { run: { status: 'stopped' } }],
-    ['is skipped by a condition', { run: { status: 'skipped' } }],
     ['has run to its end', { run: { status: 'succeeded' } }],
     ['was in a step that has just ended', { stored: interrupting('web@3.service'), planned: [] }],
   ])('that %s needs no budget', (_, facts) => expect(admit(facts)).toHaveLength(1))

@@ -3,7 +3,7 @@ import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { fitsBudget } from '../budget.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
-import { asBlocker, type Instance, isDown, observeInstances } from './instances.ts'
+import { asBlocker, type Instance, isDown, observeInstances, restartedWith } from './instances.ts'
 import type { Round } from './round.ts'
 
 /** A step that an instance should take. `isForced`: instances that are unavailable already do not count. */
@@ -171,13 +171,5 @@ const instancesOn = ({ instances }: Ledger, unit: string, machine: string | unde
 /** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */
 function interruptedUnits({ cluster }: Round, { unit, machine }: Instance, { kind }: Step): readonly string[] {
   if (kind === 'move') return cluster.companionsOf(unit.name)
-  const found = new Set([unit.name])
-  for (const name of found) {
-    for (const dependent of cluster.dependentsOf(name)) {
-      const other = cluster.unit(dependent)
-      if (machine !== undefined && (other?.requirements.global === true || other?.machine === machine))
-        found.add(dependent)
-    }
-  }
-  return [...found].slice(1)
+  return restartedWith(cluster, unit.name, machine).map(({ name }) => name)
 }

@@ -104,7 +104,10 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   const starting = wanted.find(
     ({ instance }) =>
       instance.availability === 'unknown' ||
-      (instance.timer?.notPassedSinceMs !== undefined && instance.failing === undefined),
+      (instance.timer !== undefined && instance.run?.isStopping === true) ||
+      (instance.timer?.notPassedSinceMs !== undefined &&
+        instance.failing === undefined &&
+        !(instance.isOverdue && application.isForced)),
   )?.instance
 
   const changed = wanted.filter(

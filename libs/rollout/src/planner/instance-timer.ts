@@ -8,7 +8,7 @@ export type InstanceTimer = {
   /** The text, machine and order that the times are about. */
   readonly attempt: string
   readonly step: string | undefined
-  /** Since when `ReadyTimeoutSec=` counts. Absent while the instance has passed, is held or fetches. */
+  /** Since when `ReadyTimeoutSec=` counts. Absent while the instance has passed, is held, fetches or stops its old process. */
   readonly notPassedSinceMs: number | undefined
   /** Since when this invocation has been ready with the right text. */
   readonly readySinceMs: number | undefined
@@ -41,11 +41,14 @@ export type TimerInput = {
   readonly nowMs: number
 }
 
+/** Whether systemd will not start the run again by itself. An instance that may be skipped has no timer. */
+export const isGivenUp = (run: Run | undefined): boolean => run?.status === 'failed' || run?.status === 'skipped'
+
 /** The timer after one more observation. */
 export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerInput): InstanceTimer {
   const { attempt, step, update, run, isCurrent, isFetching, minReadyMs, nowMs } = input
   const before = last?.attempt === attempt && (step === undefined || step === last.step) ? last : undefined
-  const current = isCurrent ? run : undefined
+  const current = isCurrent && !run?.isStopping ? run : undefined
   const isReady = current?.status === 'ready' || current?.status === 'succeeded'
   const sameRun = before?.invocation === current?.invocation ? before : undefined
   const readySinceMs = isReady ? (sameRun?.readySinceMs ?? nowMs) : undefined
@@ -58,12 +61,12 @@ export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerI
     attempt,
     step,
     notPassedSinceMs:
-      hasPassed || isFetching || run?.status === 'held' || run?.isHeld
+      hasPassed || isFetching || run?.status === 'held' || run?.isHeld || run?.isStopping
         ? undefined
         : (before?.notPassedSinceMs ?? nowMs),
     readySinceMs,
     fetchingSinceMs: isFetching ? (before?.fetchingSinceMs ?? nowMs) : undefined,
-    failedSinceMs: current?.status === 'failed' ? (before?.failedSinceMs ?? nowMs) : undefined,
+    failedSinceMs: isGivenUp(current) ? (before?.failedSinceMs ?? nowMs) : undefined,
     invocation: current?.invocation,
     invokedAtMs: sameRun?.invokedAtMs ?? nowMs,
     restarts:

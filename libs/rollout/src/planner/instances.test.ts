@@ -74,6 +74,7 @@ describe('ReadyTimeoutSec=', () => {
     ['an image is fetched', { ...unready, pending: { hash } }],
     ['the start waits for StartAfter=', { status: 'held' }],
     ['the old process serves and the next start waits', { isOutdated: true, isHeld: true }],
+    ['the old process stops', { ...unready, isStopping: true }],
     ['the state is missing', 'no state'],
   ])('does not count while %s', (_, changes) => {
     const { at } = createInstance()
@@ -146,8 +147,20 @@ it('a failed check does not hide the log of the crash before it', () => {
   expect(at(20, { ...unready, problem: { text: 'refused' } })?.failure?.log).toEqual(['no database'])
 })
 
-it.each(['stopped', 'skipped'] as const)('an instance that is %s on its machine never fails', (status) => {
-  const { at } = createInstance()
+it.each([
+  ['stopped', 'Port=80'],
+  ['skipped', '[Service]\nType=oneshot'],
+  ['skipped', 'Global=true'],
+] as const)('an instance that is %s on its machine never fails with %j', (status, line) => {
+  const { at, put, units } = createInstance()
+  units.clear()
+  put('api', group('api', 'v1', line), { machine: 'm1' })
   at(0, { status })
   expect(at(100, { status })).toMatchObject({ availability: 'stopped', failing: undefined })
 })
+
+it('a skipped service counts against the budget, and fails at once', () =>
+  expect(createInstance().at(0, { status: 'skipped' })).toMatchObject({
+    availability: 'unready',
+    failure: { reason: { kind: 'failed' } },
+  }))

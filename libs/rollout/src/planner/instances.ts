@@ -1,10 +1,11 @@
 /** The instances of a group as the planner sees them: available or not, passed or not, failing or not. */
 import type { FleetSettings } from '@cluster/unit-file'
+import { mayBeSkipped } from '@cluster/unit-file/internal'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
 import { type InstanceTimer, nextInstanceTimer } from './instance-timer.ts'
-import type { ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
+import type { Observation, ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
@@ -35,7 +36,9 @@ export type Instance = {
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
   readonly isStuck: boolean
   readonly hasPassed: boolean
-  /** Set if systemd has given it up, or it has not passed within `ReadyTimeoutSec=`. */
+  /** It has not passed within `ReadyTimeoutSec=`, but must not be killed for that. It is reported, and is not `failing`. */
+  readonly isOverdue: boolean
+  /** Set if systemd has given it up or skipped it, or it has not passed within `ReadyTimeoutSec=`. */
   readonly failing: (Failure & { readonly sinceMs: number }) | undefined
   /** Why it would fail an update: it is `failing`, or one of the reasons that count only in an update. */
   readonly failure: Failure | undefined
@@ -126,7 +129,12 @@ function observeInstance(
   const hasPassed = timer?.readySinceMs !== undefined && timer.notPassedSinceMs === undefined
   const problem = run && (pending?.problem ?? timer?.problem)
   const graceMs = isUpdating && run !== undefined ? cluster.lossDelayMs() : 0
-  const failing = timer && failingOf(timer, settings, problem, { nowMs, graceMs, isPlaced: run !== undefined })
+  const found = timer && failingOf(timer, settings, problem, { nowMs, graceMs, isPlaced: run !== undefined })
+  const isOverdue =
+    found?.reason.kind === 'ready-timeout' &&
+    run?.isAlive === true &&
+    [settings, ...restartedWith(cluster, unit.name, machine).map(settingsOf)].some(mayStartSlowly)
+  const failing = isOverdue ? undefined : found
   const { now = 0, atPass = 0, atUpdate = 0 } = timer?.restarts ?? {}
   const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && now - atPass < exitsMax
   const hasQuit =
@@ -144,6 +152,7 @@ function observeInstance(
     isCurrent,
     isStuck: pending?.problem !== undefined,
     hasPassed,
+    isOverdue,
     failing,
     failure:
       timer &&
@@ -160,6 +169,23 @@ function observeInstance(
   }
 }
 
+/** A unit with data may replay a log for any length of time, and a restart would begin the replay again. */
+const mayStartSlowly = ({ recover, sticky, autoRollback }: FleetSettings): boolean =>
+  recover === 'on-failure' || (recover === 'no' && sticky === true && !autoRollback)
+
+/** The other units that systemd restarts with this one. */
+export function restartedWith(cluster: Observation, unit: string, machine: string | undefined): readonly StoredUnit[] {
+  const found = new Set([unit])
+  for (const name of found) {
+    for (const dependent of cluster.dependentsOf(name)) {
+      const other = cluster.unit(dependent)
+      if (machine !== undefined && (other?.requirements.global === true || other?.machine === machine))
+        found.add(dependent)
+    }
+  }
+  return [...found].slice(1).flatMap((name) => cluster.unit(name) ?? [])
+}
+
 /** The availability of an instance for which no deadline runs, because it is not meant to run or there is no data. */
 function untimedAvailability(
   unit: StoredUnit,
@@ -169,7 +195,8 @@ function untimedAvailability(
 ): Availability | undefined {
   // A shutdown stops a unit as an operator does, but that must not free its share of the budget.
   if (isRebooting && unit.targetState === 'launched' && run?.status === 'stopped') return 'unknown'
-  if (unit.targetState !== 'launched' || run?.status === 'stopped' || run?.status === 'skipped') return 'stopped'
+  if (unit.targetState !== 'launched' || run?.status === 'stopped') return 'stopped'
+  if (run?.status === 'skipped' && mayBeSkipped(unit.options, unit.requirements.global)) return 'stopped'
   if (status === 'lost') return 'lost'
   const hasMachine = unit.requirements.global || unit.machine !== undefined
   return status === 'missing' || (hasMachine && run === undefined) ? 'unknown' : undefined
@@ -180,8 +207,8 @@ function isResultOf(step: Step, unit: StoredUnit, machine: string | undefined, h
   if (step.kind === 'update') return step.hash === hash
   if (step.kind === 'restart') return step.machine !== machine || (run.order ?? '') >= (step.order ?? '')
   // After a recovery, the new machine first reports the end of the run on the old one.
-  const isInheritedEnd =
-    step.avoid !== undefined && (unit.ended?.machine === step.machine || run.invocation === undefined)
+  const hasTried = run.invocation !== undefined || run.status === 'skipped'
+  const isInheritedEnd = step.avoid !== undefined && (unit.ended?.machine === step.machine || !hasTried)
   return step.machine !== machine && !isInheritedEnd
 }
 
@@ -214,10 +241,14 @@ export const withProblem = (reason: InstanceFailure, problem: Problem | undefine
 })
 
 /** Why an instance is not available, or has not passed. */
-export function asBlocker({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Instance): Blocker {
+export function asBlocker(
+  { cluster }: Round,
+  { unit, machine, availability, run, isRebooting, isOverdue }: Instance,
+): Blocker {
   const isGlobal = unit.requirements.global || undefined
   const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
   if (isRebooting) return { ...instance, state: 'rebooting' }
+  if (isOverdue && availability === 'unready') return { ...instance, state: 'overdue' }
   if (availability === 'unready' && run?.status === 'held') return { ...instance, state: 'held' }
   if (availability === 'ready' && run?.isRestarting) return { ...instance, state: 'unready' }
   return { ...instance, state: availability === 'ready' ? 'not-passed' : availability }

@@ -33,6 +33,10 @@ export type Run = {
   readonly isOutdated?: boolean | undefined
   /** systemd calls it `activating`, as it does a oneshot while it runs. */
   readonly isActivating?: boolean | undefined
+  /** It is neither inactive nor failed: it has a process, or systemd is about to start the next one. */
+  readonly isAlive?: boolean | undefined
+  /** The previous process has yet to end, here or on the unit's last machine, so the next one has not started. */
+  readonly isStopping?: boolean | undefined
   /** Its status is `restarting`, although it may be `ready` between two crashes. */
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */

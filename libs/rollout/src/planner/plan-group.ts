@@ -7,7 +7,7 @@ import { factKey } from '../facts/fact.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { type GroupSteps, groupOf, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
-import { type Instance, isDown, keepTimers, observeInstances } from './instances.ts'
+import { type Instance, isDown, keepTimers, observeInstances, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
 import { cannotMove, leaveCandidates, planMoveRequests } from './requested-steps.ts'
@@ -117,7 +117,10 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   round.plannedSteps.set(group, steps)
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
   // A start that the agent holds back has no deadline, also while the old process still serves.
-  const isProgressing = [...going.keys()].some(({ run }) => run !== undefined && run.status !== 'held' && !run.isHeld)
+  const isProgressing = [...going.keys()].some(
+    ({ run, isOverdue }) => run !== undefined && run.status !== 'held' && !run.isHeld && !isOverdue,
+  )
+  const overdue = [...going.keys()].find(({ isOverdue }) => isOverdue)
   const created = spareWrites.flatMap((write) =>
     write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
   )
@@ -125,7 +128,13 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const withCompanions = (unit: string) => [unit, ...(demands.tied ?? []).map((other) => counterpart(unit, other))]
   const after = storedSteps({
     steps,
-    waitsFor: isProgressing ? undefined : (waitsFor ?? rolling.waitsFor ?? demands.waitsFor ?? removalWait),
+    waitsFor: isProgressing
+      ? undefined
+      : (waitsFor ??
+        rolling.waitsFor ??
+        demands.waitsFor ??
+        removalWait ??
+        (overdue && waitForInstance(round, overdue))),
     spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
     standIns: [...new Set([...standing.map(({ unit }) => unit.name), ...created].flatMap(withCompanions))],
     spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,
@@ -154,6 +163,8 @@ function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | u
   if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
   // A restart on a lost machine is pointless, and its order would be written again for ever.
   if (step.kind === 'restart' && availability === 'lost') return true
+  // An update waits for an overdue instance without a step, so that it can be moved. A request has only its step.
+  if (instance.isOverdue) return step.cause.kind !== 'restart' && step.cause.kind !== 'replace'
   return instance.hasPassed || instance.failing !== undefined || instance.isStuck
 }
 

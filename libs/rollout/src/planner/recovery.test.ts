@@ -53,3 +53,23 @@ it('failing instances are restarted together while another one serves', () => {
   pass(1)
   expect(pass(12)).toEqual(['start web@2 bad', 'start web@3 bad'])
 })
+
+it('a skipped service is moved until a machine meets its condition', () => {
+  const { pass, units, readyCount } = clusterWith('skipped-unless-m3', 'ReadyTimeoutSec=120')
+  pass(20)
+  expect([units.get('api.service')?.machine, readyCount('api')]).toEqual(['m3', 1])
+})
+
+it.each([
+  ['bad', 'on-failure', 1],
+  ['bad', 'restart', 2],
+  ['dies', 'on-failure', 3],
+])('a %s unit with data and Recover=%s is started %i times in 20 s', (version, mode, starts) =>
+  expect(clusterWith(version, 'Sticky=yes', `Recover=${mode}`).pass(20)).toHaveLength(starts),
+)
+
+it('a living unit is not restarted if systemd would restart a unit with data with it', () => {
+  const { pass, put } = clusterWith('bad', 'Recover=restart')
+  put('db', group('db', 'bad', 'Recover=on-failure', 'MachineOf=api.service', '[Unit]\nRequires=api.service'))
+  expect(pass(60)).toEqual(['start api bad', 'start db bad'])
+})

@@ -4,6 +4,7 @@ import type { StepCause } from '../facts/cause.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Recovery, Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
+import { isGivenUp } from './instance-timer.ts'
 import type { Instance } from './instances.ts'
 import { restartStep } from './requested-steps.ts'
 import { earliestAfter, type Round } from './round.ts'
@@ -52,7 +53,7 @@ export function planRecovery(
     const dueAtMs = failing.sinceMs + (attemptsOf(instance) === 0 ? 0 : backoffMs(pauses, attemptsOf(instance) - 1))
     times.push(dueAtMs)
     // An instance that is ready at this moment may be about to pass, for example because its database is back.
-    return nowMs >= dueAtMs && (run.status === 'unready' || run.status === 'failed' || timer?.restartedAtMs === nowMs)
+    return nowMs >= dueAtMs && (run.status === 'unready' || isGivenUp(run) || timer?.restartedAtMs === nowMs)
   })
   // If no instance works, the cause is probably elsewhere, and restarting all at once would add to the damage.
   const isGroupUp = instances.some(({ hasPassed }) => hasPassed)
@@ -76,7 +77,7 @@ function recover(round: Round, instance: Instance, before: Recovery | undefined)
     attempts: (before?.attempts ?? 0) + 1,
   }
   const avoid = record.failedOn.map((each) => each.machine)
-  const isRestartFutile = run?.status === 'failed' || before?.restartedOn === machine
+  const isRestartFutile = isGivenUp(run) || before?.restartedOn === machine
   if (
     settings.recover === 'move' &&
     isRestartFutile &&

@@ -70,7 +70,8 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
     isSure && (availability === 'unplaced' || availability === 'lost') && !cluster.canPlace(unit.name, unit)
   const isUsable = (instance: Instance): boolean =>
     instance.hash === text?.hash &&
-    instance.availability !== 'stopped' &&
+    // Another spare would be skipped too.
+    (instance.availability !== 'stopped' || instance.run?.status === 'skipped') &&
     !isStranded(instance) &&
     !isDraining(round, instance)
   const spares = surplus.filter(isUsable).slice(0, count)
@@ -99,7 +100,9 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
   const plan = { spares, writes: [...[...removed, ...superseded].map(destroy), ...completions], removalWait }
 
   // A failing spare fails an update. Other steps go on without it.
-  const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
+  const pending = spares.find(
+    ({ availability, hasPassed, failing }) => availability !== 'stopped' && !hasPassed && failing === undefined,
+  )
   const spareWait: StepWait | undefined = pending && { kind: 'spare', blocker: asBlocker(round, pending) }
   if (text === undefined || !doStepsWait || spares.length >= count || isInstanceStranded) return { ...plan, spareWait }
   // One change at a time: the next round sees which names and machines are free.

@@ -129,10 +129,10 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       if (stopping !== undefined) return waitForUnit(stopping.unit.name, 'stopping')
       // The store may be away during the reboot, and a unit that has not started by then could not.
       const starting = instancesOf(unitsFrom(machine), machine).find(
-        ({ machine: place, availability, failing, run }) =>
+        ({ machine: place, availability, failing, isOverdue, run }) =>
           place !== machine &&
           (availability === 'unknown' ||
-            (availability === 'unready' && failing === undefined && run?.status !== 'held')),
+            (availability === 'unready' && failing === undefined && !isOverdue && run?.status !== 'held')),
       )
       if (starting !== undefined) return waitForInstance(round, starting)
       return cluster.isAnyMachineMissing() ? { kind: 'machines-missing' } : undefined

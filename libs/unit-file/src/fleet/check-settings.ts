@@ -101,7 +101,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   MaxSurge: count,
   Canary: count,
   AutoRollback: 'write yes or no',
-  Recover: 'write no, restart or move',
+  Recover: 'write no, on-failure, restart or move',
   Sticky: 'write yes or no',
   Spread: 'write machine, or one key of the metadata of machines, such as zone',
   StartAfter: 'write the whole names of units or templates, separated by spaces, such as db.service api@.service',
@@ -206,7 +206,8 @@ function* unusableUpdates(unit: Unit): Iterable<RequirementsFinding> {
 function* unusableRecovery(unit: Unit): Iterable<RequirementsFinding> {
   const { name, options, settings, isGlobal } = unit
   if (settings.recover === 'move' && (isGlobal || settings.sticky === true)) {
-    yield* refuseKey(unit, 'Recover', `cannot move a ${isGlobal ? 'global' : 'sticky'} unit`, 'write Recover=restart')
+    const [kind, mode] = isGlobal ? ['global', 'restart'] : ['sticky', 'on-failure']
+    yield* refuseKey(unit, 'Recover', `cannot move a ${kind} unit`, `write Recover=${mode}`)
   }
   for (const { option, text } of readSettingValues(name, options, 'StartAfter')) {
     if (text !== name && text !== templateOf(name)) continue

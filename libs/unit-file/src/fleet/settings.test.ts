@@ -76,7 +76,7 @@ describe('checkUnit and lint', () => {
     [template, 'MaxSurge=1', 'StateDirectory=db', 4, 'remove the line'],
     [template, 'MaxSurge=1; AtMostOne=true', '', 4, 'remove the line'],
     [web, 'MaxSurge=1', '', 4, 'remove the line'],
-    [web, 'Sticky=yes; Recover=move', '', 5, 'Recover=restart'],
+    [web, 'Sticky=yes; Recover=move', '', 5, 'Recover=on-failure'],
     [web, 'Global=true; Recover=move', '', 5, 'Recover=restart'],
     [web, 'OnFileChange=reload', 'ExecReload=/bin/a; ExecReload=', 4, 'ExecReload='],
     [web, 'MinReadySec=3min', '', 4, 'ReadyTimeoutSec='],

@@ -56,7 +56,8 @@ export type FleetSettings = {
   readonly maxSurge: number
   readonly canary: number
   readonly autoRollback: boolean
-  readonly recover: 'no' | 'restart' | 'move'
+  /** `on-failure`: like `restart`, but never while the unit's process lives. */
+  readonly recover: 'no' | 'on-failure' | 'restart' | 'move'
   /** `undefined`: the file does not say, which counts as no. */
   readonly sticky: boolean | undefined
   /** `machine`, or a key of the machines' metadata. */
@@ -117,7 +118,7 @@ const keys = {
   MaxSurge: { parse: parseCount, isApplyOnly: true, isLive: true },
   Canary: { parse: parseCount, isApplyOnly: true, isLive: true },
   AutoRollback: { parse: parseBoolean, isApplyOnly: true, isLive: true },
-  Recover: { parse: oneOf('no', 'restart', 'move'), isLive: true },
+  Recover: { parse: oneOf('no', 'on-failure', 'restart', 'move'), isLive: true },
   Sticky: { parse: parseBoolean, isLive: true },
   Memory: { parse: parseBytes, isLive: true },
   CPU: { parse: parseCpu, isLive: true },
@@ -217,6 +218,14 @@ function completeHealthCheck(
   const port = ports.find(({ name, protocol }) => protocol === 'tcp' && name === (check.port ?? name))?.name
   return port === undefined ? undefined : { ...check, port, intervalMs: intervalMs ?? 2000 }
 }
+
+/**
+ * Whether a launched unit is healthy although an unmet `Condition…=` has skipped it. A oneshot may have nothing to do,
+ * and a global unit may select its machines this way. Any other unit is meant to run, so a skip is a failure.
+ */
+export const mayBeSkipped = (options: readonly UnitOption[], isGlobal: boolean | undefined): boolean =>
+  isGlobal === true ||
+  options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
 
 /** What a running unit needs to get from one text to another. `settings`: only the new file, and no new process. */
 export type UnitTextChange = 'none' | 'settings' | 'reload' | 'restart'

@@ -1,6 +1,7 @@
 /**
  * A model of a machine's agent and systemd. The version of a unit decides what its process does: `good-N` gets ready,
- * `never-N` does not, `crash-N` ends three seconds after each start, and `fail-N` is given up at once.
+ * `never-N` does not, `crash-N` ends three seconds after each start, `fail-N` is given up at once, and `skip-N` has a
+ * condition that no machine meets.
  */
 import type { ClusterView, RegistryUnit } from '@cluster/fleet'
 import { type AgentUnitReport, isUnitReady } from '@cluster/fleet-api'
@@ -43,8 +44,9 @@ export function createAgent(world: World, machine: SimMachine) {
   }
 
   function run(name: string, process: Process): void {
-    Object.assign(process, { phase: 'starting', invocation: ++invocations })
     const [behaviour] = process.version.split('-')
+    if (behaviour === 'skip') return void Object.assign(process, { phase: 'skipped', invocation: 0 })
+    Object.assign(process, { phase: 'starting', invocation: ++invocations })
     later(between(100, 1500), name, process, () => {
       if (behaviour === 'fail' || (isJob(name) && behaviour !== 'good')) process.phase = 'failed'
       else if (isJob(name)) process.phase = 'succeeded'
@@ -196,7 +198,12 @@ function stateOf(name: string, { phase, isOutdated, invocation, restarts, order 
     case 'ready':
       return state('active', 'running', { health: { status: 'passing' } })
     case 'draining':
-      return state('deactivating', 'stop')
+      return state('deactivating', 'stop', { job: { kind: 'stop', result: 'running' } })
+    case 'skipped':
+      return state('inactive', 'dead', {
+        reason: { kind: 'condition', text: 'it was skipped' },
+        start: { status: 'succeeded', outcome: 'skipped' },
+      })
     case 'failed':
       return state('failed', 'failed', {
         hasEnded: true,

@@ -138,6 +138,18 @@ export function createChecker(world: World, shape: Shape) {
     }
   }
 
+  function checkGoodRevision(view: ClusterView, { before, after }: Extract<Write, { kind: 'application' }>): void {
+    if (after?.good === before.good || after?.good !== after?.revisions.length) return
+    const textIn = (number: number | undefined, name: string) =>
+      groupsOf(after, number).find((group) => group.name === name)?.text
+    for (const { name: unit, machine, targetState } of view.units.values()) {
+      const [version, old] = [after?.good, before.good].map((number) => versionOf(textIn(number, templateOf(unit))))
+      const isSkipped = processOf({ unit, machine })?.phase === 'skipped' && version?.startsWith('skip')
+      if (isSkipped && version !== old && targetState === 'launched' && numberOf(unit) <= countOf(view))
+        violated('a version that systemd skips does not become the good one', `${unit} has ${version}`)
+    }
+  }
+
   function checkNewText(view: ClusterView, instance: Instance, text: string | undefined): void {
     if (templateOf(instance.unit) === 'migrate.service' || !isServing(view, instance)) return
     const [now, before] = [versionOf(text), versionOf(textOn(view, instance.unit, instance.machine ?? '').text)]
@@ -173,6 +185,7 @@ export function createChecker(world: World, shape: Shape) {
       if (write.kind === 'application') {
         world.reached.add(write.after?.state ?? 'destroyed')
         checkFailure(view, write)
+        checkGoodRevision(view, write)
       } else if (write.kind === 'steps') {
         const others = [...view.records.steps].flatMap(([group, { steps }]) => (group === write.group ? [] : steps))
         const own = write.after?.steps ?? []

@@ -102,10 +102,20 @@ function createOperator(world: World, shape: Shape) {
     apply(): void {
       const { revisions = [], good, scale = {} } = stored() ?? {}
       const number = revisions.length + 1
-      const draw = () => `${number > 1 && chance(0.3) ? pick(['never', 'crash', 'fail']) : 'good'}-${number}`
+      // A skip is no defect of a oneshot or a global unit.
+      const defectsOf = (name: string) => [
+        'never',
+        'crash',
+        'fail',
+        ...(/^(?:migrate|edge)/.test(name) ? [] : ['skip']),
+      ]
+      const draw = (name: string) => `${number > 1 && chance(0.3) ? pick(defectsOf(name)) : 'good'}-${number}`
       const groups = shape.groups.filter((name) => !/^(?:edge|side)/.test(name) || chance(0.85))
       versions = Object.fromEntries(
-        groups.map((name) => [name, chance(name === 'web@.service' ? 0.8 : 0.4) ? draw() : (versions[name] ?? draw())]),
+        groups.map((name) => [
+          name,
+          chance(name === 'web@.service' ? 0.8 : 0.4) ? draw(name) : (versions[name] ?? draw(name)),
+        ]),
       )
       const isRecounted = chance(0.2)
       if (isRecounted) replicas = between(1, 4)

@@ -11,7 +11,7 @@ export type Process = {
   hash: string
   /** The argument of its program. It decides how the process behaves: see `agents.ts`. */
   version: string
-  phase: 'loaded' | 'held' | 'starting' | 'ready' | 'draining' | 'failed' | 'succeeded'
+  phase: 'loaded' | 'held' | 'starting' | 'ready' | 'draining' | 'failed' | 'skipped' | 'succeeded'
   isOutdated: boolean
   invocation: number
   restarts: number

@@ -43,3 +43,14 @@ it.each<[AgentUnitReport, Partial<Run>]>([
 ])('a serving unit that reports %j has %j', (report, run) =>
   expect(runOf({ ...runningState, report })).toMatchObject(run),
 )
+
+it.each<[string, AgentUnitReport, true | undefined]>([
+  ['deactivating', { job: { kind: 'restart', result: 'running' } }, true],
+  ['deactivating', { job: { kind: 'start', result: 'running' } }, true],
+  ['active', { job: { kind: 'restart', result: 'running' } }, true],
+  ['inactive', because('still-elsewhere'), true],
+  ['activating', { job: { kind: 'restart', result: 'running' } }, undefined],
+  ['deactivating', { job: { kind: 'restart', result: 'done' } }, undefined],
+])('a unit that is %s and reports %j waits for the end of its old process: %s', (activeState, report, isStopping) =>
+  expect(runOf({ ...runningState, activeState, report }).isStopping).toBe(isStopping),
+)

@@ -35,6 +35,8 @@ function readRun(state: UnitState): Run {
         (job.kind === 'restart' || job.kind === 'stop') &&
         (status.isServing || status.isReady)),
     isActivating: state.activeState === 'activating' || undefined,
+    isAlive: !hasEnded(state.activeState) || undefined,
+    isStopping: isStopping(state) || undefined,
     isOriginal: state.report === undefined || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
@@ -45,6 +47,14 @@ function readRun(state: UnitState): Run {
     isHeld: reason?.kind === 'start-after' || reason?.kind === 'fetching' || reason?.kind === 'secret-withheld',
     pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
   }
+}
+
+/** A process that crashes passes through `deactivating` too, but without a job. */
+function isStopping({ activeState, report: { job, reason } = {} }: UnitState): boolean {
+  if (hasEnded(activeState)) return reason?.kind === 'still-elsewhere'
+  if (job?.result !== 'running' || job.kind === 'reload') return false
+  // A unit is still active while systemd first stops the units that are ordered after it.
+  return activeState === 'deactivating' || (activeState === 'active' && job.kind !== 'start')
 }
 
 const problemOf = (reason: UnitFailureReason | undefined): Problem | undefined =>
