@@ -36,9 +36,9 @@ it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (
   expect(failures.map(failureKey), 'if it is fixed, delete its row, and move its script to regressions/').toContain(key)
 })
 
-it.each(readdirSync(regressionFolder))('the script %s keeps every promise', (file) =>
-  expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8')),
-)
+it.each(readdirSync(regressionFolder))('the script %s keeps every promise', async (file) => {
+  await expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8'))
+})
 
 it('the list of known failures only shrinks', () => {
   expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(10)
