@@ -184,6 +184,17 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: 'gone',
     },
     {
+      when: 'a revision fails soon after its update',
+      async cause(faulty) {
+        await commitShop(faulty, 0)
+        await commitShop(faulty, 1, 'Port=auto', 'DrainSec=0')
+        for (const machine of faulty.cluster.machines) machine.failCheck('web.service', 'connection refused')
+        await faulty.cluster.clock.advance(15_000)
+      },
+      says: /application shop: revision 2 has failed after its update\n.*connection refused/,
+      result: 'gone',
+    },
+    {
       when: 'an update waits for the lost home of an instance',
       async cause(faulty) {
         const lines = ['Sticky=yes', `MachineID=${testMachineId(3)}`]

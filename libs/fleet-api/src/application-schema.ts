@@ -171,7 +171,7 @@ export const status = wireObject({
   state: v.picklist(['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'destroying']),
   newest: v.object(recordFields),
   wanted: withOpenApiDescription('The target revision', count),
-  good: withOpenApiDescription('The last successful revision', optionalCount),
+  good: withOpenApiDescription('The last successful revision, to which a failed update returns', optionalCount),
   rollbackFailure: failure,
   isStuck: withOpenApiDescription('An update waits, and no instance has come up within ReadyTimeoutSec=', flag),
   groups: v.array(

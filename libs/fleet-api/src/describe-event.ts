@@ -54,6 +54,7 @@ const sentences: { readonly [Kind in EventFact['kind']]: (fact: EventFact & { re
   done: revisionIs('done'),
   'rolled-back': revisionIs('rolled back'),
   halted: revisionIs('halted'),
+  'failed-later': revisionIs('failing after its update'),
   destroying: () => [' ', 'is being destroyed'],
   'secret-deleted': ({ name, version }) => [
     ': ',

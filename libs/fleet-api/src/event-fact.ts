@@ -48,7 +48,7 @@ export const eventFactSchema = factUnion(
   fact(['move-dropped'], { to: text }),
   fact(['restored'], { application: text }),
   fact(['revision'], { revision: count, user: text, cause: revisionCauseSchema }),
-  fact(['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted'], {
+  fact(['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'failed-later'], {
     revision: count,
     failure: v.optional(v.object({ unit: text, reason: instanceFailureSchema })),
   }),

@@ -3,7 +3,13 @@
  * @packageDocumentation
  */
 
-export { countReady, haltedRemedy, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
+export {
+  countReady,
+  haltedRemedy,
+  isFailingLater,
+  renderApplicationOutcome,
+  renderUpdateFailure,
+} from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
 export { readSourceChange } from './applications/source-change.ts'
 export { waitsForItself } from './applications/watch-application.ts'

@@ -37,6 +37,7 @@ const revisionRecordSchema = v.object({
   cause: revisionCauseSchema,
   /** Absent while it is under way. `superseded`: a newer revision took over first. */
   outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
+  /** With the outcome `done`: it has failed on probation, and has not recovered. */
   failure: v.optional(updateFailureSchema),
   /** The groups that had been started by hand before this revision. A rollback leaves them as they are. */
   takenOver: v.optional(v.array(v.string())),
@@ -49,8 +50,15 @@ export const applicationSchema = v.object({
   state: v.picklist(applicationStates),
   /** Oldest first: the last 20, and the good one. The last is the one that `state` is about. */
   revisions: v.array(revisionRecordSchema),
-  /** Number of the last revision that was done. */
+  /** Number of the revision to which a failed update returns: the last that was done, unless its `probation` says otherwise. */
   good: v.optional(countSchema),
+  /**
+   * The last revision is done, but these groups have yet to prove it. `fallback` is the good revision if they fail, and
+   * until then if they have crashed in the update, or an operator has stopped them untried.
+   */
+  probation: v.optional(v.object({ groups: v.array(v.string()), fallback: v.optional(countSchema) })),
+  /** The crashes of the last revision, at most three. `instance` is a unit, with `/MACHINE` for a global one. */
+  crashes: v.optional(v.array(v.object({ instance: v.string(), run: v.string() }))),
   /** The counts that `scale` has set, by template. They hold until a revision changes `Replicas=`. */
   scale: v.record(v.string(), countSchema),
   /** The last `scale` that added instances: those of `group` with a number over `above`. `atMs`: milliseconds since 1970. */
@@ -70,3 +78,11 @@ export const applicationSchema = v.object({
 
 /** The stored record of an application: its revisions, the state of its update, and its scale. */
 export type Application = Stored<typeof applicationSchema>
+
+/** The application with a change to the record of its newest revision. */
+export const withLastRecord = (application: Application, change: Partial<RevisionRecord>): Application => ({
+  ...application,
+  revisions: application.revisions.map((record, at, all) =>
+    at === all.length - 1 ? { ...record, ...change } : record,
+  ),
+})

@@ -367,3 +367,22 @@ describe('a plan', () => {
     ])
   })
 })
+
+it('a revision that has failed after its update is no default of rollback, and applying it again changes nothing', () => {
+  const history = [1, 2, 3].map(
+    (number) =>
+      ({
+        ...({ number, sha256: '', atMs: 0, user: 'ann', cause: { kind: 'apply' }, outcome: 'done' } as const),
+        failure: number === 2 ? failure : undefined,
+      }) as const,
+  )
+  const storedAt = (newest: number, good: number): StoredApplication => ({
+    name: 'shop',
+    application: { state: 'done', revisions: history.slice(0, newest), good, scale: {} },
+    revisions: new Map(history.map(({ number }) => [number, content(web(number))])),
+  })
+  for (const stored of [storedAt(2, 1), storedAt(3, 1), storedAt(3, 3)])
+    expect(proposeRollback(stored, new Map())).toMatchObject({ value: { cause: { to: 1 } } })
+  const { proposal, refusals } = proposeApply(storedAt(2, 1), new Map(), content(web(2)))
+  expect([proposal.cause, refusals]).toEqual([undefined, []])
+})

@@ -123,6 +123,15 @@ export function proposeApply(
   return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
 }
 
+/** The default of `rollback --to`: the good revision, or the last successful one before it if it is the newest. */
+export const rollbackTarget = (
+  history: readonly { readonly number: number; readonly outcome?: string | undefined; readonly failure?: unknown }[],
+  good: number | undefined,
+): number | undefined =>
+  good !== undefined && good !== history.at(-1)?.number
+    ? good
+    : history.slice(0, -1).findLast(({ outcome, failure }) => outcome === 'done' && failure === undefined)?.number
+
 /** The proposal of `rollback`: the texts and files of revision `to`, with today's counts and secrets. */
 export function proposeRollback(
   stored: StoredApplication,
@@ -131,7 +140,7 @@ export function proposeRollback(
   secrets: SecretVersions = new Map(),
 ): Result<Proposal, Refusal> {
   const { name, application, revisions } = stored
-  const number = to ?? application?.revisions.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number
+  const number = to ?? rollbackTarget(application?.revisions ?? [], application?.good)
   const old = revisions.get(number ?? 0)
   if (number === undefined || old === undefined) {
     const text = to === undefined ? `${name} has no earlier successful revision` : `${name} has no revision ${to}`
@@ -288,6 +297,8 @@ function isCurrent({ application, revisions }: StoredApplication, content: Revis
 function failedRecord({ application, revisions }: StoredApplication, content: Revision): RevisionRecord | undefined {
   if (application === undefined || application.state === 'destroying') return undefined
   if (isSameContent(revisions.get(application.good ?? 0), content)) return undefined
+  // The instances still have a revision that has failed on probation, so applying it changes nothing.
+  if (application.state === 'done' && isSameContent(revisions.get(newestNumber(application)), content)) return undefined
   const last = application.revisions.findLast(({ number }) => isSameContent(revisions.get(number), content))
   return last?.failure !== undefined || last?.outcome === 'rolled-back' || last?.outcome === 'halted' ? last : undefined
 }

@@ -15,6 +15,7 @@ export {
   newestNumber,
   promoteApplication,
   proposeSecretChange,
+  rollbackTarget,
   wantedRevision,
 } from './commit.ts'
 export { factKey, type Stored } from './facts/fact.ts'

@@ -60,6 +60,8 @@ export function createFakeCluster() {
   const orders = new Map<string, string>()
   /** Units, and `UNIT/MACHINE`, whose check fails. */
   const sick = new Set<string>()
+  /** The units that systemd restarts once, in the next second. `crashes-after-N` does so N seconds after each start. */
+  const crashing = new Set<string>()
   const timers: Timers = new Map()
   /** The starts and stops of processes: `start web@1 v2`, `stop web@4`. */
   const log: string[] = []
@@ -179,6 +181,8 @@ export function createFakeCluster() {
       runs.set(key, { hash, version, order, status: 'skipped', restarts: 0, problem: { text: 'ConditionHost=x' } })
       return
     }
+    const lifeMs = 1000 * Number(/^crashes-after-(\d+)/.exec(version)?.[1])
+    const hasCrashed = crashing.delete(unit.name) || state.nowMs - Number(before?.invocation) >= lifeMs
     const isSick = version.startsWith('bad') || sick.has(unit.name) || sick.has(key)
     const status = isNew
       ? 'unready'
@@ -202,8 +206,8 @@ export function createFakeCluster() {
       order,
       problem,
       isAlive: status === 'ready' || status === 'unready',
-      restarts: 0,
-      invocation: isNew ? `${state.nowMs}` : before.invocation,
+      restarts: isNew ? 0 : before.restarts + Number(hasCrashed),
+      invocation: isNew || hasCrashed ? `${state.nowMs}` : before.invocation,
     })
   }
 
@@ -253,6 +257,7 @@ export function createFakeCluster() {
     steps,
     requests,
     sick,
+    crashing,
     timers,
     application,
     commit,

@@ -357,6 +357,110 @@ describe('a unit with data that outlasts ReadyTimeoutSec=', () => {
   })
 })
 
+describe('crashes in an update', () => {
+  it.each([12, 20, 30])('fail it if they come %i s after each start, also under changing leaders', (seconds) => {
+    const site = (version: string) => ({ ...web(version, 'MaxSurge=1'), replicas: 5 })
+    const cluster = clusterWith(site('v1'))
+    cluster.commit([site(`crashes-after-${seconds}`)])
+    const log = cluster.pass(150, () => cluster.state.nowMs % 11_000 === 0 && cluster.timers.clear())
+    expect(log).not.toContain(`start web@5 crashes-after-${seconds}`)
+    expect(cluster.application()).toMatchObject({
+      state: 'rolled-back',
+      revisions: [{}, { failure: { reason: { kind: 'exits', count: 3 } } }],
+    })
+  })
+
+  it('count over all instances and the spare', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.commit([web('v2', 'MaxSurge=1')])
+    expect(cluster.pass(23)).toEqual(starts('v2', 4, 1, 2, 3))
+    for (const number of [4, 1, 2]) {
+      expect(cluster.application().state).toBe('rolling')
+      cluster.crashing.add(`web@${number}.service`)
+      cluster.pass(20)
+    }
+    expect(cluster.application().revisions[1]?.failure).toMatchObject({ unit: 'web@2.service' })
+  })
+
+  it.each([
+    [10, 60],
+    [50, 100],
+  ])('hold the steps of all groups: one after %i s for %i s', (afterSeconds, heldSeconds) => {
+    const groups = (version: string) => [group('api', version), web(version, 'MinReadySec=55')]
+    const cluster = clusterWith(...groups('v1'))
+    cluster.commit(groups('v2'))
+    cluster.pass(afterSeconds)
+    cluster.crashing.add('api.service')
+    expect(cluster.pass(heldSeconds - 1)).toEqual([])
+    expect(cluster.waitsFor('api')).toMatchObject({ blocker: { unit: 'api.service', state: 'crashed' } })
+    expect(cluster.pass(3)).toEqual(starts('v2', 2))
+    cluster.pass(120)
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 1 })
+    cluster.pass(300)
+    expect(cluster.application().good).toBe(2)
+  })
+
+  it('do not add up in a new group before its instances have passed', () => {
+    const cluster = createFakeCluster()
+    cluster.commit([web('v1')])
+    cluster.pass(2)
+    for (const number of [1, 2, 3]) cluster.crashing.add(`web@${number}.service`)
+    cluster.pass(10)
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 1 })
+  })
+})
+
+describe('a revision that is done', () => {
+  const api = (version: string, ...lines: string[]) => group('api', version, ...lines)
+
+  it('gives way to the last good revision if it crashes soon, and a failed update returns there', () => {
+    const cluster = clusterWith(api('v1'))
+    cluster.apply(api('crashes-after-40'))
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 2 })
+    cluster.timers.clear()
+    expect(cluster.pass(400)).toEqual([])
+    expect(cluster.application()).toMatchObject({
+      state: 'done',
+      good: 1,
+      revisions: [{}, { failure: { reason: { kind: 'exits', count: 2 } } }],
+    })
+    expect(cluster.apply(api('dies'))).toEqual(['start api dies', 'start api v1'])
+  })
+
+  it('is good again when it has recovered, and stays so', () => {
+    const cluster = clusterWith(api('v1'))
+    cluster.apply(api('v2'))
+    const goods = [true, false, true].map((isSick) => {
+      cluster.sick[isSick ? 'add' : 'delete']('api.service')
+      cluster.pass(310)
+      return cluster.application().good
+    })
+    expect([goods, cluster.application().revisions[1]?.failure]).toEqual([[1, 2, 2], undefined])
+  })
+
+  it.each([
+    ['removed a unit with data', [api('v1'), group('db', 'v1', 'Sticky=yes')]],
+    ['replaced the value of a secret', [api('v1', 'Secret=password@1')]],
+  ])('stays the good one if it has %s', (_, before) => {
+    const cluster = clusterWith(...before)
+    cluster.apply(api('crashes-after-40', 'Secret=password@2'))
+    cluster.pass(100)
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 2 })
+  })
+
+  it('is not good while its stopped units are untried', () => {
+    const cluster = clusterWith(api('v1'))
+    cluster.commit([api('v2')])
+    cluster.pass(2)
+    cluster.setTargetState('api.service', 'loaded')
+    cluster.pass(400)
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 1 })
+    cluster.setTargetState('api.service', 'launched')
+    cluster.pass(310)
+    expect(cluster.application().good).toBe(2)
+  })
+})
+
 describe('a canary', () => {
   it('pauses the update until it is promoted, and new instances get the good text meanwhile', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))

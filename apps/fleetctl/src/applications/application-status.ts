@@ -13,7 +13,10 @@ import {
 import type { FleetContext } from '../context.ts'
 import { askAbout, forTerminal } from './application-command.ts'
 
-/** Returns exit code 1 if the last update has failed or is stuck, or if an instance is not ready while no update is under way. */
+/**
+ * Returns exit code 1 if the last update has failed or is stuck, if a unit keeps restarting, or if an instance is not ready
+ * while no update is under way.
+ */
 export async function printApplicationStatus(
   context: FleetContext,
   name: string,
@@ -30,8 +33,12 @@ export async function printApplicationStatus(
   const hasProblem = instancesOf(status).some(
     (each) => each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined,
   )
+  const isCrashing = instancesOf(status).some((each) => each.status.kind === 'restarting')
   const isWell =
-    state === 'done' ? ready === size && !hasProblem : state !== 'halted' && state !== 'rolled-back' && !status.isStuck
+    !isCrashing &&
+    (state === 'done'
+      ? ready === size && !hasProblem
+      : state !== 'halted' && state !== 'rolled-back' && !status.isStuck)
   if (form === 'json') printJson(io, status)
   else {
     const verbs = {

@@ -15,7 +15,8 @@ import { defineFleetCommand } from '../fleet-command.ts'
 import { printList, printUsage, refusal } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
-const outcomeOf = ({ outcome = 'under way', isGood }: ApplicationHistoryEntry) => `${outcome}${isGood ? ' (good)' : ''}`
+const outcomeOf = ({ outcome = 'under way', isGood, failure }: ApplicationHistoryEntry) =>
+  `${outcome === 'done' && failure ? 'failed later' : outcome}${isGood ? ' (good)' : ''}`
 
 export const command = defineFleetCommand({
   usage: 'APPLICATION/ [REVISION]',

@@ -6,6 +6,7 @@ import {
   describeRemedy,
   haltedRemedy,
   instancesOf,
+  isFailingLater,
   pluralize,
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
@@ -66,7 +67,7 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
   const perGroup = Math.max(instancesPerGroupMin, Math.floor(instancesMax / shown.length))
   const failures = [
-    [`Revision ${newest.number} failed`, state === 'done' ? undefined : newest.failure],
+    [`Revision ${newest.number} failed`, state === 'done' && !isFailingLater(application) ? undefined : newest.failure],
     ['The rollback failed too', rollbackFailure],
   ] as const
   return {
@@ -159,7 +160,7 @@ function summarize(application: ApplicationStatus, cluster: Cluster) {
     halted: `${ready} of ${pluralize(size, 'instance')} ready`,
     destroying: `${pluralize(instancesOf(application).length, 'unit')} left`,
   }
-  const failure = state === 'done' ? undefined : newest.failure
+  const failure = state === 'done' && !isFailingLater(application) ? undefined : newest.failure
   const reason = failure
     ? `${shortUnitName(failure.unit)}: ${failure.reason.message}`
     : groups.find(({ waitsFor }) => waitsFor)?.waitsFor?.message
@@ -208,5 +209,7 @@ function adviceOf(application: ApplicationStatus): string | undefined {
   const { state, good, wanted } = application
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other instances.`
   if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
-  return state === 'halted' ? `To go on, ${describeRemedy(haltedRemedy(application))}` : undefined
+  return state === 'halted' || isFailingLater(application)
+    ? `To go on, ${describeRemedy(haltedRemedy(application))}`
+    : undefined
 }

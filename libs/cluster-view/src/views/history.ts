@@ -2,7 +2,7 @@
 import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '@cluster/fleet-ops'
 import { joinTruncated, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
-import { historyLength } from '@cluster/rollout/internal'
+import { historyLength, rollbackTarget } from '@cluster/rollout/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
@@ -43,6 +43,7 @@ const linesMax = 400
 const outcomes: ReadonlyMap<string | undefined, Status> = new Map([
   ['done', { tone: 'ok', word: 'Done' }],
   ['rolled-back', { tone: 'waiting', word: 'Rolled back' }],
+  ['failed-later', { tone: 'failed', word: 'Failed later' }],
   ['halted', { tone: 'failed', word: 'Halted' }],
   ['superseded', { tone: 'idle', word: 'Superseded' }],
 ])
@@ -78,7 +79,7 @@ function rollbackOf(
   { name, state, good }: ApplicationStatus,
   history: readonly ApplicationHistoryEntry[],
 ): HistoryValue['rollback'] {
-  const to = state === 'done' ? history.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number : good
+  const to = state === 'done' ? rollbackTarget(history, good) : good
   if (to === undefined || state === 'destroying' || state === 'rolling-back') return undefined
   return {
     title: `${state === 'rolled-back' ? 'Stay with' : 'Roll back to'} revision ${to}`,
@@ -89,7 +90,10 @@ function rollbackOf(
 function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefined, cluster: Cluster) {
   const { number, atMs, outcome, failure, sources } = entry
   const paths = sources.map(({ path }) => path)
-  const status: Status = outcomes.get(outcome) ?? { tone: 'progress', word: 'Under way' }
+  const status: Status = outcomes.get(outcome === 'done' && failure ? 'failed-later' : outcome) ?? {
+    tone: 'progress',
+    word: 'Under way',
+  }
   return {
     number,
     status,

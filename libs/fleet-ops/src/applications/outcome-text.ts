@@ -41,6 +41,13 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       return [
         `${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`,
         ...renderPending(instancesOf(status).filter(isAbsent)),
+        ...(isFailingLater(status)
+          ? [
+              'it has failed after its update:',
+              ...renderUpdateFailure(newest.failure),
+              describeRemedy(haltedRemedy(status)),
+            ]
+          : []),
       ]
     case 'paused':
       return [
@@ -96,6 +103,12 @@ export const countReady = ({ groups }: ApplicationStatus): { readonly ready: num
   ready: groups.reduce((sum, { ready }) => sum + ready, 0),
   size: groups.reduce((sum, { size }) => sum + size, 0),
 })
+
+/** Whether the newest revision has failed on probation, and instances are still not ready. */
+export function isFailingLater(status: ApplicationStatus): boolean {
+  const { ready, size } = countReady(status)
+  return status.state === 'done' && status.newest.failure !== undefined && ready < size
+}
 
 function readyText(status: ApplicationStatus): string {
   const { ready, size } = countReady(status)

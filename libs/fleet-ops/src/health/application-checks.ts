@@ -1,6 +1,7 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
 import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
+import { isFailingLater } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
 import { applicationProblem } from './problem-text.ts'
@@ -61,6 +62,11 @@ export function withoutPlannedOutages(
 export const applicationProblems = ({ applications }: ClusterFacts): readonly ClusterProblem[] =>
   applications.flatMap((application) => {
     const { name, state, isStuck } = application
-    const code = state === 'halted' || state === 'rolled-back' ? state : isStuck && 'stuck'
+    const code =
+      state === 'halted' || state === 'rolled-back'
+        ? state
+        : isFailingLater(application)
+          ? 'failed-later'
+          : isStuck && 'stuck'
     return code === undefined ? [] : applicationProblem({ code, about: `${name}/`, application })
   })

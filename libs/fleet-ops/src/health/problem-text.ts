@@ -221,6 +221,8 @@ export const applicationProblem = renderedBy(({ code, application }: Application
   const failures = [newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1))
   if (code === 'halted')
     return text(`the update to revision ${newest.number} is halted`, haltedRemedy(application), failures)
+  if (code === 'failed-later')
+    return text(`revision ${newest.number} has failed after its update`, haltedRemedy(application), failures)
   if (code === 'rolled-back') {
     const remedy = fleetctl(`rollback ${name}/`, `apply a corrected version, or stay with revision ${good}`)
     return text(`revision ${newest.number} failed, and was rolled back`, remedy, failures)

@@ -73,7 +73,10 @@ export type CertificateFinding =
   | General<'ca-expiring', { notAfter: string }>
   | About<'backup', { at: string | undefined; error: string | undefined }>
 
-export type ApplicationFinding = About<'halted' | 'rolled-back' | 'stuck', { application: ApplicationStatus }>
+export type ApplicationFinding = About<
+  'halted' | 'rolled-back' | 'failed-later' | 'stuck',
+  { application: ApplicationStatus }
+>
 
 export type UnitFinding = About<
   Extract<UnitStatusKind, ProblemKind | 'stopping' | 'pulling'> | 'fetching' | 'unplaced',

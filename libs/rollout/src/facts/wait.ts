@@ -10,6 +10,7 @@ const blockerTexts = {
   'not-passed': 'has not passed yet',
   held: 'waits for StartAfter=',
   unready: 'is not ready',
+  crashed: 'has crashed, and must stay up before the update goes on',
   overdue: 'is not ready after ReadyTimeoutSec=, and is left running in case it is recovering data',
   unplaced: 'has no machine',
   unknown: 'has not reported its state',

@@ -16,7 +16,7 @@ export type AdmissionInput = {
   /** The group's steps that go on. */
   readonly steps: readonly Step[]
   readonly spares: readonly Instance[]
-  /** Set while a spare has not passed: only instances that are down take a step then. */
+  /** Set while a spare has not passed, or a crash holds the update: only instances that are down take a step then. */
   readonly spareWait: StepWait | undefined
   /** The instances above the count of another group, if the caller knows them better than that group's stored `spares`. */
   readonly surplusOf?: ((group: string) => readonly string[] | undefined) | undefined

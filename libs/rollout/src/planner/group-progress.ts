@@ -3,6 +3,7 @@ import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { Application, UpdateFailure } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
+import { crashesOf } from './crashes.ts'
 import { type Instance, keepTimers, observeInstances, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
@@ -72,8 +73,10 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     isRolling && needsStep(good?.instances.get(unit.name), text) && !(isRollback && isJob(text))
   const isJudged = (instance: Instance): boolean => {
     if (!isUpdating || application.unitsToStart?.includes(instance.unit.name)) return false
-    if (isSurplus(instance))
-      return instance.hash === goal?.text.hash && outdated.length > 0 && instance.availability !== 'unplaced'
+    if (isSurplus(instance)) {
+      if (instance.hash !== goal?.text.hash || instance.availability === 'unplaced') return false
+      return outdated.length > 0 || (isRolling && needsStep(good?.text, goal.text))
+    }
     const text = goalOf(instance)
     if (instance.hash !== text?.hash || !(instance.step?.kind === 'update' || isChanged(instance, text))) return false
     // A lack of machines is the fault of the update only if the instance is new, or would fit with its good text.
@@ -84,6 +87,11 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     )
   }
   const broken = all.find((instance) => instance.failure !== undefined && isJudged(instance))
+  const servers = isRolling ? all.filter((instance) => !isJob(instance.unit) && isJudged(instance)) : []
+  // A program may exit until what it needs is up. In a new group, such exits count only against their own instance.
+  const crashes = servers.flatMap((instance) =>
+    crashesOf(instance, good === undefined ? (instance.timer?.restartsAtFirstPass ?? Number.POSITIVE_INFINITY) : 0),
+  )
 
   const isTextProven = wanted.some(({ instance, text }) => instance.hash === text.hash && instance.hasPassed)
   const hasHome = (unit: string) =>
@@ -139,6 +147,9 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     outdated,
     goalOf,
     isJudged,
+    /** The instances and spares whose crashes count against the revision. */
+    servers,
+    crashes,
     failure: broken && failureOf(broken),
     /** How many more instances may get the new text before `promote`. */
     canaryRoom: canarySize === 0 ? Number.POSITIVE_INFINITY : Math.max(0, canarySize - canaries.length),
@@ -165,5 +176,6 @@ export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance,
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }
 
-const failureOf = ({ unit, machine, failure }: Instance): UpdateFailure | undefined =>
+/** The instance's failure in its stored form. */
+export const failureOf = ({ unit, machine, failure }: Instance): UpdateFailure | undefined =>
   failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log }

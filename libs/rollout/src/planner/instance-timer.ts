@@ -17,6 +17,10 @@ export type InstanceTimer = {
   readonly invocation: string | undefined
   /** When this invocation was first seen. */
   readonly invokedAtMs: number
+  /** How long the invocation before this one was seen. */
+  readonly previousRunMs: number | undefined
+  /** systemd's count of restarts when the instance first passed. */
+  readonly restartsAtFirstPass: number | undefined
   /** systemd's count of restarts: as last seen, when the instance had last passed, and when the update began. */
   readonly restarts: { readonly now: number; readonly atPass: number; readonly atUpdate: number } | undefined
   /** When the count of restarts last rose. */
@@ -69,6 +73,8 @@ export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerI
     failedSinceMs: isGivenUp(current) ? (before?.failedSinceMs ?? nowMs) : undefined,
     invocation: current?.invocation,
     invokedAtMs: sameRun?.invokedAtMs ?? nowMs,
+    previousRunMs: sameRun === undefined && before?.invocation ? nowMs - before.invokedAtMs : before?.previousRunMs,
+    restartsAtFirstPass: before?.restartsAtFirstPass ?? (hasPassed ? count : undefined),
     restarts:
       count === undefined
         ? before?.restarts

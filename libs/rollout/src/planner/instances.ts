@@ -56,7 +56,8 @@ type ObserveOptions = {
   readonly settings?: FleetSettings | undefined
 }
 
-const exitsMax = 3
+/** This many crashes fail an instance in an update, and a revision. */
+export const exitsMax = 3
 const fetchTimeoutMs = 3_600_000
 
 /** Identifies an instance within the cluster. */

@@ -5,9 +5,12 @@
  *                                               rolling, paused, rolling-back → halted
  */
 
-import type { Application, RevisionRecord, UpdateFailure } from '../application.ts'
+import { type Application, type RevisionRecord, type UpdateFailure, withLastRecord } from '../application.ts'
+import type { StepWait } from '../facts/wait.ts'
 import { createPredecessorFinder, homeUnitOf } from '../renames.ts'
 import type { Revision } from '../revision.ts'
+import { groupOf } from '../steps.ts'
+import { addCrashes, findSuspect } from './crashes.ts'
 import {
   type ApplicationContext,
   type GroupProgress,
@@ -15,8 +18,10 @@ import {
   instanceNamesOf,
   observeGroup,
 } from './group-progress.ts'
+import { asBlocker } from './instances.ts'
 import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
+import { beginProbation, planProbation } from './probation.ts'
 import { planRemoval, setTargetState } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import { heldCompanions } from './spares.ts'
@@ -71,6 +76,24 @@ export function planApplication(
   if (claims.length > 0) return only(...claims)
   const broken = groups.find(({ failure }) => failure !== undefined)
   if (broken?.failure !== undefined) return only(change(fail(application, contents, broken.name, broken.failure)))
+  const counted = addCrashes(
+    application,
+    groups.flatMap(({ crashes }) => crashes),
+  )
+  if (counted?.failure !== undefined)
+    return only(change(fail(application, contents, groupOf(counted.failure.unit), counted.failure)))
+  const probation = planProbation(round, application, groups)
+  const judged = counted?.application ?? probation.after
+  if (judged !== undefined) return only(change(judged))
+  const suspect = findSuspect(
+    round,
+    application,
+    groups.flatMap(({ servers }) => servers),
+  )
+  const crashWait: StepWait | undefined = suspect && {
+    kind: 'instance',
+    blocker: { ...asBlocker(round, suspect.instance), state: 'crashed' },
+  }
 
   const { order } = application.state === 'rolling-back' ? (contents.good ?? contents.last) : contents.last
   const unfinished = new Set(
@@ -94,17 +117,24 @@ export function planApplication(
   if (preparations.length > 0) return only(...preparations)
 
   const surplusOf = (group: string) => groups.find((each) => each.name === group)?.surplus.map(({ unit }) => unit.name)
-  const isRemovalDue = unfinished.size === 0 && application.state !== 'halted'
+  const isRemovalDue = unfinished.size === 0 && application.state !== 'halted' && suspect === undefined
   const companionSpecOf = (group: string) =>
     groups.filter((each) => each.name === group).map((each) => companionSpec(each, blockerOf(each)))[0]
   const updates = groups.map((group) =>
-    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue, surplusOf, companionSpecOf }),
+    updateGroup(round, context, group, {
+      blockedBy: blockerOf(group),
+      isRemovalDue,
+      crashWait,
+      surplusOf,
+      companionSpecOf,
+    }),
   )
   const held = heldCompanions(updates)
   const isDue = (write: Write): boolean => write.kind !== 'destroy' || !held.has(write.unit)
   const decision = merge(round, [
     ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
     ...planPlainly(leaving),
+    { writes: [], wakeAtMs: suspect?.untilMs ?? probation.wakeAtMs },
     only(...(isRemovalDue ? planRemoval(round, name, leaving) : [])),
   ])
   if (decision.writes.length > 0) return decision
@@ -119,11 +149,11 @@ export function planApplication(
     leaving.length === 0 &&
     groups.every(({ waitsFor }) => waitsFor === undefined)
   ) {
-    return only(change(finish(application, contents)))
+    return only(change(finish(round, application, contents, groups)))
   }
   const open = groups.filter((group) => unfinished.has(group.name) && blockerOf(group) === undefined)
   const isPaused = application.state === 'rolling' && open.length > 0 && open.every(({ isAtCanary }) => isAtCanary)
-  return isPaused ? only(change({ ...application, state: 'paused' })) : decision
+  return isPaused && suspect === undefined ? only(change({ ...application, state: 'paused' })) : decision
 }
 
 /** For each group that has yet to start, the leaving units that still hold its data or its port. */
@@ -283,17 +313,16 @@ function fail(application: Application, contents: Contents, group: string, failu
   return { ...withLastRecord(application, { failure }), state: 'rolling-back', unitsToStart }
 }
 
-function finish(application: Application, { last }: Contents): Application {
+function finish(
+  round: Round,
+  application: Application,
+  contents: Contents,
+  groups: readonly GroupProgress[],
+): Application {
   const state = application.state === 'rolling-back' ? 'rolled-back' : 'done'
   const { revisions, scale, good } = withLastRecord(application, { outcome: state })
   if (state === 'rolled-back') return { state, revisions, good, scale, unitsToStart: [] }
-  const kept = Object.entries(scale).filter(([group]) => last.groups.has(group))
-  return { state, revisions, good: revisions.at(-1)?.number, scale: Object.fromEntries(kept), unitsToStart: [] }
+  const kept = Object.entries(scale).filter(([group]) => contents.last.groups.has(group))
+  const verdict = beginProbation(round, application, contents, groups)
+  return { state, revisions, ...verdict, scale: Object.fromEntries(kept), unitsToStart: [] }
 }
-
-const withLastRecord = (application: Application, change: Partial<RevisionRecord>): Application => ({
-  ...application,
-  revisions: application.revisions.map((record, at, all) =>
-    at === all.length - 1 ? { ...record, ...change } : record,
-  ),
-})

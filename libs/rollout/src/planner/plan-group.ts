@@ -31,6 +31,8 @@ export type GroupDemands = {
   /** Whether a failure of the instance fails the update, instead of being recovered. */
   readonly isJudged: (instance: Instance) => boolean
   readonly planSpares: (need: SpareNeed) => SparesPlan
+  /** Set while only instances that are down may take a step. */
+  readonly holdWait?: StepWait | undefined
   readonly waitsFor?: StepWait | undefined
 }
 
@@ -99,7 +101,14 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   )
   const { admitted, waitsFor } = admitSteps(
     round,
-    { group, instances, steps: [...going.values()], spares, spareWait, surplusOf: demands.surplusOf },
+    {
+      group,
+      instances,
+      steps: [...going.values()],
+      spares,
+      spareWait: demands.holdWait ?? spareWait,
+      surplusOf: demands.surplusOf,
+    },
     candidates,
   )
   for (const { instance, step } of admitted) {

@@ -1,6 +1,7 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
 import { createsResource } from '@cluster/quadlet/internal'
-import type { Step } from '../steps.ts'
+import type { StepWait } from '../facts/wait.ts'
+import { groupOf, type Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
 import { type Instance, isDown } from './instances.ts'
@@ -18,6 +19,8 @@ type GroupTurn = {
   readonly blockedBy: string | undefined
   /** Whether all groups are updated, so that what the revision has dropped may go. */
   readonly isRemovalDue: boolean
+  /** Set while an instance of any group has crashed with the new text. No serving instance takes a step then. */
+  readonly crashWait: StepWait | undefined
   readonly surplusOf: GroupDemands['surplusOf']
   /** The `companionSpec` of another group. */
   readonly companionSpecOf: (group: string) => GroupSpec | undefined
@@ -43,7 +46,7 @@ export function updateGroup(
   round: Round,
   context: ApplicationContext,
   group: GroupProgress,
-  { blockedBy, isRemovalDue, surplusOf, companionSpecOf }: GroupTurn,
+  { blockedBy, isRemovalDue, crashWait, surplusOf, companionSpecOf }: GroupTurn,
 ): Decision & SurplusPlan & { readonly started: readonly string[] } {
   const { name, goal, good, instances, surplus, instanceNames, outdated } = group
   const isOpen = isGroupOpen(group, blockedBy)
@@ -54,12 +57,15 @@ export function updateGroup(
   const spec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
   const text = spec?.replicas !== undefined && spec.targetState === 'launched' ? spec.text : undefined
   // A rollback would need the instance, or the steps that wait for an earlier group will need it as their spare.
+  // A spare also stays while a crash is in question, because it may be the instance that has crashed.
+  const isSpareNeeded = (!isOpen && outdated.length > 0) || crashWait !== undefined
   const retained = (context.isRolling ? surplus : []).filter(
     ({ unit, hash }) =>
-      (!isRemovalDue && good?.instances.has(unit.name)) || (!isOpen && outdated.length > 0 && hash === goal?.text.hash),
+      (!isRemovalDue && good?.instances.has(unit.name)) || (isSpareNeeded && hash === goal?.text.hash),
   )
   const tied = spec?.tied.flatMap((other) => companionSpecOf(other) ?? []) ?? []
   const input = { application: context.name, group: name, instances, instanceNames, surplus, retained, text, tied }
+  const hasCrashed = crashWait?.kind === 'instance' && groupOf(crashWait.blocker.unit) === name
   const { writes, wakeAtMs, spares } = planSteps(round, name, {
     instances,
     surplus,
@@ -69,8 +75,12 @@ export function updateGroup(
     goalOf: group.goalOf,
     isJudged: group.isJudged,
     candidates: [...updates, ...starts.candidates],
-    waitsFor:
-      blockedBy !== undefined && !group.isUpdated ? { kind: 'earlier-group', group: blockedBy } : group.waitsFor,
+    holdWait: crashWait,
+    waitsFor: hasCrashed
+      ? crashWait
+      : blockedBy !== undefined && !group.isUpdated
+        ? { kind: 'earlier-group', group: blockedBy }
+        : group.waitsFor,
     planSpares: (need) => planSpares(round, input, need),
   })
   return {

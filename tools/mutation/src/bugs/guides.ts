@@ -3,6 +3,24 @@ import type { PlantedBug } from '../planted-bug.ts'
 
 export const guideBugs: readonly PlantedBug[] = [
   {
+    name: 'late-failure-stays-good',
+    about: 'a revision that fails soon after its update replaces the last good one',
+    file: 'libs/rollout/src/planner/probation.ts',
+    find: ', good: probation.fallback }',
+    replace: ' }',
+    promise: ['docs/deploying.md', 'the previous good revision is the good one again'],
+    test: ['libs/rollout/test/update.test.ts', 'gives way to the last good revision'],
+  },
+  {
+    name: 'untried-revision-is-good',
+    about: 'a revision whose units were stopped during its update becomes the good one',
+    file: 'libs/rollout/src/planner/probation.ts',
+    find: 'untried.length > 0 ||',
+    replace: '',
+    promise: ['docs/deploying.md', 'if you have stopped all instances of a changed unit'],
+    test: ['libs/rollout/test/update.test.ts', 'is not good while its stopped units are untried'],
+  },
+  {
     name: 'auto-rollback-no-ignored',
     about: 'a group with AutoRollback=no is rolled back',
     promise: ['docs/deploying.md', 'is not rolled back, because the new version may have changed the data'],

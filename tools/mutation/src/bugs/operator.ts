@@ -3,6 +3,15 @@ import type { PlantedBug } from '../planted-bug.ts'
 
 export const operatorBugs: readonly PlantedBug[] = [
   {
+    name: 'crashes-not-added-up',
+    about: 'a revision is done although its instances and its spare crash in turn',
+    file: 'libs/rollout/src/planner/group-progress.ts',
+    find: 'const servers = isRolling ?',
+    replace: 'const servers = false ?',
+    promise: ['docs/deploying.md', 'Crashes count over all instances and spares'],
+    test: ['tools/simulate/test/operator.test.ts', 'the script versions.late-crash.txt keeps every promise'],
+  },
+  {
     name: 'replay-restarted',
     about: 'a database that replays its log is restarted after ReadyTimeoutSec=',
     file: 'libs/rollout/src/planner/instances.ts',

@@ -11,7 +11,6 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'work/job-moved': 'a drain, a reboot, a move or a label moves a running job like a server',
   'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',
   'work/job-updated': 'an update or a rollback does not let a running oneshot end',
-  'versions/late-crash': 'crashes are counted for each instance, and only until it has passed',
   'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',
   'agreement/name-without-fleetd': 'a running database leaves its name when only its fleetd is away',
 }

@@ -30,12 +30,16 @@ const failsForItsCondition = ({ files }: Command, { newest }: ApplicationReport)
       stemOf(path) === stemOf(newest.failure?.unit ?? '') && file['ConditionPathExists'] === '/etc/missing',
   )
 
-function checkAccepted(observation: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
-  // A revision whose units are stopped during its update is done without them, and the next one does not judge them.
+function checkAccepted(
+  observation: Observation,
+  { newest, good }: ApplicationReport,
+  processes: readonly Process[],
+): void {
+  // A revision whose units are stopped during its update is done without them, but must not be the good one.
   const wasCutShort = commandsSince(observation, 0, 'stop', 'unload').some(({ startMs }) =>
     commandsSince(observation, startMs, 'apply', 'start').some((update) => update.startMs < startMs),
   )
-  if (wasCutShort) return
+  if (wasCutShort && good !== newest.number) return
   const isNew = ({ flags }: Process): boolean =>
     processes.every((each) => each.flags.version !== flags.version || each.startMs >= newest.atMs)
   const crashes = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))

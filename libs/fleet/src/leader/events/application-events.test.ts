@@ -31,3 +31,10 @@ it('tells who committed each revision, each state, and a failure once', () => {
     'destroyed',
   ])
 })
+
+it('tells once that a revision fails after its update', () => {
+  const [well, failing] = [at('done', first, second), at('done', first, failed)]
+  expect(
+    [well, failing].map((before) => deriveApplicationEvents(before, failing).map(({ fact }) => describeEvent(fact))),
+  ).toEqual([['revision 2 is failing after its update: web@4.service: not ready after 120 s'], []])
+})

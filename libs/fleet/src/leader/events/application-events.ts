@@ -13,13 +13,15 @@ export function deriveApplicationEvents(
     ({ number, user, cause }): DerivedEvent => ({ fact: { kind: 'revision', revision: number, user, cause } }),
   )
   const { state, rollbackFailure } = after
-  if (state === (added.length > 0 ? 'rolling' : before?.state)) return events
-  if (state === 'destroying') return [...events, { fact: { kind: state } }]
   const last = after.revisions.at(-1)
+  const hasFailedLater =
+    state === 'done' && last?.failure !== undefined && before?.revisions.at(-1)?.failure === undefined
+  if (state === (added.length > 0 ? 'rolling' : before?.state) && !hasFailedLater) return events
+  if (state === 'destroying') return [...events, { fact: { kind: state } }]
   const isNewFailure = state === 'halted' || state === 'rolling-back' || before?.state !== 'rolling-back'
   const failure = isNewFailure ? (rollbackFailure ?? last?.failure) : undefined
   const fact = {
-    kind: state,
+    kind: hasFailedLater ? ('failed-later' as const) : state,
     revision: last?.number ?? 0,
     failure: failure && { unit: failure.unit, reason: failure.reason },
   }

@@ -1,0 +1,106 @@
+/**
+ * Decides whether a revision that is done is also the good one, to which a failed update returns. It is on probation
+ * until its changed groups have stayed up for five minutes. If it fails meanwhile, the previous good revision is the good
+ * one again. No unit is rolled back for that: `apply` has reported success, and the cause may lie outside the revision.
+ */
+import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
+import { addCrashes, crashesOf, provenMs } from './crashes.ts'
+import { failureOf, type GroupProgress } from './group-progress.ts'
+import type { Instance } from './instances.ts'
+import type { ParsedRevision } from './parsed-revision.ts'
+import { earliestAfter, type Round } from './round.ts'
+import { isJob, needsStep, settingsOf } from './unit-text.ts'
+
+/** Lower than in an update, because this verdict stops nothing, and is taken back if the revision recovers. */
+const crashesMax = 2
+
+type Verdict = Pick<Application, 'good' | 'probation' | 'crashes'>
+
+/** The good revision at the end of an update, and what remains to be proven. */
+export function beginProbation(
+  round: Round,
+  { revisions, good, crashes }: Application,
+  contents: { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined },
+  groups: readonly GroupProgress[],
+): Verdict {
+  const newest = revisions.at(-1)
+  // The operator has rejected the revision that a rollback leaves.
+  if (newest?.cause.kind === 'rollback') return { good: newest.number }
+  const changed = groups.filter(hasNewProcess)
+  const untried = changed.filter((group) => isUntried(round, group))
+  const watched = changed.filter((group) => untried.includes(group) || (group.goal && !isJob(group.goal.text)))
+  const fallback = contents.good === undefined || removesData(contents.good, contents.last) ? undefined : good
+  const probation = { groups: watched.map(({ name }) => name), fallback }
+  if (untried.length > 0 || (crashes !== undefined && fallback !== undefined))
+    return { good: fallback, probation, crashes }
+  const mayFallBack = fallback !== undefined && !retiresSecret(contents.good, contents.last)
+  return mayFallBack && watched.length > 0 ? { good: newest?.number, probation, crashes } : { good: newest?.number }
+}
+
+/** The application's next record, if its probation has news, and the monotonic time at which the probation may end. */
+export function planProbation(
+  round: Round,
+  application: Application,
+  all: readonly GroupProgress[],
+): { readonly after?: Application | undefined; readonly wakeAtMs: number } {
+  const { probation, crashes, ...rest } = application
+  const newest = application.revisions.at(-1)
+  if (probation === undefined || application.state !== 'done') return { wakeAtMs: Number.POSITIVE_INFINITY }
+  const groups = all.filter(({ name }) => probation.groups.includes(name))
+  const instances = groups.flatMap(runningGoal)
+  const provenAtMs = instances.reduce((latest, instance) => Math.max(latest, provenAtMsOf(instance)), 0)
+  const wakeAtMs = earliestAfter(round.nowMs, [provenAtMs])
+  if (round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group)))
+    return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
+  if (newest?.failure !== undefined || probation.fallback === undefined) return { wakeAtMs }
+  const servers = instances.filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
+  const counted = addCrashes(
+    application,
+    servers.flatMap((each) =>
+      isRecovered(each) ? { instance: each, run: `${each.machine} ${each.run?.invocation}` } : crashesOf(each),
+    ),
+    crashesMax,
+  )
+  const broken = servers.find((each) => each.failure !== undefined && !isRecovered(each))
+  const failure: UpdateFailure | undefined = counted?.failure ?? (broken && failureOf(broken))
+  if (failure === undefined) return { after: counted?.application, wakeAtMs }
+  return { after: { ...withLastRecord(application, { failure }), good: probation.fallback }, wakeAtMs }
+}
+
+/** An exit that `Recover=` follows with a new start counts like one that `Restart=` does. */
+const isRecovered = ({ run, failing, settings }: Instance): boolean =>
+  run?.status === 'failed' && failing !== undefined && settings.recover !== 'no'
+
+function provenAtMsOf({ hasPassed, timer, run }: Instance): number {
+  if (!hasPassed || timer === undefined) return Number.POSITIVE_INFINITY
+  return run?.status === 'succeeded' ? 0 : timer.invokedAtMs + provenMs
+}
+
+const runningGoal = ({ instances, goalOf }: GroupProgress): readonly Instance[] =>
+  instances.filter((each) => each.availability !== 'stopped' && each.hash === goalOf(each)?.hash)
+
+const hasNewProcess = ({ goal, good }: GroupProgress): boolean =>
+  goal?.targetState === 'launched' &&
+  [...goal.instances].some(([unit, text]) => needsStep(good?.instances.get(unit) ?? good?.text, text))
+
+/** Whether an operator has stopped instances of the group, and no other one has passed with its text. */
+const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
+  !runningGoal(group).some(({ hasPassed }) => hasPassed) &&
+  ([...group.instanceNames].some((unit) => cluster.unit(unit)?.targetState !== 'launched') ||
+    group.instances.some(({ run }) => run?.status === 'stopped'))
+
+/** A return to the earlier revision would start the removed unit again, on data that a successor may have changed. */
+const removesData = (good: ParsedRevision, last: ParsedRevision): boolean =>
+  [...good.groups.values()].some(
+    ({ name, text }) => !last.groups.has(name) && (settingsOf(text).sticky === true || !settingsOf(text).autoRollback),
+  )
+
+/** The value of a secret is deleted as soon as the good revision no longer names it. */
+function retiresSecret(good: ParsedRevision | undefined, last: ParsedRevision): boolean {
+  const versionsOf = (revision: ParsedRevision | undefined) =>
+    [...(revision?.groups.values() ?? [])]
+      .flatMap(({ text, instances }) => [...new Set([text, ...instances.values()])])
+      .flatMap((text) => settingsOf(text).secrets.map(({ name, version }) => `${name}@${version}`))
+  const kept = new Set(versionsOf(last))
+  return versionsOf(good).some((version) => !kept.has(version))
+}
