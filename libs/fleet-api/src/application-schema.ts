@@ -59,7 +59,14 @@ export const revision = v.object({
   sources: fileEntries,
 })
 
-const applyFields = { revision, isRestart: option, isRetry: option, isNamed: option, isForced: option }
+const applyFields = {
+  revision,
+  isRestart: option,
+  isRetry: option,
+  isNamed: option,
+  isForced: option,
+  isRestore: withOpenApiDescription('The new units with Backup= start with the data of their newest snapshots', option),
+}
 
 export const planRequest = wireObject(applyFields)
 

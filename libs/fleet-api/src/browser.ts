@@ -34,6 +34,7 @@ export type {
   FleetAccessRules,
   FleetAnomalies,
   FleetAuthority,
+  FleetBackup,
   FleetCertificate,
   FleetClusterInfo,
   FleetCordon,

@@ -37,6 +37,7 @@ export type {
   FleetAccessRules,
   FleetAnomalies,
   FleetAuthority,
+  FleetBackup,
   FleetCertificate,
   FleetClusterInfo,
   FleetCordon,

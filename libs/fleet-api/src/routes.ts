@@ -6,6 +6,7 @@
 import * as v from 'valibot'
 import { adminRoutes } from './admin-routes.ts'
 import { applicationRoutes } from './application-routes.ts'
+import { dataRoutes } from './data-routes.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
 import { nameRoutes } from './name-routes.ts'
 import { rebalanceRoutes } from './rebalance-routes.ts'
@@ -299,6 +300,7 @@ export const routes = {
   }),
   ...applicationRoutes,
   ...rebalanceRoutes,
+  ...dataRoutes,
   ...nameRoutes,
   ...secretRoutes,
   ...rebootRoutes,

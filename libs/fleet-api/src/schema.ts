@@ -4,7 +4,16 @@
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
 
-import { instanceFailureSchema, stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
+import {
+  dataCopySchema,
+  dataFailureSchema,
+  instanceFailureSchema,
+  snapshotSchema,
+  stepCauseSchema,
+  stepWaitSchema,
+  transferPhases,
+  waitSchema,
+} from '@cluster/rollout/internal/schemas'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import { unitFailureKinds } from '@cluster/unit-file'
@@ -434,7 +443,53 @@ export const steps = wireObject({
 /** Extension: the steps that are under way, each until its instance has passed, and the requests that wait for one. */
 export type FleetSteps = DecodedValue<typeof steps>
 
+export const backup = wireObject({
+  unit: withOpenApiDescription('The unit with Backup=', v.string()),
+  application: v.string(),
+  job: withOpenApiDescription('The oneshot that makes the backup; start it to make one now', v.string()),
+  units: withOpenApiDescription('The unit and its companions, which are saved and moved together', stringArray),
+  data: withOpenApiDescription('What is saved: volume:NAME, state:NAME or path:PATH', stringArray),
+  excluded: withOpenApiDescription(
+    'What is not saved, and stays behind in a move: that of BackupExclude=, and network file systems',
+    stringArray,
+  ),
+  schedule: v.string(),
+  mode: v.picklist(['stop', 'live']),
+  latest: withOpenApiDescription('The last good backup', v.optional(snapshotSchema)),
+  snapshots: withOpenApiDescription(
+    'The newest ones in the repository at the last good backup',
+    v.array(snapshotSchema),
+  ),
+  lastRun: v.optional(v.object({ endedAtMs: v.number(), failure: v.optional(dataFailureSchema) })),
+  lateAtMs: withOpenApiDescription('When the next good backup is a whole period late', v.optional(v.number())),
+  copies: withOpenApiDescription(
+    'Copies on machines that no unit uses, and that nothing deletes',
+    v.array(dataCopySchema),
+  ),
+  transfer: withOpenApiDescription(
+    'The latest move or restore. keepsStopped: the units have no usable data, and wait until a restore is done',
+    v.optional(
+      v.object({
+        id: v.string(),
+        kind: v.picklist(['move', 'restore']),
+        from: v.optional(v.string()),
+        to: v.optional(v.string()),
+        phase: v.picklist(transferPhases),
+        sinceMs: v.number(),
+        snapshot: v.optional(snapshotSchema),
+        keepsStopped: v.optional(v.literal(true)),
+        failure: v.optional(dataFailureSchema),
+        skipped: v.optional(stringArray),
+      }),
+    ),
+  ),
+})
+
+/** Extension: the backups of a unit and its companions. Times are milliseconds since the Unix epoch. */
+export type FleetBackup = DecodedValue<typeof backup>
+
 export const homes = wireObject({
+  backups: withOpenApiDescription('Absent if no unit has Backup=', v.optional(v.array(backup))),
   homes: withOpenApiDescription(
     'The machine of each sticky unit, also of destroyed ones. " (replaced)" follows the ID if a new machine has taken it',
     v.array(wireObject({ unit: v.string(), machineId: withWireName('machineID', v.string()) })),

@@ -127,6 +127,7 @@ const delayReasons: readonly UnitFailureKind[] = [
   'start-after',
   'fetching',
   'secret-withheld',
+  'paused',
 ]
 /** The reasons of a unit that is inactive without a failure. */
 const cleanEndReasons: readonly UnitFailureKind[] = ['condition', 'ended', 'stopped']

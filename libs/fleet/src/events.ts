@@ -5,6 +5,7 @@ import { createStoreOutageLog } from '@cluster/kv/internal'
 import { type Clock, describeError, isClusterError, type LogFields, type Logger, type Meter } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
 import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
+import type { Transfer } from '@cluster/rollout/internal'
 import { describeTaskReason, type EngineTask, type MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
@@ -156,6 +157,10 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       const { unit, machine } = task
       const reason = describeTaskReason(task.reason)
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
+    },
+    transferPhase(unit: string, { kind, phase, from, to, failure }: Transfer): void {
+      if (failure === undefined) log.info('data transfer has entered a phase', { unit, kind, phase, from, to })
+      else log.warn('data transfer has failed', { unit, kind, from, to, code: failure.kind, error: failure.text })
     },
     engineTaskConflicted(task: EngineTask): void {
       taskFailures.add({ type: task.kind })

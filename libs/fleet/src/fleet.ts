@@ -7,6 +7,7 @@ import type { FleetClient } from '@cluster/fleet-api'
 import type { Handler } from '@cluster/http/internal/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
+import type { DataJobs } from '@cluster/rollout'
 import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import { agentKeys } from '@cluster/scheduler/internal'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
@@ -87,6 +88,8 @@ export type FleetOptions = Pick<
   readonly age?: AgePort | undefined
   /** Holds the secrets of units, in memory. Without it, a unit with `Secret=` does not start on this machine. */
   readonly secretSetStorage?: SecretSetStorage | undefined
+  /** Runs restic for backups, moves with data and restores. Without it, these fail on this machine. */
+  readonly dataJobs?: DataJobs | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -272,6 +275,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     rebooter,
     listStoreMembers: (options.store ?? options.remoteStore)?.list,
     fileSetStorage: options.fileSetStorage,
+    dataJobs: options.dataJobs,
     secretSets,
     audit: options.audit,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),

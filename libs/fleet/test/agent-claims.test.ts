@@ -4,6 +4,7 @@
  */
 import { agentUnitReportSchema } from '@cluster/fleet-api/internal'
 import type { NameRecord } from '@cluster/rollout'
+import { dataReportSchema } from '@cluster/rollout/internal'
 import { createPlanner, defaultPolicy, explain } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
@@ -82,6 +83,14 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
     valid: { machine: 'thief', atMs: 1, hasElapsed: true },
     checked: 'machine',
     own: 'atMs hasElapsed',
+  },
+  'FLEET/data-reports/*/ID': {
+    schema: dataReportSchema,
+    valid: {},
+    checked: 'task.id task.phase',
+    own: `run.endedAtMs ${below('run.snapshot task.result.snapshot', 'id atMs bytes')}`,
+    shown: `${below('run.snapshots', 'id atMs bytes')} ${below('run.failure task.result.failure', 'kind text hint')}
+      run.skipped task.result.skipped task.result.setAside`,
   },
   'FLEET/claims/*/ID': {},
   'FLEET/cordon/ID': { schema: cordonSchema, own: 'drain isForced', shown: 'by atMs' },

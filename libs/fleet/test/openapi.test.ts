@@ -105,6 +105,8 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/units/{name}/order', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/events'],
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],
+  ['PUT', '/fleet/v1/units/{name}/transfer', 'a.service', { kind: 'move' }],
+  ['DELETE', '/fleet/v1/units/{name}/transfer', 'a.service'],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],
   ['GET', '/fleet/v1/names'],

@@ -18,6 +18,7 @@ export {
   type Refusal,
   type StoredApplication,
 } from './commit.ts'
+export type { DataJobs } from './data/data-job.ts'
 export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
 export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
 export type { RebootEvent } from './facts/reboot-event.ts'

@@ -18,6 +18,35 @@ export {
   rollbackTarget,
   wantedRevision,
 } from './commit.ts'
+export {
+  type BackupRecord,
+  backupRecordSchema,
+  type DataReport,
+  dataReportSchema,
+  isPausedOn,
+  isTransferring,
+  type Transfer,
+  taskMachineOf,
+} from './data/backup-record.ts'
+export { type BackedUpPlace, type BackupSet, backupSecretName, isBackupUnit, readBackupSet } from './data/backup-set.ts'
+export {
+  type BackupOrders,
+  type BackupResult,
+  backupResultSchema,
+  type DataFailure,
+  type DataTask,
+  type DataTaskResult,
+  listedSnapshotsMax,
+  type Snapshot,
+  taskResultSchema,
+} from './data/data-job.ts'
+export {
+  type BackupObservation,
+  hasWayBack,
+  planBackupRecord,
+  transferDeadlineMs,
+  withFailedTransfer,
+} from './data/plan-backup.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export {
   declaredPorts,

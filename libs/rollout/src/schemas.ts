@@ -3,6 +3,8 @@
  * These names may change in any release.
  * @packageDocumentation
  */
+export { dataCopySchema, transferPhases } from './data/backup-record.ts'
+export { dataFailureSchema, snapshotSchema } from './data/data-job.ts'
 export { revisionCauseSchema, stepCauseSchema } from './facts/cause.ts'
 export { fact, factUnion } from './facts/fact.ts'
 export { instanceFailureSchema } from './facts/failure.ts'

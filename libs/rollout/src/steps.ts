@@ -7,13 +7,14 @@ import type { Stored } from './facts/fact.ts'
 import { stepWaitSchema } from './facts/wait.ts'
 
 const stepSchema = v.object({
-  kind: v.picklist(['update', 'move', 'restart']),
+  /** `transfer`: a move with data or a restore stops the instance. Its backup record says what happens. */
+  kind: v.picklist(['update', 'move', 'restart', 'transfer']),
   unit: v.string(),
   /** The instance's machine when the step was written; a moving unit leaves it. */
   machine: v.optional(v.string()),
   /** `update`: the hash of the text that the instance gets. */
   hash: v.optional(v.string()),
-  /** `restart`: the ID of the order. */
+  /** `restart`: the ID of the order. `transfer`: the ID of the transfer. */
   order: v.optional(v.string()),
   /** Other units that go down with the instance. The step counts in their groups, too. */
   interrupts: v.optional(v.array(v.string())),
@@ -64,7 +65,7 @@ export type GroupSteps = Stored<typeof groupStepsSchema>
 export const rebalanceCause = 'rebalance'
 
 export const stepRequestSchema = v.object({
-  kind: stepSchema.entries.kind,
+  kind: v.picklist(['update', 'move', 'restart']),
   /** `move`: the machine that the unit is on. `restart`: one machine of a global unit; absent for all. */
   machine: v.optional(v.string()),
   to: v.optional(v.string()),

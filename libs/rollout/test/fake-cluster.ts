@@ -88,6 +88,7 @@ export function createFakeCluster() {
     isLoaded: (unit) => [...runs.keys()].some((key) => key.startsWith(`${unit}/`)),
     steps: (name) => steps.get(name),
     allSteps: () => steps,
+    transfer: () => undefined,
     request: (unit) => requests.get(unit),
     order: (unit, machine) => orders.get(`${unit}/${machine}`),
     nextOrder: () => `${state.nowMs}`.padStart(13, '0'),

@@ -4,7 +4,7 @@ import { findLocalData, findPublishedPorts, fleetSettingKeys } from '@cluster/un
 import type { PlacementSettings } from './model.ts'
 
 /** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
-export const agentKeys = ['DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
+export const agentKeys = ['Backup', 'DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
 
 /** The placement settings of a unit; `undefined` if it has no key of `fleetSettingKeys`, no data and no published port. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
@@ -17,6 +17,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
   const settings = readFleetSettings(name, options)
   const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } = settings
   const needs = {
+    Backup: options.some(({ section, name: key }) => section === 'X-Fleet' && key === 'Backup'),
     DrainSec: drainMs > 0,
     FileSet: fileSet !== undefined,
     HealthCheck: healthCheck !== undefined,

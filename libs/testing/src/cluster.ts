@@ -3,6 +3,7 @@ import type { FleetConfig } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
+import type { FakeSnapshot } from './fakes/fake-backups.ts'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
 import { createTestMachine, type HealthScript, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
@@ -67,8 +68,17 @@ export async function createTestCluster({
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
+  const repository: FakeSnapshot[] = []
   const machines = settings.map((own, index) =>
-    createTestMachine({ health, ...own, config: { ...config, ...own.config }, clock, kv: store.connect(), index }),
+    createTestMachine({
+      health,
+      repository,
+      ...own,
+      config: { ...config, ...own.config },
+      clock,
+      kv: store.connect(),
+      index,
+    }),
   )
   const ttlMs = 1000 * Math.max(5, ...settings.map((own) => (own.config ?? config)?.agentTtlSeconds ?? 0))
   const partitioned = new Set<TestMachine>()

@@ -7,6 +7,7 @@
 export { createTestCluster, type MachineRef, type TestCluster, type TestClusterOptions } from './cluster.ts'
 export { startTestDaemon, type TestDaemon, type TestDaemonOptions } from './daemon.ts'
 export { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
+export type { FakeBackups, FakeSnapshot } from './fakes/fake-backups.ts'
 export type { FakeHost, FakeProcess, FakeProcessRequest } from './fakes/fake-host.ts'
 export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'

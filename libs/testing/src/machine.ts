@@ -5,6 +5,7 @@ import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
 import type { HealthProbe } from '@cluster/unit-manager'
 import { startTestDaemon, type TestDaemon } from './daemon.ts'
 import { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
+import { createFakeBackups, type FakeBackups, type FakeSnapshot } from './fakes/fake-backups.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import { createMemoryFileSets, type MemoryFileSets } from './fakes/memory-file-sets.ts'
 import { createMemorySecretSets, type MemorySecretSets } from './fakes/memory-secret-sets.ts'
@@ -31,6 +32,8 @@ export type TestMachine = {
   readonly files: MemoryFileSets
   /** The secrets of its units, in clear. A reboot clears them. */
   readonly secrets: MemorySecretSets
+  /** The data of its units, and the repository of their backups. The data outlives a reboot. */
+  readonly backups: FakeBackups
   /** The text of the zone file, from which a name server would answer. It outlives a reboot. */
   readonly zoneText: () => string | undefined
   /** This machine's connection to the store. Faults that are set on it affect no other machine. */
@@ -89,6 +92,8 @@ export type TestMachineOptions = {
   readonly health?: HealthScript | undefined
   /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
   readonly systemd?: FakeSystemd | undefined
+  /** The repository of backups that it shares with other machines. Default: one of its own. */
+  readonly repository?: FakeSnapshot[] | undefined
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
   readonly ports?:
     | Partial<
@@ -127,6 +132,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const files = createMemoryFileSets()
   const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
   const secrets = createMemorySecretSets()
+  const backups = createFakeBackups(clock, systemd, options.repository)
   const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1
@@ -181,6 +187,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     systemd,
     files,
     secrets,
+    backups,
     zoneText: () => zoneText,
     log,
     failCheck: (unit, text) => void failingChecks.set(unit, text),
@@ -204,6 +211,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       daemon = await startTestDaemon({
         age,
         rebooter,
+        dataJobs: backups.jobs,
         ...ports,
         kv: withoutFound(kv),
         units: systemd.open(),
@@ -243,6 +251,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       isShuttingDown = false
       systemd.reboot()
       secrets.sets.clear()
+      backups.reboot()
       boot += 1
     },
     kill,
@@ -250,6 +259,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       await kill()
       systemd.reboot()
       secrets.sets.clear()
+      backups.reboot()
       boot += 1
     },
     forget() {

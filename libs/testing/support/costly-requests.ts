@@ -110,6 +110,8 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   why: fixed({ query: 'all=true' }),
   order: fixed({ body: { kind: 'restart' } }),
   requestStep: fixed({ body: { kind: 'move' } }),
+  startTransfer: fixed({ body: { kind: 'move' } }),
+  cancelTransfer: fixed(),
   readLog: fixed({ query: 'lines=999999' }),
   watch: () => [{}, { query: 'details=true' }],
   whatIf: () => [

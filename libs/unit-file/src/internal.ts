@@ -5,6 +5,7 @@
 
 export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './fleet/amounts.ts'
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
+export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export { type DataPlace, dataKey, dataName, findDataPlaces } from './fleet/data-places.ts'
 export {

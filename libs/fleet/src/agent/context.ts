@@ -1,3 +1,4 @@
+import type { DataJobs } from '@cluster/rollout'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { DaemonContext, LocalMachineIdentity, MachineRebooter, MachineShutdown } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -19,6 +20,7 @@ export type AgentContext = DaemonContext & {
   readonly units: UnitManager
   readonly prober: HealthProber
   readonly fileSetStorage?: FileSetStorage | undefined
+  readonly dataJobs?: DataJobs | undefined
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
   readonly rebooter: MachineRebooter

@@ -5,6 +5,7 @@ import { withTimeLimit } from '../time-limit.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
 import type { AgentContext } from './context.ts'
+import { createDataTasks } from './data-tasks.ts'
 import { createHandover } from './handover.ts'
 import { createHealthMonitor } from './health-monitor.ts'
 import { createUnitStatePublisher } from './publisher.ts'
@@ -46,7 +47,11 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
   })
-  const healthMonitor = createHealthMonitor(context, (): void => publisher.notify())
+  const healthMonitor = createHealthMonitor(context, (): void => {
+    publisher.notify()
+    dataTasks.notify()
+  })
+  const dataTasks = createDataTasks(context, healthMonitor.read)
   const publisher = createUnitStatePublisher(context, agent.summaries, healthMonitor.read)
   const [stopAgent, stopped] = [new AbortController(), new AbortController()]
   const handover = createHandover(context, { claims, stopAgent: () => stopAgent.abort() })
@@ -89,6 +94,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
       for await (const _names of units.changes(signal)) {
         runtimeCache.invalidate()
         timerStamps.notify()
+        dataTasks.notify()
         healthMonitor.notify()
         publisher.notify()
         agent.notify()
@@ -100,6 +106,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     agentController,
     { run: healthMonitor.run },
     { run: timerStamps.run },
+    { run: dataTasks.run },
     publisherController,
     systemdListener,
     { run: names.run },

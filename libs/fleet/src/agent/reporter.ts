@@ -17,6 +17,7 @@ import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
+import { backupPauseOf } from './pauses.ts'
 import type { StatePublishInput } from './publication-plan.ts'
 import { nextRestartHistory, type RestartHistory, restartLoopReason } from './restart-loops.ts'
 import { checkStartOutcome, type StartOutcomeCheck, type StartOutcomeInput } from './start-check.ts'
@@ -115,7 +116,11 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const isLaunched = launchedHash !== undefined
       if (isLaunched && runtime !== undefined) launched.add(unit)
       const run = runtime?.activeState === 'activating' ? (failed.get(unit)?.runtime ?? runtime) : runtime
-      const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', summary)
+      const pause = backupPauseOf(view, unit, runtimes)
+      const diagnosis =
+        run === undefined || pause !== undefined
+          ? { reason: pause }
+          : diagnosisOf(unit, run, stored?.text ?? '', summary)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
       const history =
         runtime &&
@@ -224,7 +229,7 @@ const stoppedWithReason = (requirement: string): UnitFailureReason => ({
   about: requirement,
 })
 
-type Diagnosis = { readonly reason?: UnitFailureReason }
+type Diagnosis = { readonly reason?: UnitFailureReason | undefined }
 
 /** Adds whether the latest start succeeded. To keep the value small, omits its failure reason if the state has one. */
 const withStart = (state: UnitState, start: UnitStartResult): UnitState => ({

@@ -12,6 +12,7 @@ import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import { readyInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
+import { transferPauseOf, unitsToPause } from './pauses.ts'
 import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
 /** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
@@ -85,12 +86,17 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   }
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
+  for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
   // With the new text on disk, `Restart=` would start it although the agent holds the start back.
   const keepsText = (unit: string): boolean => held.get(unit)?.kind === startAfterReasonKind && isUp(runtimes, unit)
   steps = steps.filter((step) => {
     if (step.kind === 'load') return step.keepsRun === true || !keepsText(step.unit)
     return !(isStartOrRestart(step) && held.has(step.unit))
   })
+  for (const unit of unitsToPause(view, runtimes, input.ownId)) {
+    if (steps.some((step) => step.unit === unit && (step.kind === 'stop' || step.kind === 'unload'))) continue
+    steps = [...steps, { kind: 'stop', unit, reason: 'its data is being moved or restored' }]
+  }
   // systemd refuses to start a socket whose service is already running. Stop the service first; it is started again
   // after the socket.
   const starts = steps.filter(
@@ -187,6 +193,21 @@ function* startsWithoutClaim(
       const until = machine === undefined ? 'this machine has claimed it' : `the claim of ${holder} has ended`
       yield [unit, { kind: 'at-most-one', text: `waits until ${until}: ${what} has AtMostOne=true` }]
     }
+  }
+}
+
+/** Starts that would run a unit whose data is being moved or restored. */
+function* startsWithPausedUnits(
+  steps: readonly AgentStep[],
+  { wanted, view, ownId }: AgentRoundInput,
+): Iterable<readonly [string, UnitFailureReason]> {
+  const starts = view.records.backup.size === 0 ? [] : steps.filter(isStartOrRestart)
+  if (starts.length === 0) return
+  const started = startedAlong(view, [...wanted])
+  for (const { unit } of starts) {
+    const here = [...started(unit)].filter((name) => wanted.has(name))
+    const reason = here.map((name) => transferPauseOf(view, name, ownId)).find((each) => each !== undefined)
+    if (reason !== undefined) yield [unit, reason]
   }
 }
 

@@ -1,4 +1,5 @@
 /** The agent's side of an update: finds out what each changed text needs, and fetches that before the text is loaded. */
+import { isTransferring } from '@cluster/rollout/internal'
 import type { TargetUnit } from '@cluster/scheduler'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -58,10 +59,13 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
     )
     // A unit that is being unloaded reads its secrets until it has stopped.
     if (managed.entries().some(([, { activity }]) => activity.kind === 'unloading')) return
+    const ofTransfers = [...view.records.backup.values()].flatMap(({ transfer }) =>
+      isTransferring(transfer) ? transfer.secret.sha256 : [],
+    )
     secretSets.collect(() =>
       used(
         (text) => secretNeedsOf(text)?.sha256,
-        runs.flatMap(({ secretSet }) => secretSet ?? []),
+        [...runs.flatMap(({ secretSet }) => secretSet ?? []), ...ofTransfers],
       ),
     )
   }

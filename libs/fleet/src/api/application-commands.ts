@@ -18,6 +18,7 @@ import {
   type SecretVersions,
 } from '@cluster/rollout'
 import {
+  backupSecretName,
   bindSecrets,
   encodeRevision,
   foreignUnitRefusals,
@@ -36,6 +37,7 @@ import {
 } from '@cluster/rollout/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
+import type { NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { effectiveVersions } from '../secrets/versions.ts'
 import { runYielding } from '../yielding.ts'
@@ -45,6 +47,7 @@ import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
+import { planInitialRestores } from './transfers.ts'
 
 /** Limit on attempts when the leader changes the application's state during a commit. */
 const attemptsMax = 10
@@ -54,6 +57,7 @@ type Planned = {
   readonly view: ClusterView
   readonly proposal: Proposal
   readonly plan: Plan
+  readonly restores: readonly NamedBackupRecord[]
 }
 
 type Command = {
@@ -68,6 +72,8 @@ type Command = {
   readonly content?: Revision
   readonly isForced?: boolean | undefined
   readonly isDryRun?: boolean | undefined
+  /** The new units with `Backup=` wait for their data. */
+  readonly isRestore?: boolean | undefined
   /** The newest revision that the caller has seen. Default: the one at the first attempt. */
   readonly basedOn?: number | undefined
   /** The command concerns only this group. */
@@ -182,12 +188,27 @@ export const promote: RouteHandler<'promoteApplication'> = async (context, call)
 }
 
 export const destroyApplication: RouteHandler<'destroyApplication'> = async (context, call) => {
+  const secrets = call.input.hasBackupPassword ? [] : await context.registry.secrets.readIndex(call.name, call.signal)
   const changed = await changeState(context, call, 'submit', (application, { units, records }, owned) => {
+    if (application.state !== 'destroying' && secrets.some(({ name }) => name === backupSecretName))
+      return err(backupPasswordRefusal(call.name))
     const [refusal] = sharedResourceRefusals(call.name, owned, { units, owners: records.owner })
     return refusal === undefined ? ok({ ...application, state: 'destroying' }) : err(refusal)
   })
   call.noteRequest('application', call.name, 'destroy')
   return changed.ok ? undefined : changed.error
+}
+
+const backupPasswordRefusal = (application: string): Refusal => ({
+  kind: 'not-possible',
+  text: `this would delete the secret ${application}/${backupSecretName}, without which no backup of ${application} can be read`,
+  hint: 'if you have a copy of it, or need the backups no more, add --have-backup-password',
+})
+
+const nothingToRestore: Refusal = {
+  kind: 'not-possible',
+  text: '--restore is for new units with Backup=, and this revision has none',
+  hint: 'for a unit that exists: fleetctl data restore UNIT',
 }
 
 const applyCommand = ({ revision, ...options }: Parameters<typeof planApplication>[1]['input']): Command => ({
@@ -196,6 +217,7 @@ const applyCommand = ({ revision, ...options }: Parameters<typeof planApplicatio
   action: 'submit',
   content: revision,
   isForced: options.isForced,
+  isRestore: options.isRestore,
 })
 
 const ofExisting =
@@ -209,7 +231,7 @@ const ofExisting =
 async function planCommand(
   context: ApiContext,
   { name, signal }: RouteRequest,
-  { propose, content, isForced, group }: Command,
+  { propose, content, isRestore, isForced, group }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
@@ -224,7 +246,19 @@ async function planCommand(
   if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
   const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
-  return ok({ stored, view, proposal, plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals] } })
+  const restores = isRestore ? await planInitialRestores(context, name, proposal, view, signal) : []
+  // The same command again finds its own restores.
+  const isRepeated =
+    proposal.cause === undefined &&
+    [...view.records.backup.values()].some(({ set, transfer }) => set.application === name && transfer?.isInitial)
+  const unrestored = isRestore && restores.length + missing.length === 0 && !isRepeated ? [nothingToRestore] : []
+  return ok({
+    stored,
+    view,
+    proposal,
+    restores,
+    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored] },
+  })
 }
 
 /** Plans, checks and commits. It plans again if the leader has written the key meanwhile, but not after a new revision. */
@@ -264,7 +298,7 @@ async function commitCommand(
 async function writeProposal(
   context: ApiContext,
   { name, user, signal }: RouteRequest,
-  { stored, proposal, plan }: Planned,
+  { stored, proposal, plan, restores }: Planned,
   { isForced, action }: Command,
 ): Promise<Result<boolean, ErrorReply>> {
   const { blobs, applications } = context.registry
@@ -300,6 +334,8 @@ async function writeProposal(
     })
     if (collected.length > 0) return err(missingBlobsReply(collected))
     if (!(await blobs.write(sha256, bytes, 'revision', signal))) return err(blobQuotaReply('revision'))
+    // These come first, or a unit could start empty. The leader deletes a record whose units never come.
+    for (const { job, record } of restores) await context.registry.api.keys.backup(job).put(record, { signal })
     return ok(await applications.commit(stored, next))
   } finally {
     await release()

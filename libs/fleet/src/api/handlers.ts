@@ -37,6 +37,7 @@ import { createLoginCode, createSession, deleteSession, getClusterInfo } from '.
 import { getUnitState, listStates } from './states.ts'
 import { listHomes, listSteps, requestStep } from './steps.ts'
 import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
+import { cancelTransfer, startTransfer } from './transfers.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
 import { explainPlacement } from './why.ts'
@@ -82,6 +83,8 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   requestStep,
   listSteps,
   listHomes,
+  startTransfer,
+  cancelTransfer,
   planRebalance,
   startRebalance,
   cancelRebalance,

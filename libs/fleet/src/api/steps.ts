@@ -1,8 +1,9 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
 import type { FleetSteps } from '@cluster/fleet-api'
 import { describeStepCause, describeWait, type StepCause } from '@cluster/rollout'
-import { instanceName } from '@cluster/rollout/internal'
+import { instanceName, isTransferring } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
+import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'
@@ -11,6 +12,7 @@ import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { cancelPendingStop, isLedByOriginal, storeRequest } from './step-requests.ts'
+import { toBackup } from './transfers.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 export const listSteps: RouteHandler<'listSteps'> = async ({ readView, nowMs }, { signal }) =>
@@ -25,7 +27,8 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
       group,
       spares,
       steps: steps.map(({ kind, unit, machine, to, cause }) => ({
-        kind,
+        // For a client, a transfer is a move, or a restart where the unit is.
+        kind: kind !== 'transfer' ? kind : to === machine ? 'restart' : 'move',
         unit,
         machineId: machine,
         to,
@@ -82,7 +85,8 @@ export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signa
 }
 
 /** The API form of the homes and data locations, by unit name. */
-export const toHomes = ({ home, dataLocations }: ClusterView['records']) => ({
+export const toHomes = ({ backup, home, dataLocations }: ClusterView['records']) => ({
+  backups: backup.size === 0 ? undefined : sortedByKey(backup).map(([job, record]) => toBackup(job, record)),
   homes: sortedByKey(home).map(([unit, machineId]) => ({ unit, machineId })),
   dataLocations: sortedByKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
 })
@@ -109,6 +113,8 @@ export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readV
     await cancelPendingStop(registry, view, requireReadableUnit(view, name))
     return (await storeRequest(registry, name, { kind: 'restart', machine, isForced })) ?? { companions: [] }
   }
+  if (isTransferring(backupRecordOf(view, name)?.record.transfer))
+    return errorReply(409, `the data of ${name} is being moved or restored; to end that: fleetctl data cancel ${name}`)
   const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
   if (!plan.ok) return plan.error
   const { request, writes, ...move } = plan.value

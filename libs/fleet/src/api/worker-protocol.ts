@@ -22,6 +22,7 @@ export const workerRoutes: ReadonlyMap<string, number> = new Map<RouteName, numb
   ['planRebalance', 0],
   ['startRebalance', 0],
   ['requestStep', 0],
+  ['startTransfer', 0],
   ['getBlob', 0],
   ['openApi', 0],
   ['putUnit', largeBodyBytes],

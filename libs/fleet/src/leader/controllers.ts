@@ -1,5 +1,6 @@
 /** The controllers of a machine that may become the leader. */
 import type { Controller } from '../controller.ts'
+import { writeBackupRecords } from './backups/backup-writer.ts'
 import { collectBlobs } from './collectors/blob-collector.ts'
 import type { CandidateContext } from './context.ts'
 import { createEventRetention, startEventRecorder } from './events/event-recorder.ts'
@@ -43,6 +44,7 @@ function prepareTakeOver(context: CandidateContext): TakeOver {
         createEventRetention(context),
         recordMachines,
         recordRefusals,
+        writeBackupRecords,
         writeAssignments,
         writeGrants,
         collectBlobs,

@@ -48,7 +48,7 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   if (request.kind === 'directory') return false
   if (
     request.comparedBytes > 256 &&
-    !is('.*/(object|ended)|/f/(states|duplicates|reboot/wanted)/.*|/f-(answers|trust/machines)/.*|/net/.*')
+    !is('.*/(object|ended)|/f/(states|duplicates|data-reports|reboot/wanted)/.*|/f-(answers|trust/machines)/.*|/net/.*')
   )
     return false
   if (is('/f/cordon/me|/f/reboot/wanted/me')) return true
@@ -57,7 +57,9 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   const wasMine = request.replaces === 'me'
   if (request.kind === 'delete') {
     if (is('/f/job/[^/]+/job-state|/net/subnets/[^/]+')) return wasMine
-    return is('/f/machines/me/object|/f/duplicates/me|/f/(states|claims)/[^/]+/me|/f-trust/news/certificate-me')
+    return is(
+      '/f/machines/me/object|/f/duplicates/me|/f/(states|claims|data-reports)/[^/]+/me|/f-trust/news/certificate-me',
+    )
   }
   const { value, replaces, ttlSeconds = 0, isConditional, isPermanent } = request
   if (is('/f-trust/machines/me')) return true

@@ -6,6 +6,10 @@ import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { Application, GroupSteps, Revision, StepRequest } from '@cluster/rollout'
 import {
   applicationSchema,
+  type BackupRecord,
+  backupRecordSchema,
+  type DataReport,
+  dataReportSchema,
   type FileSet,
   groupStepsSchema,
   revisionLimits,
@@ -23,6 +27,8 @@ export const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
 
 export const application = jsonCodec<Application>(applicationSchema)
 export const groupSteps = jsonCodec<GroupSteps>(groupStepsSchema)
+export const backupRecord = jsonCodec<BackupRecord>(backupRecordSchema)
+export const dataReport = jsonCodec<DataReport>(dataReportSchema)
 export const stepRequest = jsonCodec<StepRequest>(stepRequestSchema)
 
 /** Base64, because etcd's v2 API stores only text. */

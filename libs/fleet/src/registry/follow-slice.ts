@@ -20,6 +20,7 @@ import {
 } from '@cluster/kv'
 import { createMirror } from '@cluster/kv/internal'
 import type { Clock, Random } from '@cluster/prelude'
+import { isBackupJob } from './backup-records.ts'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isValidKeySegment } from './stored-value.ts'
@@ -101,6 +102,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       return meaning.kind === 'machine-text' && meaning.machine !== machine
     }
     const entries: (KvEntry | undefined)[] = [...job.entries.filter((entry) => !isOfOtherMachine(entry)), ...states]
+    if (isBackupJob(name)) entries.push(await kv.get(keyspace.backup(name), signal))
     const ownHash = stored(keyspace.machineText(name, machine))
     if (ownHash !== undefined && isValidKeySegment(ownHash))
       entries.push(await kv.get(keyspace.unitText(ownHash), signal))

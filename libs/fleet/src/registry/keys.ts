@@ -320,6 +320,27 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /** The backups of a set, and its latest move or restore, under the name of the backup's service. */
+  backup: {
+    path: '/backups/{unit}',
+    codec: applicationCodecs.backupRecord,
+    writers: ['api', 'engine'],
+    wakes: ['engine', 'agent', 'waiting-agent', 'assignments', 'rollout'],
+    isRecord: true,
+  },
+  /** The result of a backup or of a transfer's task, until the leader has stored it in `backup`. */
+  dataReport: {
+    path: '/data-reports/{unit}/{machine}',
+    codec: applicationCodecs.dataReport,
+    writers: ['agent'],
+    agentMay: {
+      put: (put, facts, unit) => expires(put) && storedValue(facts, 'backup', unit) !== undefined,
+      delete: always,
+      only: `for a backup that exists, ${expiring}`,
+      valueBytesMax: agentValueLimits.recordBytesMax,
+    },
+    isRecord: true,
+  },
   /** IDs of the machines that have lately refused the unit. It has a TTL. */
   refusals: {
     path: '/refusals/{unit}',
@@ -459,7 +480,7 @@ function decodeEngineVersion(text: string): Result<number, DecodeError> {
 
 function storedValue(
   { fleet, valueAt }: AgentAuthContext,
-  name: 'jobObject' | 'target' | 'cameFrom' | 'logQuestion',
+  name: 'jobObject' | 'target' | 'cameFrom' | 'logQuestion' | 'backup',
   ...args: readonly string[]
 ): string | undefined {
   return valueAt(compileKeyTemplate(fleet, registryKeys[name].path)(...args))

@@ -43,6 +43,9 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
   const steps = groups
     .flatMap(({ steps }) => steps)
     .flatMap(({ kind, unit, machine: from, to, avoid }) => (kind === 'move' ? { unit, from, to, avoid } : []))
+  const arrivals = [...records.backup.values()].flatMap(({ set: { unit }, transfer }) =>
+    transfer?.phase === 'switch' && transfer.from !== transfer.to ? { unit, from: transfer.from, to: transfer.to } : [],
+  )
   /** A unit avoids the machines that have refused it, and leaves one that does so now, unless an operator has named it. */
   const withRefusals = (move: NamedMove): NamedMove => {
     const { unit, from, to, avoid = [] } = move
@@ -69,7 +72,7 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
   return {
     homes: records.home,
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
-    moves: [...refused, ...ofSpares, ...steps, ...more].map(withRefusals),
+    moves: [...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares,
     requiresNewLabels: (unit) => requiresNewLabels(view, unit),

@@ -17,6 +17,7 @@ import { parseFleetName } from '@cluster/unit-file/internal'
 import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
+import { withBackupUnits } from './backups.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
 import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
 import { encodeRevision, sortedBy } from './encoding.ts'
@@ -87,7 +88,10 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const homeUnit = only === undefined ? homeUnitOf(usableName) : undefined
   for (const { path } of read.drafts.filter((draft) => draft.name === homeUnit))
     problems.push(errorAt({ path, line: 1 }, `the name ${homeUnit} is reserved`, 'rename the file'))
-  const placed = placeDrafts(withFiles, { homeUnit, cluster, sources: read.sources, lineOf, problems })
+  const placed = withBackupUnits(
+    placeDrafts(withFiles, { homeUnit, cluster, sources: read.sources, lineOf, problems }),
+    { lineOf, problems },
+  )
   const sized = withNeeds(placed, source.outdatedMachine, problems)
   const groups = toGroups(withWeakResourceDependencies(sized), only, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))

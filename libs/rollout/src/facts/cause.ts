@@ -33,12 +33,12 @@ export const stepCauseSchema = factUnion(
   fact(['drain', 'reboot', 'label'], { machine: v.string() }),
   fact(['displaced'], { by: v.string() }),
   fact(['recovery'], { mode: v.string(), failure: instanceFailureSchema }),
-  fact(['move', 'restart', 'replace', 'rebalance', 'spare', 'scale-up'], {}),
+  fact(['move', 'restore', 'restart', 'replace', 'rebalance', 'spare', 'scale-up'], {}),
 )
 
 /**
  * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `label`: its machine
- * has lost one. `displaced`: the `Replaces=` of another unit names it. `move`, `restart` and `replace` are an operator's
+ * has lost one. `displaced`: the `Replaces=` of another unit names it. `move`, `restore`, `restart` and `replace` are an operator's
  * requests. `spare` and `scale-up` explain a first start, which needs no step.
  */
 export type StepCause = v.InferOutput<typeof stepCauseSchema>

@@ -9,6 +9,7 @@ const blockerTexts = {
   'in-step': 'is in a step',
   'not-passed': 'has not passed yet',
   held: 'waits for StartAfter=',
+  paused: 'is paused for a backup, a move or a restore',
   unready: 'is not ready',
   crashed: 'has crashed, and must stay up before the update goes on',
   overdue: 'is not ready after ReadyTimeoutSec=, and is left running in case it is recovering data',

@@ -170,6 +170,6 @@ const instancesOn = ({ instances }: Ledger, unit: string, machine: string | unde
 
 /** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */
 function interruptedUnits({ cluster }: Round, { unit, machine }: Instance, { kind }: Step): readonly string[] {
-  if (kind === 'move') return cluster.companionsOf(unit.name)
+  if (kind === 'move' || kind === 'transfer') return cluster.companionsOf(unit.name)
   return restartedWith(cluster, unit.name, machine).map(({ name }) => name)
 }

@@ -206,6 +206,7 @@ function untimedAvailability(
 /** Whether the step's action has reached the agent, so that the run is no longer the one from before the step. */
 function isResultOf(step: Step, unit: StoredUnit, machine: string | undefined, hash: string, run: Run): boolean {
   if (step.kind === 'update') return step.hash === hash
+  if (step.kind === 'transfer') return true
   if (step.kind === 'restart') return step.machine !== machine || (run.order ?? '') >= (step.order ?? '')
   // After a recovery, the new machine first reports the end of the run on the old one.
   const hasTried = run.invocation !== undefined || run.status === 'skipped'
@@ -250,7 +251,8 @@ export function asBlocker(
   const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
   if (isRebooting) return { ...instance, state: 'rebooting' }
   if (isOverdue && availability === 'unready') return { ...instance, state: 'overdue' }
-  if (availability === 'unready' && run?.status === 'held') return { ...instance, state: 'held' }
+  if (availability === 'unready' && run?.status === 'held')
+    return { ...instance, state: run.isPaused ? 'paused' : 'held' }
   if (availability === 'ready' && run?.isRestarting) return { ...instance, state: 'unready' }
   return { ...instance, state: availability === 'ready' ? 'not-passed' : availability }
 }

@@ -2,6 +2,7 @@
 import type { Unit } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import type { Application } from '../application.ts'
+import type { Transfer } from '../data/backup-record.ts'
 import type { StepCause } from '../facts/cause.ts'
 import type { GroupSteps, StepRequest } from '../steps.ts'
 
@@ -24,7 +25,7 @@ export type Run = {
   readonly hash: string
   /**
    * - `succeeded`: it has run to its end with success, which counts as ready.
-   * - `held`: it does not run, because its start waits for `StartAfter=`.
+   * - `held`: it does not run, because its start waits for `StartAfter=`, or for its backup, move or restore.
    * - `failed`: systemd has given it up.
    * - `stopped`: an operator has stopped it on this machine. `skipped`: a `Condition…=` does not hold there.
    */
@@ -41,6 +42,8 @@ export type Run = {
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
   readonly isHeld?: boolean | undefined
+  /** It is held for a backup, a move with data or a restore. */
+  readonly isPaused?: boolean | undefined
   /** Its agent is an original fleetd, which knows no text for one machine. */
   readonly isOriginal?: boolean | undefined
   readonly invocation?: string | undefined
@@ -94,6 +97,8 @@ export type Observation = {
   readonly allSteps: () => ReadonlyMap<string, GroupSteps>
   /** The operator's pending request for the unit, such as a restart or a move. */
   readonly request: (unit: string) => StepRequest | undefined
+  /** The move with data or the restore that is under way for the unit, if this is the unit with `Backup=`. */
+  readonly transfer: (unit: string) => Transfer | undefined
   /** The ID of the newest stored order for the unit on this machine. */
   readonly order: (unit: string, machine: string) => string | undefined
   /** An ID that is higher than that of every earlier order of the unit. */

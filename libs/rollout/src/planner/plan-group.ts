@@ -10,7 +10,7 @@ import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { type Instance, isDown, keepTimers, observeInstances, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
-import { cannotMove, leaveCandidates, planMoveRequests } from './requested-steps.ts'
+import { cannotMove, leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
@@ -71,6 +71,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const requests = planMoveRequests(round, group, all, [...going.values()])
   const asked = onePerInstance(
     [
+      ...transferCandidates(round, all),
       ...demands.candidates,
       ...requests.candidates,
       ...rolling.candidates,
@@ -166,6 +167,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
 /** A step ends when its instance has passed or is failing, and when its action is no longer wanted or possible. */
 function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | undefined): boolean {
   const { unit, machine, hash, availability, isCurrent } = instance
+  if (step.kind === 'transfer' && round.cluster.transfer(unit.name)?.id === step.order) return false
   if (isStepHalted(round, instance)) return true
   if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
   if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
@@ -183,7 +185,8 @@ function onePerInstance(candidates: readonly Candidate[], going: ReadonlyMap<Ins
   for (const candidate of candidates) {
     const { instance, step } = candidate
     const current = going.get(instance)
-    const isWaitingToMove = current?.kind === 'move' && current.machine === instance.machine
+    const isWaitingToMove =
+      current?.kind === 'transfer' || (current?.kind === 'move' && current.machine === instance.machine)
     const mayReplace =
       step.kind === 'update'
         ? current?.hash !== step.hash && !isWaitingToMove
@@ -193,11 +196,12 @@ function onePerInstance(candidates: readonly Candidate[], going: ReadonlyMap<Ins
   return [...chosen.values()]
 }
 
-/** The write that carries out a step, if it is still to be made. The engine carries out a move. */
+/** The write that carries out a step, if it is still to be made. Other loops carry out a move and a transfer. */
 function actionOf({ cluster }: Round, instance: Instance, step: Step, goal: UnitText | undefined): readonly Write[] {
   const { unit, machine, hash, run } = instance
   if (step.kind === 'update')
     return hash === step.hash || goal === undefined ? [] : [giveText(instance, goal, cluster.machineTexts(unit.name))]
+  if (step.kind === 'transfer') return []
   if (step.kind === 'move') {
     const hasLeft = machine !== undefined && machine !== step.machine
     return hasLeft && step.avoid !== undefined && unit.ended?.machine === step.machine

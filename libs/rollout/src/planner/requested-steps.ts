@@ -38,6 +38,16 @@ export function leaveCandidates({ cluster }: Round, instances: readonly Instance
   })
 }
 
+/** A step for each instance whose move with data or restore is about to stop it. */
+export const transferCandidates = ({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] =>
+  instances.flatMap((instance) => {
+    const { unit, machine } = instance
+    const transfer = cluster.transfer(unit.name)
+    if (transfer?.phase !== 'admission') return []
+    const { id: order, kind, to, isForced } = transfer
+    return { instance, step: { kind: 'transfer', unit: unit.name, machine, to, order, cause: { kind } }, isForced }
+  })
+
 /**
  * The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
  * @param going the group's steps that go on

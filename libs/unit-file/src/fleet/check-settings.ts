@@ -105,6 +105,11 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   Sticky: 'write yes or no',
   Spread: 'write machine, or one key of the metadata of machines, such as zone',
   StartAfter: 'write the whole names of units or templates, separated by spaces, such as db.service api@.service',
+  Backup: 'write a calendar expression, such as daily',
+  BackupMode: 'write stop or live',
+  BackupKeep: 'write counts of hours, days, weeks, months or years, such as 7d 4w 6m',
+  BackupExclude: 'write volumes or absolute paths, without ".."',
+  BackupPauseSec: positiveDuration,
 }
 
 function* invalidValues(unit: Unit): Iterable<RequirementsFinding> {

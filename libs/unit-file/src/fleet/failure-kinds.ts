@@ -52,6 +52,7 @@ export const unitFailureKinds = [
   'start-after',
   'fetching',
   'secret-withheld',
+  'paused',
   // The agent could not fetch or load what the unit needs.
   'secret',
   'files',

@@ -7,7 +7,7 @@
  */
 
 import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf, isTransferring } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
@@ -102,7 +102,7 @@ function writeAssignments(leader: LeaderContext, tracked: { readonly changes: Ch
 function newsOfResync(change: RegistryChange, before: ClusterView | undefined, view: ClusterView): RegistryChange {
   const { states, records } = view
   const keys = change.keys.filter(({ kind }) =>
-    ['order', 'unit-state', 'log-question', 'reboot-request'].includes(kind),
+    ['order', 'unit-state', 'log-question', 'reboot-request', 'backup'].includes(kind),
   )
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
   for (const machine of change.machines) keys.push({ kind: 'machine', machine })
@@ -155,7 +155,7 @@ function noteChanges(
     else if ('machine' in key) machines.add(key.machine)
   }
   for (const unit of units) {
-    if (view.units.has(unit)) changes.units.set(unit, view.revision)
+    if (view.units.has(unit) || view.records.backup.has(unit)) changes.units.set(unit, view.revision)
     else changes.units.delete(unit)
     // Every machine reads this unit again anyway.
     changes.machineTexts.delete(unit)
@@ -187,6 +187,14 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
       // Another machine's state of the unit counts only while that machine is registered, so its changes matter too.
       const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
       slices.get(id)?.set(name, Math.max(changedAt, ...others))
+    }
+  }
+  // A transfer concerns its new machine before any unit is there, and keeps units stopped before their backup's service exists.
+  for (const [job, { set, transfer }] of view.records.backup) {
+    const holders = set.units.map((name) => view.units.get(name)?.machine)
+    for (const id of [...holders, ...(isTransferring(transfer) ? [transfer.from, transfer.to] : [])]) {
+      const slice = slices.get(id ?? '')
+      slice?.set(job, Math.max(slice.get(job) ?? 0, units.get(job) ?? since))
     }
   }
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.

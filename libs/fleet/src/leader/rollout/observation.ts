@@ -4,10 +4,11 @@
  */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { Observation, ObservedMachine, StoredUnit } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf, isTransferring } from '@cluster/rollout/internal'
 import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
+import { backupRecordOf } from '../../registry/backup-records.ts'
 import {
   type ClusterView,
   rebootSlotOf,
@@ -147,6 +148,11 @@ export function createObservation(input: ObservationInput): Observation {
     isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
     steps: (group) => of(`group ${group}`, records.steps.get(group)),
     allSteps: () => of('steps', records.steps),
+    transfer(unit) {
+      // A new record wakes its application, which has the backup's service too.
+      const { job = unit, record } = backupRecordOf(view, unit) ?? {}
+      return ofUnit(job, record?.set.unit === unit && isTransferring(record.transfer) ? record.transfer : undefined)
+    },
     request: (unit) => records.stepRequest.get(unit),
     order: (unit, machine) => view.orders.get(unit)?.findLast((order) => order.machine === machine)?.id,
     nextOrder: (unit) => nextOrderId(unit, view, wallMs),

@@ -44,7 +44,12 @@ function readRun(state: UnitState): Run {
     order,
     problem: problemOf(reason) ?? check ?? problemOf(start?.reason ?? restartLoop),
     // Neither a restart nor another machine helps while the leader withholds a secret.
-    isHeld: reason?.kind === 'start-after' || reason?.kind === 'fetching' || reason?.kind === 'secret-withheld',
+    isPaused: reason?.kind === 'paused' || undefined,
+    isHeld:
+      reason?.kind === 'start-after' ||
+      reason?.kind === 'paused' ||
+      reason?.kind === 'fetching' ||
+      reason?.kind === 'secret-withheld',
     pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
   }
 }
@@ -63,6 +68,7 @@ const problemOf = (reason: UnitFailureReason | undefined): Problem | undefined =
 /** A run between two crashes is `ready` here: the planner's own timers decide whether it passes. */
 function runStatusOf({ kind, isServing, endedBy, reason }: UnitStatus, state: UnitState): Run['status'] {
   if (isServing) return state.subState === 'exited' ? 'succeeded' : 'ready'
+  if (reason?.kind === 'paused') return 'held'
   if (kind === 'finished') return 'succeeded'
   if (kind === 'skipped') return kind
   if (endedBy !== undefined) return endedBy === 'operator' ? 'stopped' : 'failed'

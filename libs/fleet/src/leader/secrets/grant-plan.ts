@@ -3,7 +3,7 @@
  * that was set through the API. States and heartbeats play no part. Pure.
  */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { secretSetOf } from '@cluster/rollout/internal'
+import { backupSecretName, isTransferring, secretSetOf } from '@cluster/rollout/internal'
 import { computeTargetUnits, type Policy } from '@cluster/scheduler'
 import { missingApiMetadata } from '@cluster/scheduler/internal'
 import { readFleetSettings, type SecretReference, type UnitOption } from '@cluster/unit-file'
@@ -62,6 +62,15 @@ export function wantedGrants(view: ClusterView, policy: Policy): ReadonlyMap<str
   for (const unit of units.values()) {
     if (unit.requirements.global) globals.push(unit)
     else if (unit.machine !== undefined && unit.targetState !== 'inactive') want(unit.machine, unit)
+  }
+  for (const { set, transfer } of records.backup.values()) {
+    if (!isTransferring(transfer)) continue
+    const { sha256, version, only } = transfer.secret
+    const secretSet = { sha256, application: set.application, secrets: [{ name: backupSecretName, version }], only }
+    for (const machine of [transfer.to, transfer.kind === 'move' ? transfer.from : undefined]) {
+      if (machine === undefined || missingApiMetadata(only, dynamicMetadata.get(machine)).length > 0) continue
+      wanted.set(grantId(machine, sha256), { machine, set: secretSet, recipient: machines.get(machine)?.recipient })
+    }
   }
   const hasSecretText = ([path, hash]: readonly [string, string]): boolean => {
     const text = view.unitTexts.get(hash)

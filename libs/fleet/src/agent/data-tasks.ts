@@ -1,0 +1,188 @@
+/**
+ * The agent's part in backups: it tells the service of each backup what to save, runs this machine's tasks of moves and
+ * restores, and reports the results to the leader. See docs/decisions/043-backups.md.
+ */
+import { describeError } from '@cluster/prelude'
+import { createTrigger } from '@cluster/prelude/internal'
+import {
+  type BackupOrders,
+  type BackupRecord,
+  type BackupResult,
+  backupResultSchema,
+  backupSecretName,
+  type DataFailure,
+  type DataReport,
+  type DataTask,
+  type DataTaskResult,
+  isPausedOn,
+  isTransferring,
+  type Transfer,
+  taskMachineOf,
+  taskResultSchema,
+} from '@cluster/rollout/internal'
+import { secretSetsDirectory } from '@cluster/unit-file/internal'
+import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
+import * as v from 'valibot'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import { agentTtlSecondsMax } from '../registry/keys.ts'
+import type { AgentContext } from './context.ts'
+import type { ReadUnitHealth } from './health-monitor.ts'
+
+type Runtimes = ReadonlyMap<string, UnitRuntimeState>
+
+/** What the agent remembers about one backup set. */
+type Tracked = {
+  orders?: string | undefined
+  /** The result of the service's last run, and the state of the service when it was read. */
+  run?: { readonly state: string; readonly result: BackupResult | undefined } | undefined
+  task?: Task | undefined
+  /** The invocations of the units when the final pass of this transfer began. */
+  stopped?: { readonly id: string; readonly invocations: readonly string[] } | undefined
+  reported?: { readonly text: string; readonly atMs: number } | undefined
+}
+
+type Task = Pick<Transfer, 'id' | 'phase'> & { readonly stop: AbortController; result?: DataTaskResult }
+
+/** A report expires, so it is written again until the leader has stored it. */
+const reportAgainMs = 60_000
+const idleMs = 3_600_000
+
+export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
+  const { dataJobs, observed, runtimeCache, secretSets, registry, here, events, clock, random } = context
+  const trigger = createTrigger(clock)
+  const tracked = new Map<string, Tracked>()
+  observed.onChange(({ keys, resync }, { records }) => {
+    const matters = resync || keys.some(({ kind }) => kind === 'backup' || kind === 'target')
+    if (matters && records.backup.size + tracked.size > 0) trigger.notify()
+  })
+
+  const masked = async <Result extends DataTaskResult>(job: string, result: Result): Promise<Result> => {
+    const [{ failure }, mask] = [result, await secretSets.masker(job)]
+    return failure === undefined
+      ? result
+      : { ...result, failure: { ...failure, text: mask(failure.text).slice(0, 2000) } }
+  }
+
+  async function runTask(job: string, record: BackupRecord, transfer: Transfer, signal: AbortSignal) {
+    try {
+      if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
+      await secretSets.install({ sha256: transfer.secret.sha256, names: [backupSecretName] }, signal)
+      const result = v.parse(taskResultSchema, await dataJobs.run(job, taskOf(record, transfer), signal))
+      return await masked(job, result)
+    } catch (error) {
+      return await masked(job, failed(describeError(error).join(': ')))
+    }
+  }
+
+  /** Starts the task that this machine has now, and stops any other. Returns what there is to report about the transfer. */
+  function updateTask(
+    job: string,
+    state: Tracked,
+    record: BackupRecord | undefined,
+    runtimes: Runtimes,
+  ): DataReport['task'] {
+    const transfer = record?.transfer
+    const isOurs = isTransferring(transfer) && taskMachineOf(transfer) === here.machine
+    if (state.task !== undefined && !(isOurs && state.task.id === transfer.id && state.task.phase === transfer.phase)) {
+      state.task.stop.abort()
+      state.task = undefined
+    }
+    if (record === undefined || !isTransferring(transfer)) return undefined
+    const { id, phase } = transfer
+    const running = record.set.units.flatMap((unit) => runtimes.get(unit) ?? [])
+    const invocations = record.set.writers.flatMap((unit) => runtimes.get(unit)?.invocationId ?? [])
+    const isDown = running.every(({ activeState }) => hasEnded(activeState))
+    // What a unit writes after the final pass would be missing on the new machine.
+    const { stopped } = state
+    if (stopped?.id === id && invocations.some((invocation) => !stopped.invocations.includes(invocation)))
+      return { id, phase, result: failed('a unit was started on its machine during the move', 'run the command again') }
+    if (!isOurs) return undefined
+    const needsStop = phase === 'final' || phase === 'install'
+    if (state.task === undefined && (!needsStop || (isPausedOn(transfer, here.machine) && isDown))) {
+      const task: Task = { id, phase, stop: new AbortController() }
+      state.task = task
+      if (phase === 'final') state.stopped = { id, invocations }
+      void runTask(job, record, transfer, task.stop.signal).then((result) => {
+        task.result = result
+        trigger.notify()
+      })
+    }
+    return state.task?.result && { id, phase, result: state.task.result }
+  }
+
+  /** Keeps the orders of a service that is placed here. Returns the result of its last run, if the record lacks it. */
+  async function updateService(job: string, state: Tracked, record: BackupRecord | undefined, runtimes: Runtimes) {
+    const orders = record && ordersOf(record, runtimes, readHealth)
+    const text = orders && JSON.stringify(orders)
+    if (text !== state.orders) await dataJobs?.writeOrders(job, orders)
+    state.orders = text
+    const runtime = runtimes.get(job)
+    if (record === undefined || runtime === undefined) return undefined
+    const now = `${runtime.invocationId} ${runtime.activeState}`
+    if (state.run?.state !== now) {
+      const found = v.safeParse(backupResultSchema, await dataJobs?.readResult(job))
+      state.run = { state: now, result: found.success ? await masked(job, found.output) : undefined }
+    }
+    return state.run.result?.endedAtMs === record.lastRun?.endedAtMs ? undefined : state.run.result
+  }
+
+  async function publish(job: string, state: Tracked, report: DataReport, signal: AbortSignal): Promise<void> {
+    const key = registry.agent.keys.dataReport(job, here.machine)
+    const [text, atMs] = [JSON.stringify(report), clock.monotonicMs()]
+    if (text === '{}') {
+      if (state.reported !== undefined) await key.delete({ signal })
+      state.reported = undefined
+    } else if (text !== state.reported?.text || atMs - state.reported.atMs >= reportAgainMs) {
+      await key.put(report, { ttlSeconds: agentTtlSecondsMax, signal })
+      state.reported = { text, atMs }
+    }
+  }
+
+  async function round(signal: AbortSignal): Promise<number> {
+    const view = observed.view()
+    // No data is not empty data: tasks go on, and services keep their orders.
+    if (view === undefined) return tracked.size === 0 ? idleMs : 1000
+    if (view.records.backup.size + tracked.size === 0) return idleMs
+    const runtimes = await runtimeCache.list()
+    for (const job of new Set([...view.records.backup.keys(), ...tracked.keys()])) {
+      const record = view.records.backup.get(job)
+      // An earlier fleetd may have left orders, and a result that must not outlive the service.
+      const state: Tracked = tracked.get(job) ?? { orders: runtimes.has(job) ? '' : undefined }
+      tracked.set(job, state)
+      const task = updateTask(job, state, record, runtimes)
+      const isHere = view.units.get(job)?.machine === here.machine
+      const run = await updateService(job, state, isHere ? record : undefined, runtimes)
+      await publish(job, state, { run, task }, signal)
+      if (!isHere && !isTransferring(record?.transfer)) tracked.delete(job)
+    }
+    return [...tracked.values()].some(({ reported }) => reported !== undefined) ? reportAgainMs : idleMs
+  }
+
+  return {
+    /** Call this when a unit or the result of its health check has changed. */
+    notify: (): void => void (tracked.size > 0 && trigger.notify()),
+    async run(signal: AbortSignal): Promise<void> {
+      await runReconcileLoop({ trigger, round, onFailure: events.publishFailed, random }, signal)
+      for (const { task } of tracked.values()) task?.stop.abort()
+    },
+  }
+}
+
+const failed = (text: string, hint?: string): { readonly failure: DataFailure } => ({
+  failure: { kind: 'failed', text: text.slice(0, 2000), hint },
+})
+
+function ordersOf({ set, latest }: BackupRecord, runtimes: Runtimes, readHealth: ReadUnitHealth): BackupOrders {
+  const starting = set.writers.filter((unit) => {
+    const runtime = runtimes.get(unit)
+    return runtime?.activeState === 'active' && readHealth(unit, runtime).health?.status === 'starting'
+  })
+  return { set, mayCreateRepository: latest === undefined, starting }
+}
+
+function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret }: Transfer): DataTask {
+  const common = { id, set, environmentFile: `${secretSetsDirectory}/${secret.sha256}/${backupSecretName}` }
+  if (phase === 'live') return { ...common, action: phase }
+  const isOfSnapshot = phase === 'check' || phase === 'final' || phase === 'install'
+  return isOfSnapshot && snapshot ? { ...common, action: phase, snapshot } : { ...common, action: 'stage', wanted }
+}

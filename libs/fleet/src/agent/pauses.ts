@@ -1,0 +1,48 @@
+/** Which units are down for a backup, a move with data or a restore. Pure. */
+import type { UnitFailureReason } from '@cluster/fleet-api'
+import { isPausedOn } from '@cluster/rollout/internal'
+import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
+import { backupRecordOf } from '../registry/backup-records.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+
+type Runtimes = ReadonlyMap<string, UnitRuntimeState>
+
+/** Why the agent must not start a unit on this machine; `undefined` if no transfer keeps it stopped. */
+export function transferPauseOf(view: ClusterView, unit: string, machine: string): UnitFailureReason | undefined {
+  const { set, transfer } = backupRecordOf(view, unit)?.record ?? {}
+  if (set === undefined || transfer === undefined || !isPausedOn(transfer, machine)) return undefined
+  if (transfer.phase === 'failed') {
+    const text = `waits for its data, because the restore has failed: ${transfer.failure?.text}`
+    return { kind: 'paused', text, about: set.unit, hint: `try again: fleetctl data restore ${set.unit}` }
+  }
+  const text = `waits until its data is ${transfer.kind === 'move' ? 'moved' : 'restored'}`
+  return { kind: 'paused', text, about: set.unit, hint: 'see how far that is: fleetctl data list' }
+}
+
+/** The units that the agent must stop now for a transfer. While a job of a set runs, only its timers and paths are stopped. */
+export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: string): readonly string[] {
+  const isJobRunning = (unit: string): boolean =>
+    runtimes.get(unit)?.activeState === 'activating' &&
+    view.units.get(unit)?.options.findLast(({ name }) => name === 'Type')?.value === 'oneshot'
+  const needsStop = (unit: string): boolean => {
+    const { activeState = 'inactive', job } = runtimes.get(unit) ?? {}
+    return (
+      !hasEnded(activeState) && activeState !== 'deactivating' && !(job?.kind === 'stop' && job.result === 'running')
+    )
+  }
+  return [...view.records.backup.values()].flatMap(({ set, transfer }) => {
+    if (!isPausedOn(transfer, machine)) return []
+    const mustWait = transfer?.isForced !== true && set.units.some(isJobRunning)
+    return set.units.filter((unit) => needsStop(unit) && (!mustWait || /\.(?:timer|path)$/.test(unit)))
+  })
+}
+
+/** The reason of a unit that its backup has stopped. systemd has its start queued, so it is neither stopped nor failed. */
+export function backupPauseOf(view: ClusterView, unit: string, runtimes: Runtimes): UnitFailureReason | undefined {
+  const { job = '', record } = backupRecordOf(view, unit) ?? {}
+  if (record?.set.mode !== 'stop' || unit === job || runtimes.get(job)?.activeState !== 'activating') return undefined
+  const { activeState = '', wasStopped, job: own } = runtimes.get(unit) ?? {}
+  const isDown = activeState === 'deactivating' || (hasEnded(activeState) && wasStopped === true)
+  const isWanted = view.units.get(unit)?.targetState === 'launched' && own?.kind !== 'stop'
+  return isDown && isWanted ? { kind: 'paused', text: 'is paused for its backup', about: job } : undefined
+}

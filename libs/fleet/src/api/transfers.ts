@@ -1,0 +1,183 @@
+/** The routes of moves with data and of restores, an extension of fleet's API. They store a transfer; the leader does the rest. */
+import type { FleetBackup } from '@cluster/fleet-api'
+import type { RouteInput, Routes } from '@cluster/fleet-api/internal'
+import { err, ok, type Result } from '@cluster/prelude'
+import type { Proposal } from '@cluster/rollout'
+import {
+  type BackupRecord,
+  hasWayBack,
+  isTransferring,
+  revisionInstances,
+  type Transfer,
+  wantedRevision,
+  withFailedTransfer,
+} from '@cluster/rollout/internal'
+import type { Policy } from '@cluster/scheduler'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { dataName } from '@cluster/unit-file/internal'
+import { nextCalendarTime } from '@cluster/unit-manager/internal'
+import { backupSetOf, findDataRival, homeOfSet } from '../leader/backups/backup-queries.ts'
+import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { planMove } from './plan-move.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+import { unitNotFoundReply } from './units.ts'
+
+type Asked = RouteInput<Routes['startTransfer']>
+
+/** The leader writes a record at each phase, and after each backup. */
+const attemptsMax = 5
+
+const refuse = (message: string, remedy: string) => err(errorReply(409, `${message}\n  ${remedy}`))
+
+export const startTransfer: RouteHandler<'startTransfer'> = async (context, call) => {
+  const { name, input, signal } = call
+  const change = [
+    input.kind === 'move' ? 'move --with-data' : 'data restore',
+    input.to && `to ${input.to}`,
+    input.snapshot,
+  ]
+  call.noteChange(change.filter(Boolean).join(' '))
+  call.noteRequest('unit', name, change.filter(Boolean).join(' '))
+  return await changeRecord(context, call, input.isDryRun, async (view, { job, record }) => {
+    // The wanted revision has a corrected password even while the unit's machine is lost.
+    const stored = await context.registry.applications.read(record.set.application, signal)
+    const text = revisionInstances(wantedRevision(stored), stored.application?.scale ?? {}).get(job)?.text
+    const secret = secretOf(text ?? view.units.get(job)?.text ?? '')
+    if (secret === undefined) return noBackup(name)
+    const planned = planTransfer(view, context.policy, record, input)
+    const nowMs = Math.floor(context.nowMs())
+    // The agents tell transfers apart by their IDs.
+    const id = String(Math.max(nowMs, Number(record.transfer?.id ?? 0) + 1))
+    return planned.ok ? ok({ ...record, transfer: { ...planned.value, id, sinceMs: nowMs, secret } }) : planned
+  })
+}
+
+export const cancelTransfer: RouteHandler<'cancelTransfer'> = (context, call) => {
+  call.noteRequest('unit', call.name, 'data cancel')
+  return changeRecord(context, call, false, async (_view, { record }) => {
+    const { set, transfer } = record
+    if (!isTransferring(transfer))
+      return refuse(`no move or restore of ${set.unit} is under way`, 'see: fleetctl data list')
+    if (transfer.phase === 'switch') return refuse(`the data of ${set.unit} has arrived already`, 'wait until it runs')
+    if (!hasWayBack(transfer)) {
+      const remedy = `let the restore end, or restore other data: fleetctl data restore ${set.unit}`
+      return refuse(`${set.unit} has no complete data to go on with`, remedy)
+    }
+    const failure = { kind: 'canceled', text: `${call.user} has canceled it` } as const
+    return ok(withFailedTransfer(record, transfer, failure, Math.floor(context.nowMs())))
+  })
+}
+
+const noBackup = (name: string) =>
+  refuse(`${name} has no backup, and its data can only travel through one`, 'add Backup=daily to [X-Fleet], and apply')
+
+async function changeRecord(
+  { registry, readView }: ApiContext,
+  { name, signal }: { readonly name: string; readonly signal: AbortSignal },
+  isDryRun: boolean | undefined,
+  change: (view: ClusterView, found: NamedBackupRecord) => Promise<Result<BackupRecord, ErrorReply>>,
+): Promise<FleetBackup | ErrorReply> {
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const view = await readView(1, signal)
+    const found = backupRecordOf(view, name)
+    if (found === undefined) return view.units.has(name) ? noBackup(name).error : unitNotFoundReply()
+    const after = await change(view, found)
+    if (!after.ok) return after.error
+    const isStored = isDryRun || (await registry.api.keys.backup(found.job).swap(found.record, after.value, signal))
+    if (isStored) return toBackup(found.job, after.value)
+  }
+  return errorReply(409, `the backups of ${name} have just changed; try again`)
+}
+
+function secretOf(text: string): Transfer['secret'] | undefined {
+  const { secretSet: sha256, secrets, secretOnly: only } = readFleetSettings('', readOptionsOrEmpty(text))
+  const version = secrets[0]?.version
+  return sha256 === undefined || version === undefined ? undefined : { sha256, version, only }
+}
+
+function planTransfer(
+  view: ClusterView,
+  policy: Policy,
+  { set, latest, lastRun, transfer: before }: BackupRecord,
+  asked: Asked,
+): Result<Omit<Transfer, 'id' | 'sinceMs' | 'secret'>, ErrorReply> {
+  const { kind, snapshot: named } = asked
+  const { unit } = set
+  const keepsStopped = before !== undefined && before.phase !== 'done' && !hasWayBack(before)
+  // A restore that cannot be canceled can be replaced, for example when its machine does not come back.
+  if (isTransferring(before) && (before.phase === 'switch' || !keepsStopped)) {
+    const remedy = `wait for its end, or: fleetctl data cancel ${unit}`
+    return refuse(`a ${before.kind} of ${unit} is under way`, remedy)
+  }
+  if (set.places.length === 0) return refuse(`BackupExclude= leaves out all data of ${unit}`, 'remove that line')
+  const from = homeOfSet(view, set) ?? view.units.get(unit)?.machine
+  const isHomeUp = from !== undefined && view.machines.has(from)
+  if (kind === 'move' && (!isHomeUp || keepsStopped)) {
+    const why = isHomeUp ? `${unit} has no complete data` : `the machine with the data of ${unit} is down`
+    return refuse(why, `restore its last backup: fleetctl data restore ${unit}`)
+  }
+  if (kind === 'move' && asked.to === from) return refuse(`${unit} is on ${from} already`, 'name another machine')
+  const staysHome = kind === 'restore' && isHomeUp && (asked.to ?? from) === from
+  const moved = staysHome ? ok({ to: from }) : planMove(view, policy, unit, { to: asked.to, leavesData: true })
+  if (!moved.ok) return moved
+  const { to } = moved.value
+  if (to === undefined) return refuse(`${unit} does not exist`, 'apply its application again')
+  const rival = findDataRival(view, set, to)
+  if (rival !== undefined) return refuse(`${unit} cannot have its data on ${to}: ${rival}`, 'name another machine')
+  const common = { kind, from, to, isForced: asked.isForced || undefined }
+  if (kind === 'move') return ok({ ...common, phase: 'live' })
+  const known = [latest ?? [], lastRun?.snapshots ?? []].flat().filter(({ id }) => id.startsWith(named ?? ''))
+  const snapshot = named === undefined ? latest : known[0]
+  return ok({
+    ...common,
+    phase: 'stage',
+    wanted: named ?? latest?.id,
+    snapshot,
+    keepsStopped: keepsStopped || undefined,
+    isInitial: keepsStopped ? before.isInitial : undefined,
+  })
+}
+
+/**
+ * The records with which `apply --restore` keeps the new units of a revision stopped until their data is there. Store them
+ * before the revision.
+ */
+export async function planInitialRestores(
+  { registry, nowMs }: ApiContext,
+  application: string,
+  { revision, scale }: Proposal,
+  view: ClusterView,
+  signal: AbortSignal,
+): Promise<readonly NamedBackupRecord[]> {
+  const instances = [...revisionInstances(revision, scale).values()]
+  const units = instances.map(({ name, text, group }) => ({ name, text, targetState: group.targetState }))
+  const after = await registry.readViewWith(units, signal)
+  const sinceMs = Math.floor(nowMs())
+  return units.flatMap(({ name: job, text }) => {
+    const [set, secret] = isBackupJob(job) ? [backupSetOf(after, job, application), secretOf(text)] : []
+    if (set === undefined || secret === undefined || set.writers.some((unit) => view.units.has(unit))) return []
+    const transfer = { id: String(sinceMs), kind: 'restore', phase: 'stage', sinceMs, secret } as const
+    return { job, record: { set, sinceMs, copies: [], transfer: { ...transfer, keepsStopped: true, isInitial: true } } }
+  })
+}
+
+/** The API form of a record. */
+export function toBackup(job: string, { set, sinceMs, latest, lastRun, copies, transfer }: BackupRecord): FleetBackup {
+  const { unit, application, units, schedule, mode } = set
+  const skipped = lastRun?.skipped ?? []
+  const dueAtMs = nextCalendarTime(schedule, Math.max(latest?.atMs ?? 0, sinceMs))
+  return {
+    ...{ unit, application, job, units: [...units], schedule, mode, latest },
+    data: set.places.map(({ place }) => dataName(place)).filter((name) => !skipped.includes(name)),
+    excluded: [...set.excluded, ...skipped],
+    snapshots: [...(lastRun?.snapshots ?? [])],
+    lastRun: lastRun && { endedAtMs: lastRun.endedAtMs, failure: lastRun.failure },
+    lateAtMs: dueAtMs && nextCalendarTime(schedule, dueAtMs),
+    copies,
+    transfer: transfer && toTransfer(transfer),
+  }
+}
+
+const toTransfer = ({ secret, wanted, isForced, isInitial, ...shown }: Transfer) => shown

@@ -1,0 +1,113 @@
+/** The leader keeps a record for each backup set, and carries out moves with data and restores. */
+import { isUnitReady } from '@cluster/fleet-api/browser'
+import {
+  type BackupObservation,
+  type BackupRecord,
+  groupOf,
+  isTransferring,
+  planBackupRecord,
+  transferDeadlineMs,
+} from '@cluster/rollout/internal'
+import type { Policy } from '@cluster/scheduler'
+import { isBackupJob } from '../../registry/backup-records.ts'
+import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
+import { swapDataRecord } from '../../registry/key-client.ts'
+import { keyWakesWatcher } from '../../registry/keys.ts'
+import type { DataRecordWrite } from '../../registry/placement-codecs.ts'
+import type { LeaderContext } from '../context.ts'
+import { unitsWithOwnHome } from '../placement/data-records.ts'
+import { findMoveDestination } from '../placement/placement-queries.ts'
+import { backupSetOf, findDataRival, homeOfSet } from './backup-queries.ts'
+
+/** The loss of a machine is confirmed by time alone, so a transfer is looked at this often. */
+const transferPollMs = 1000
+const idleMs = 3_600_000
+
+/** Runs for one leadership. Without a transfer it writes only when a backup has run or a set has changed. */
+export function writeBackupRecords(leader: LeaderContext): Promise<void> {
+  const { registry, observed, policy, events, clock, signal, reconcile } = leader
+  let isBusy = false
+  const round = async (view: ClusterView): Promise<number> => {
+    const nowMs = Math.floor(clock.nowMs())
+    const isLost = (id: string): boolean =>
+      !view.machines.has(id) && observed.lossConfirmedAtMs(id) <= clock.monotonicMs()
+    let waitMs = idleMs
+    for (const job of new Set([...view.records.backup.keys(), ...[...view.units.keys()].filter(isBackupJob)])) {
+      const before = view.records.backup.get(job)
+      // A unit that cannot be read is not a unit that is gone.
+      if ([job, ...(before?.set.units ?? [])].some((unit) => view.unreadableUnits.has(unit))) continue
+      for (const write of before === undefined ? [] : newHomes(view, before))
+        await swapDataRecord(registry.engine.keys, write, signal)
+      const after = planBackupRecord(before, { ...observeBackup(view, policy, job, before), isLost, nowMs })
+      if (after !== undefined && isTransferring(after.transfer))
+        waitMs = Math.min(waitMs, transferPollMs, Math.max(0, transferDeadlineMs(after) - nowMs))
+      if (after === before || (await registry.engine.keys.backup(job).swap(before, after, signal)) === undefined)
+        continue
+      if (after?.transfer !== undefined && after.transfer.phase !== before?.transfer?.phase)
+        events.transferPhase(after.set.unit, after.transfer)
+    }
+    isBusy = waitMs < idleMs
+    return waitMs
+  }
+  return reconcile({
+    round,
+    onChange: ({ keys, resync }, { records }) =>
+      resync ||
+      keys.some((key) => {
+        if (key.kind === 'backup' || key.kind === 'data-report') return true
+        if (isBusy) return keyWakesWatcher(key, 'rollout')
+        if (!['job-object', 'target-state', 'target', 'owner'].includes(key.kind)) return false
+        return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
+      }),
+  })
+}
+
+function observeBackup(
+  view: ClusterView,
+  policy: Policy,
+  job: string,
+  record: BackupRecord | undefined,
+): Omit<BackupObservation, 'isLost' | 'nowMs'> {
+  const { units, records } = view
+  const application = records.owner.get(job)
+  const set = application === undefined ? undefined : backupSetOf(view, job, application)
+  const stored = record?.set
+  const { unit = '', units: names = [] } = stored ?? {}
+  const machine = units.get(unit)?.machine
+  return {
+    set,
+    hasUnits: [job, ...names].some((name) => units.has(name)),
+    machine,
+    home: stored && isTransferring(record?.transfer) ? homeOfSet(view, stored) : undefined,
+    report: (id) => records.dataReport.get(`${job}/${id}`),
+    isAdmitted: ({ id }) =>
+      records.steps
+        .get(groupOf(unit))
+        ?.steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id) === true ||
+      units.get(unit)?.targetState !== 'launched' ||
+      !unitStatesOnLiveMachines(view, unit).some(isUnitReady),
+    objection(to) {
+      // While a machine is not registered, the scheduler's answer about it is not final.
+      const mustFit = machine !== undefined && machine !== to && [machine, to].every((id) => view.machines.has(id))
+      if (mustFit && findMoveDestination(view, policy, unit, { to }) === undefined)
+        return `${unit} no longer fits on the new machine`
+      return stored && findDataRival(view, stored, to)
+    },
+    hasArrived: (to) =>
+      record !== undefined &&
+      newHomes(view, record).length === 0 &&
+      names.every(
+        (name) =>
+          (units.get(name)?.machine ?? to) === to &&
+          unitStatesOnLiveMachines(view, name).every((state) => state.machine === to),
+      ),
+  }
+}
+
+/** The writes that give a set the home to which its transfer has brought the data. */
+function newHomes(view: ClusterView, { set, transfer }: BackupRecord): readonly DataRecordWrite[] {
+  if (transfer?.phase !== 'switch') return []
+  return unitsWithOwnHome(view, set.unit)
+    .map((unit) => ({ key: 'home' as const, unit, before: view.records.home.get(unit), after: transfer.to }))
+    .filter(({ before, after }) => before !== after)
+}

@@ -1,0 +1,23 @@
+/** Finds backup sets, their records and their transfers in a view. Pure. */
+import { getOrCreate } from '@cluster/prelude/internal'
+import { type BackupRecord, isBackupUnit } from '@cluster/rollout/internal'
+import type { DecodedValuesByKind } from './keys.ts'
+
+type View = { readonly records: Pick<DecodedValuesByKind, 'backup'> }
+
+/** A record, with the name of its backup's service. */
+export type NamedBackupRecord = { readonly job: string; readonly record: BackupRecord }
+
+const indexes = new WeakMap<object, ReadonlyMap<string, NamedBackupRecord>>()
+
+/** The record of the backup set that a unit belongs to. */
+export function backupRecordOf({ records }: View, unit: string): NamedBackupRecord | undefined {
+  const index = getOrCreate(indexes, records.backup, () => {
+    const all = Array.from(records.backup, ([job, record]) => ({ job, record }))
+    return new Map(all.flatMap((named) => named.record.set.units.map((name) => [name, named])))
+  })
+  return index.get(unit)
+}
+
+/** Whether a unit is the service of a backup, or the template of such services. */
+export const isBackupJob = (unit: string): boolean => isBackupUnit(unit) && unit.endsWith('.service')

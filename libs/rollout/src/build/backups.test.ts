@@ -1,0 +1,81 @@
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { assert, expect, it } from 'vitest'
+import { readBackupSet } from '../data/backup-set.ts'
+import { buildRevision } from './build-revision.ts'
+import { createSourceTree } from './source-tree.ts'
+
+const service = (lines: string, fleet: string): string =>
+  `[Service]\nExecStart=/bin/serve\n${lines}\n[X-Fleet]\n${fleet}\n`
+const build = (files: Record<string, string>) => buildRevision({ name: 'shop', files: createSourceTree(files) })
+
+/** The backup set of an application whose units all share a machine. */
+function setOf(files: Record<string, string>) {
+  const built = build(files)
+  assert(built.ok, JSON.stringify(built))
+  const members = built.value.revision.groups.map(({ name, text, targetState }) => ({
+    name,
+    options: readOptionsOrEmpty(text),
+    isLaunched: targetState === 'launched',
+  }))
+  return readBackupSet('shop', 'fleet-backup-db.service', members)
+}
+
+it('companions have one backup, with the volumes of all and the options to create them', () => {
+  const set = setOf({
+    'big.volume': '[Volume]\nVolumeName=big\nDevice=/srv/disk\nType=none\nOptions=bind\n',
+    'db.container': '[Container]\nImage=docker.io/library/db\nVolume=big.volume:/data\n[X-Fleet]\nBackup=03:30\n',
+    'web.container':
+      '[Container]\nImage=docker.io/library/web\nVolume=uploads:/data\nVolume=/etc/localtime:/etc/localtime\n',
+  })
+  expect(set).toMatchObject({ schedule: '03:30', mode: 'stop', keep: { daily: 7, weekly: 4, monthly: 6 } })
+  expect(set?.units.filter((name) => name.includes('backup'))).toEqual([
+    'fleet-backup-db.service',
+    'fleet-backup-db.timer',
+  ])
+  expect(set?.writers).toEqual(['db.service', 'web.service'])
+  expect(set?.places).toMatchObject([
+    { place: { name: 'big' }, create: expect.arrayContaining(['create', 'device=/srv/disk']) },
+    { place: { name: 'uploads' }, create: undefined },
+  ])
+})
+
+it('files and sockets of the machine, and excluded places, are not saved', () => {
+  const paths = 'BindPaths=/etc/localtime /var/run/docker.sock /srv/media /var/lib/shop/wal'
+  const fleet = 'Backup=daily\nBackupKeep=24h 2y\nBackupExclude=/srv/media /var/lib/shop/cache/'
+  const set = setOf({ 'db.service': service(`StateDirectory=shop\n${paths}`, fleet) })
+  expect(set?.places).toEqual([{ place: { kind: 'state', name: 'shop' }, excludes: ['cache'] }])
+  expect([set?.excluded, set?.keep]).toEqual([['path:/srv/media'], { hourly: 24, yearly: 2 }])
+})
+
+it('only the place of a job that has yet to run may be missing', () => {
+  const set = setOf({
+    'db.service': service('StateDirectory=shop', 'Backup=daily'),
+    'dump.service': service('Type=oneshot\nStateDirectory=dumps', 'MachineOf=db.service'),
+    'dump.timer': '[Timer]\nOnCalendar=daily\n',
+  })
+  expect(set?.places.map(({ isOptional }) => isOptional)).toEqual([undefined, true])
+})
+
+it.each([
+  ['StateDirectory=a', 'Backup=sometimes', 'not a valid value'],
+  ['StateDirectory=a', 'Backup=daily\nBackupKeep=7', 'not a valid value'],
+  ['StateDirectory=a', 'BackupMode=live', 'only beside Backup='],
+  ['StateDirectory=a', 'Backup=daily\nGlobal=true', 'Global='],
+  ['StateDirectory=a', 'Backup=daily\nSticky=no', 'Sticky=no'],
+  ['StateDirectory=a', 'Backup=daily\nBackupExclude=/srv/typo', 'names no data'],
+  ['', 'Backup=daily', 'have no data'],
+])('a service with %j and %j is refused at its line', (lines, fleet, message) => {
+  const built = build({ 'db.service': service(lines, fleet) })
+  assert(!built.ok)
+  expect(built.error).toContainEqual(
+    expect.objectContaining({ severity: 'error', path: 'db.service', message: expect.stringContaining(message) }),
+  )
+})
+
+it.each([
+  ['web.service', 'MachineOf=db.service\nBackup=hourly', 'their settings differ'],
+  ['fleet-backup-web.service', '', 'is reserved'],
+])('%s with %j is refused beside a database', (path, fleet, message) => {
+  const built = build({ 'db.service': service('StateDirectory=a', 'Backup=daily'), [path]: service('', fleet) })
+  expect(built).toMatchObject({ error: [{ path, message: expect.stringContaining(message) }] })
+})

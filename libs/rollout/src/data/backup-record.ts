@@ -1,0 +1,105 @@
+/** What the cluster stores about the backups of one set, and about its latest move or restore. */
+import * as v from 'valibot'
+import type { Stored } from '../facts/fact.ts'
+import { backupSetSchema } from './backup-set.ts'
+import { backupResultSchema, dataFailureSchema, snapshotSchema, taskResultSchema } from './data-job.ts'
+
+const names = v.array(v.string())
+const flag = v.optional(v.literal(true))
+
+/**
+ * The phases of a transfer. A move takes `live`, `check`, `admission`, `final`, `install` and `switch`; a restore takes
+ * `stage`, `admission`, `install` and `switch`. `admission` waits for the budget and for running jobs. `switch` changes
+ * the home. The others are the actions of a `DataTask`.
+ */
+export const transferPhases = [
+  'live',
+  'check',
+  'stage',
+  'admission',
+  'final',
+  'install',
+  'switch',
+  'done',
+  'failed',
+] as const
+
+const transferSchema = v.object({
+  id: v.string(),
+  kind: v.picklist(['move', 'restore']),
+  /** The home when it began. */
+  from: v.optional(v.string()),
+  /** Absent in `apply --restore` until the engine has placed the unit. */
+  to: v.optional(v.string()),
+  phase: v.picklist(transferPhases),
+  /** When the phase began, in milliseconds since the Unix epoch. */
+  sinceMs: v.number(),
+  /** `restore`: the ID that the operator has given, or its beginning. Absent: the newest one in the repository. */
+  wanted: v.optional(v.string()),
+  /** The snapshot of the last task. */
+  snapshot: v.optional(snapshotSchema),
+  /** The `SecretSet=` of the backup's service, which the leader grants to `to`, with the version and `--only` of its secret. */
+  secret: v.object({ sha256: v.string(), version: v.number(), only: names }),
+  isForced: flag,
+  /** The home has no usable data, so the units stay stopped until a restore is done, also after a failure. */
+  keepsStopped: flag,
+  /** `apply --restore` has asked for it, so the units may not exist yet. */
+  isInitial: flag,
+  failure: v.optional(dataFailureSchema),
+  /** The names of the places that the snapshot lacks. */
+  skipped: v.optional(names),
+})
+
+/** A move with data, or a restore. */
+export type Transfer = Stored<typeof transferSchema>
+
+export const dataCopySchema = v.object({
+  /** `left-behind`: the places on a former home. `before-restore`: the data that a restore has replaced, in `paths`. */
+  kind: v.picklist(['left-behind', 'before-restore']),
+  machine: v.string(),
+  paths: v.optional(names),
+  atMs: v.number(),
+})
+
+/** A copy of the data that no unit uses. The cluster never deletes one. */
+export type DataCopy = Stored<typeof dataCopySchema>
+
+export const backupRecordSchema = v.object({
+  set: backupSetSchema,
+  /** When the record was made, in milliseconds since the Unix epoch. */
+  sinceMs: v.number(),
+  /** The last good backup. */
+  latest: v.optional(snapshotSchema),
+  /** The last run of the backup's service. Its `snapshots` and `skipped` are those of the last good one. */
+  lastRun: v.optional(backupResultSchema),
+  copies: v.array(dataCopySchema),
+  transfer: v.optional(transferSchema),
+})
+
+/** The stored state of one backup set, under the name of the backup's service. */
+export type BackupRecord = Stored<typeof backupRecordSchema>
+
+export const dataReportSchema = v.object({
+  run: v.optional(backupResultSchema),
+  task: v.optional(v.object({ id: v.string(), phase: v.picklist(transferPhases), result: taskResultSchema })),
+})
+
+/** The results that an agent has for a record, and that the leader has yet to store in it. */
+export type DataReport = Stored<typeof dataReportSchema>
+
+/** Whether a transfer is under way. */
+export const isTransferring = (transfer: Transfer | undefined): transfer is Transfer =>
+  transfer !== undefined && transfer.phase !== 'done' && transfer.phase !== 'failed'
+
+/** Whether the agent of a machine must keep the units of a transfer stopped. */
+export function isPausedOn(transfer: Transfer | undefined, machine: string): boolean {
+  if (transfer === undefined || transfer.phase === 'done') return false
+  if (transfer.phase === 'switch') return machine !== transfer.to
+  return transfer.keepsStopped === true || transfer.phase === 'final' || transfer.phase === 'install'
+}
+
+/** The machine whose agent runs the task of the present phase; `undefined` if the phase has none. */
+export function taskMachineOf({ phase, from, to }: Transfer): string | undefined {
+  if (phase === 'live' || phase === 'final') return from
+  return phase === 'check' || phase === 'stage' || phase === 'install' ? to : undefined
+}

@@ -1,0 +1,143 @@
+/** The data that one snapshot covers: that of a unit with `Backup=` and of all its companions. See docs/backups.md. */
+import type { UnitOption } from '@cluster/unit-file'
+import {
+  type DataPlace,
+  dataKey,
+  dataName,
+  findDataPlaces,
+  parseFleetName,
+  readBackupSettings,
+  readVolumeCreation,
+} from '@cluster/unit-file/internal'
+import * as v from 'valibot'
+import type { Stored } from '../facts/fact.ts'
+
+const names = v.array(v.string())
+
+const placeSchema = v.variant('kind', [
+  v.object({
+    kind: v.literal('volume'),
+    name: v.string(),
+    engine: v.picklist(['docker', 'podman']),
+    client: v.string(),
+  }),
+  v.object({ kind: v.literal('state'), name: v.string() }),
+  v.object({ kind: v.literal('path'), path: v.string() }),
+])
+
+const backedUpPlaceSchema = v.object({
+  place: placeSchema,
+  /** The paths inside it that `BackupExclude=` leaves out, relative to it. */
+  excludes: names,
+  /** Only units that have yet to run may use it, such as the service of a timer. So it may be missing until it has had files. */
+  isOptional: v.optional(v.literal(true)),
+  /** The command line with which a companion creates the volume, with its options. */
+  create: v.optional(names),
+})
+
+/** One place of a backup set. */
+export type BackedUpPlace = Stored<typeof backedUpPlaceSchema>
+
+export const backupSetSchema = v.object({
+  application: v.string(),
+  /** The unit with `Backup=`. */
+  unit: v.string(),
+  /** Its instance name, which tells its snapshots from those of other instances with the same places. */
+  instance: v.optional(v.string()),
+  /** The unit and its companions, with the backup's own service and timer, in name order. */
+  units: names,
+  /** Those of `units` that write to one of `places`. */
+  writers: names,
+  /** No place lies inside another. */
+  places: v.array(backedUpPlaceSchema),
+  /** The names of the places that `BackupExclude=` leaves out as a whole. */
+  excluded: names,
+  /** A calendar expression. */
+  schedule: v.string(),
+  mode: v.picklist(['stop', 'live']),
+  /** How many snapshots to keep, as in restic's `--keep-hourly` and so on. */
+  keep: v.record(v.picklist(['hourly', 'daily', 'weekly', 'monthly', 'yearly']), v.number()),
+  /** The longest time for which a backup may keep the units stopped. */
+  pauseMs: v.number(),
+})
+
+/** What a backup covers, and its settings. */
+export type BackupSet = Stored<typeof backupSetSchema>
+
+/** The application's secret with the repository, its password and the provider's keys, under restic's variable names. */
+export const backupSecretName = 'restic.env'
+
+const jobPrefix = 'fleet-backup-'
+
+/** The service that backs up a unit or the instances of a template: `fleet-backup-db.service` for `db.service`. */
+export const backupJobOf = (unit: string): string => `${jobPrefix}${unit.replace(/\.\w+$/, '')}.service`
+
+/** Whether `apply` reserves this name for the service or the timer of a backup. */
+export const isBackupUnit = (name: string): boolean => name.startsWith(jobPrefix)
+
+/** A unit or a companion. `isLaunched` is false for one that a timer or an operator starts. */
+export type BackupMember = {
+  readonly name: string
+  readonly options: readonly UnitOption[]
+  readonly isLaunched: boolean
+}
+
+/** The backup set of a backup's service and its companions; `undefined` if none of them has `Backup=`. */
+export function readBackupSet(
+  application: string,
+  job: string,
+  companions: readonly BackupMember[],
+): BackupSet | undefined {
+  const members = companions.toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  const configured = members.flatMap(({ name, options }) => {
+    const settings = readBackupSettings(name, options)
+    return settings.schedule === undefined ? [] : { ...settings, schedule: settings.schedule, unit: name }
+  })
+  const owner = configured.find(({ unit }) => backupJobOf(unit) === job) ?? configured[0]
+  if (owner === undefined) return undefined
+  const excludes = members.flatMap(({ name, options }) => readBackupSettings(name, options).excludes.map(excludedKey))
+  const uses = members.flatMap((member) =>
+    findDataPlaces(member.name, member.options).map((place) => ({ member, place, key: dataKey(place) })),
+  )
+  const isExcluded = (key: string): boolean => excludes.some((exclude) => isWithin(key, exclude))
+  const included = uses.filter(({ key }) => !isExcluded(key))
+  const outermost = included.filter(
+    ({ key }, index) => !included.some((other, at) => (other.key === key ? at < index : isWithin(key, other.key))),
+  )
+  const creations = members.flatMap(({ name, options }) => readVolumeCreation(name, options))
+  const places = outermost.map(
+    ({ place, key }): BackedUpPlace => ({
+      place,
+      excludes: excludes.filter((each) => isWithin(each, key)).map((each) => each.slice(key.length + 1)),
+      isOptional: included.some((use) => use.key === key && use.member.isLaunched) ? undefined : true,
+      create: creations.find(({ volume }) => `volume:${volume}` === key)?.argv,
+    }),
+  )
+  const { unit, schedule, mode, keep, pauseMs } = owner
+  return {
+    application,
+    unit,
+    instance: parseFleetName(unit)?.instance || undefined,
+    units: members.map(({ name }) => name),
+    writers: [...new Set(included.map(({ member }) => member.name))],
+    places,
+    excluded: [...new Set(uses.filter(({ key }) => isExcluded(key)).map(({ place }) => dataName(place)))],
+    schedule,
+    mode,
+    keep,
+    pauseMs,
+  }
+}
+
+const isWithin = (key: string, outer: string): boolean => key === outer || key.startsWith(`${outer}/`)
+
+/** The `dataKey` of a word of `BackupExclude=`: a path, a volume, or a name as `fleetctl data list` prints it. */
+export function excludedKey(word: string): string {
+  const text = word.replace(/^path:|\/+$/g, '')
+  if (text.startsWith('/')) return dataKey({ kind: 'path', path: text } satisfies DataPlace)
+  return /^(?:volume|state):/.test(text) ? text : `volume:${text}`
+}
+
+/** Whether a word of `BackupExclude=` names one of these places, a path inside one, or a directory around one. */
+export const excludesAny = (word: string, places: readonly DataPlace[]): boolean =>
+  places.map(dataKey).some((key) => isWithin(key, excludedKey(word)) || isWithin(excludedKey(word), key))

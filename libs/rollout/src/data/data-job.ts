@@ -1,0 +1,134 @@
+/**
+ * What the agent asks of the program `fleet-data`, which runs restic outside fleetd's sandbox, and what it answers.
+ * See docs/decisions/043-backups.md.
+ */
+import * as v from 'valibot'
+import type { Stored } from '../facts/fact.ts'
+import type { BackupSet } from './backup-set.ts'
+
+const text = v.pipe(v.string(), v.maxLength(2000))
+const amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const texts = v.pipe(v.array(text), v.maxLength(100))
+
+export const snapshotSchema = v.object({
+  /** restic's ID. */
+  id: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),
+  /** When its pass began, in milliseconds since the Unix epoch. */
+  atMs: v.pipe(amount, v.maxValue(8.64e15)),
+  /** The size of its files, before compression. */
+  bytes: v.optional(amount),
+})
+
+/** A snapshot in an application's repository. */
+export type Snapshot = Stored<typeof snapshotSchema>
+
+const failureKinds = [
+  'restic-missing',
+  /** `restic.env` lacks the repository or its password. */
+  'not-configured',
+  'wrong-password',
+  'no-repository',
+  'unreachable',
+  'repository-full',
+  'locked',
+  'no-snapshot',
+  'place-missing',
+  /** A place had files at the last backup, and has none now. */
+  'place-empty',
+  /** A place is of a kind that cannot be read or replaced, such as a volume on a block device. */
+  'place-unsupported',
+  'unreadable-files',
+  'no-space',
+  'pause-limit',
+  /** A unit with data has not become ready since its start, so it is not stopped. */
+  'not-ready',
+  // The leader ends a transfer for these reasons.
+  'canceled',
+  'machine-lost',
+  'units-changed',
+  'no-longer-fits',
+  /** Also stands for a code of a newer version. */
+  'failed',
+] as const
+
+export const dataFailureSchema = v.object({
+  kind: v.fallback(v.picklist(failureKinds), 'failed'),
+  text,
+  hint: v.optional(text),
+})
+
+/** Why a backup, a restore or a move has failed. `text` names the place or the repository, and `hint` the remedy. */
+export type DataFailure = Stored<typeof dataFailureSchema>
+
+/** How many of the snapshots in a repository are reported, newest first. */
+export const listedSnapshotsMax = 40
+
+export const backupResultSchema = v.object({
+  /** When the run ended, in milliseconds since the Unix epoch. */
+  endedAtMs: amount,
+  /** Exactly one of `snapshot` and `failure` is present. */
+  snapshot: v.optional(snapshotSchema),
+  failure: v.optional(dataFailureSchema),
+  /** The complete snapshots of the set that the repository has, newest first. */
+  snapshots: v.optional(v.pipe(v.array(snapshotSchema), v.maxLength(listedSnapshotsMax))),
+  /** The names of the places that were left out because they are on a network file system or in memory. */
+  skipped: v.optional(texts),
+})
+
+/** The result of one run of a backup's service. */
+export type BackupResult = Stored<typeof backupResultSchema>
+
+/** What the service of a backup has to know of the cluster. The agent keeps it up to date on the unit's machine. */
+export type BackupOrders = {
+  readonly set: BackupSet
+  /** The set has never had a good backup, so a repository that does not exist is new, and not lost. */
+  readonly mayCreateRepository: boolean
+  /** The units that run, and have not passed their health check since their start. They may be replaying a log. */
+  readonly starting: readonly string[]
+}
+
+/** One part of a transfer on one machine. A task may be stopped at any moment, and may be run again. */
+export type DataTask = {
+  /** The ID of the transfer. */
+  readonly id: string
+  readonly set: BackupSet
+  /** The path of the secret `restic.env` on this machine. */
+  readonly environmentFile: string
+} & (
+  | /** Takes a snapshot while the units run. It is not consistent, and only shortens the final pass. */
+  { readonly action: 'live' }
+  /** Finds out whether this machine could restore the snapshot. It changes no data. */
+  | { readonly action: 'check'; readonly snapshot: Snapshot }
+  /** Takes a complete snapshot while the units are stopped. `snapshot` is that of the live pass. */
+  | { readonly action: 'final'; readonly snapshot: Snapshot }
+  /** Restores beside each place. `wanted` is an ID or its beginning; absent for the set's newest complete snapshot. */
+  | { readonly action: 'stage'; readonly wanted?: string | undefined }
+  /** Stages the snapshot unless that is done, and puts it in each place while the units are stopped. */
+  | { readonly action: 'install'; readonly snapshot: Snapshot }
+)
+
+export const taskResultSchema = v.object({
+  /** The snapshot that the task has made or used. Exactly one of `snapshot` and `failure` is present. */
+  snapshot: v.optional(snapshotSchema),
+  failure: v.optional(dataFailureSchema),
+  /** `install`: where the data is that was in the places before. */
+  setAside: v.optional(texts),
+  /** `live`, `final`: as in a backup. `stage`, `install`: the names of the places that the snapshot lacks. */
+  skipped: v.optional(texts),
+})
+
+/** The result of a `DataTask`. */
+export type DataTaskResult = Stored<typeof taskResultSchema>
+
+/** The machine's means to back up and restore data. `job` is the name of a backup's service. */
+export type DataJobs = {
+  /** Replaces the orders of a service atomically; `undefined` deletes them and its last result. */
+  readonly writeOrders: (job: string, orders: BackupOrders | undefined) => Promise<void>
+  /** The result of the service's last run since the boot, as parsed JSON; `undefined` if there is none. */
+  readonly readResult: (job: string) => Promise<unknown>
+  /**
+   * Ends any task of this job that an earlier fleetd has left running, and runs this one. The signal stops it.
+   * @returns a `DataTaskResult` as parsed JSON, also if the program cannot be started
+   */
+  readonly run: (job: string, task: DataTask, signal: AbortSignal) => Promise<unknown>
+}

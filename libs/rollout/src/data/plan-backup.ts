@@ -1,0 +1,171 @@
+/**
+ * The leader's decisions about one backup set: it stores what the agents report, and takes a transfer through its phases.
+ * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was.
+ */
+import { match } from 'ts-pattern'
+import { factKey } from '../facts/fact.ts'
+import {
+  type BackupRecord,
+  type DataCopy,
+  type DataReport,
+  isTransferring,
+  type Transfer,
+  taskMachineOf,
+} from './backup-record.ts'
+import type { BackupSet } from './backup-set.ts'
+import type { DataFailure, DataTaskResult } from './data-job.ts'
+
+/** What the leader knows about a backup set at one moment. */
+export type BackupObservation = {
+  /** The set as the cluster's units define it now; `undefined` if it has no service or no `Backup=`. */
+  readonly set: BackupSet | undefined
+  /** Whether any unit of the record's set exists. */
+  readonly hasUnits: boolean
+  /** The machine that the unit is placed on, and its home. */
+  readonly machine: string | undefined
+  readonly home: string | undefined
+  /** The agent's results that have not expired. */
+  readonly report: (machine: string) => DataReport | undefined
+  /** Whether the loss of a machine is confirmed. */
+  readonly isLost: (machine: string) => boolean
+  /** Whether the unit may be stopped: the transfer's step is stored, or the unit does not serve. */
+  readonly isAdmitted: (transfer: Transfer) => boolean
+  /** Why the units could not have their home on this machine; `undefined` if they could. */
+  readonly objection: (machine: string) => string | undefined
+  /** Whether this machine is the home of the units, and no other machine has one of them. */
+  readonly hasArrived: (machine: string) => boolean
+  /** Milliseconds since the Unix epoch. */
+  readonly nowMs: number
+}
+
+/** `apply --restore` writes its records before the revision, so they are kept this long without units. */
+const initialGraceMs = 300_000
+/** While the units are stopped, a restore gets `BackupPauseSec=` and the time that its size needs at this rate. */
+const slowestBytesPerMs = 2048
+const copiesMax = 20
+
+/** The record that should be stored; `undefined` to delete it. It is `record` itself if nothing changes. */
+export function planBackupRecord(record: BackupRecord | undefined, seen: BackupObservation): BackupRecord | undefined {
+  const { set, hasUnits, nowMs } = seen
+  if (record === undefined) return set && { set, sinceMs: nowMs, copies: [] }
+  const { transfer } = record
+  const awaitsUnits = transfer?.isInitial && transfer.to === undefined && nowMs < transfer.sinceMs + initialGraceMs
+  if (!hasUnits && !awaitsUnits) return undefined
+  const next = withLastRun(record, seen)
+  if (isTransferring(transfer)) return advance(next, transfer, seen)
+  if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
+  return factKey(set) === factKey(record.set) ? next : { ...next, set }
+}
+
+function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {
+  // A former home reports nothing that counts: its data is no longer that of the unit.
+  const run = machine === undefined ? undefined : report(machine)?.run
+  if (run === undefined || run.endedAtMs === record.lastRun?.endedAtMs) return record
+  const { snapshots, skipped } = (run.snapshot === undefined ? record.lastRun : run) ?? {}
+  return { ...record, latest: run.snapshot ?? record.latest, lastRun: { ...run, snapshots, skipped } }
+}
+
+/** When a transfer is given up because it has kept the units stopped for too long; `Infinity` if there is no such time. */
+export function transferDeadlineMs({ set, transfer }: BackupRecord): number {
+  if (transfer === undefined || !hasWayBack(transfer)) return Number.POSITIVE_INFINITY
+  const { phase, sinceMs, snapshot } = transfer
+  if (phase === 'final') return sinceMs + set.pauseMs
+  if (phase !== 'install') return Number.POSITIVE_INFINITY
+  return sinceMs + set.pauseMs + Math.ceil((snapshot?.bytes ?? 0) / slowestBytesPerMs)
+}
+
+/** Whether the units could go on with the data that their home has. A restore at the home replaces one place after another. */
+export const hasWayBack = ({ phase, from, to, keepsStopped }: Transfer): boolean =>
+  keepsStopped !== true && phase !== 'switch' && !(phase === 'install' && from === to)
+
+/** The record after its transfer has failed. */
+export const withFailedTransfer = (
+  record: BackupRecord,
+  transfer: Transfer,
+  failure: DataFailure,
+  nowMs: number,
+): BackupRecord => ({
+  ...record,
+  transfer: { ...transfer, phase: 'failed', sinceMs: nowMs, failure, keepsStopped: !hasWayBack(transfer) || undefined },
+})
+
+function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservation): BackupRecord {
+  const { id, kind, phase, from, to } = transfer
+  const { nowMs } = seen
+  const enter = (next: Transfer['phase'], more?: Partial<Transfer>): BackupRecord => ({
+    ...record,
+    transfer: { ...transfer, ...more, phase: next, sinceMs: nowMs },
+  })
+  if (to === undefined)
+    return seen.machine === undefined ? record : enter(phase, { from: seen.machine, to: seen.machine })
+  if (phase === 'switch') {
+    if (!seen.hasArrived(to)) return record
+    const left: DataCopy[] =
+      from === undefined || from === to ? [] : [{ kind: 'left-behind', machine: from, atMs: nowMs }]
+    return { ...enter('done', { keepsStopped: undefined }), copies: [...record.copies, ...left].slice(-copiesMax) }
+  }
+
+  const resultOn = (machine: string | undefined): DataTaskResult | undefined => {
+    const task = machine === undefined ? undefined : seen.report(machine)?.task
+    return task?.id === id && task.phase === phase ? task.result : undefined
+  }
+  // The old home of a move reports a failure if a unit was started there after the final pass.
+  const result = resultOn(taskMachineOf(transfer))
+  const failure =
+    result?.failure ??
+    (kind === 'move' ? resultOn(from)?.failure : undefined) ??
+    findObstacle(record, transfer, to, seen)
+  if (failure !== undefined) return withFailedTransfer(record, transfer, failure, nowMs)
+  if (phase === 'admission') return seen.isAdmitted(transfer) ? enter(kind === 'move' ? 'final' : 'install') : record
+  if (result?.snapshot === undefined) {
+    return nowMs < transferDeadlineMs(record) ? record : withFailedTransfer(record, transfer, pauseLimit, nowMs)
+  }
+  const { snapshot, skipped, setAside = [] } = result
+  return match(phase)
+    .returnType<BackupRecord>()
+    .with('live', () => enter('check', { snapshot, skipped }))
+    .with('check', () => enter('admission'))
+    .with('stage', () => enter('admission', { snapshot, skipped }))
+    .with('final', () => ({ ...enter('install', { snapshot, skipped }), latest: snapshot }))
+    .with('install', () => {
+      const kept = record.copies.filter((copy) => copy.kind !== 'left-behind' || copy.machine !== to)
+      const replaced: DataCopy = { kind: 'before-restore', machine: to, paths: setAside, atMs: nowMs }
+      const copies = setAside.length === 0 ? kept : [...kept, replaced].slice(-copiesMax)
+      return { ...enter('switch'), copies, latest: record.latest ?? transfer.snapshot }
+    })
+    .otherwise(() => record)
+}
+
+const pauseLimit: DataFailure = {
+  kind: 'pause-limit',
+  text: 'the units were stopped for longer than BackupPauseSec= allows',
+  hint: 'see whether the repository answers, or raise BackupPauseSec= and apply again',
+}
+
+/** What has changed in the cluster so that the transfer must not go on. */
+function findObstacle(
+  { set }: BackupRecord,
+  transfer: Transfer,
+  to: string,
+  seen: BackupObservation,
+): DataFailure | undefined {
+  const { kind, phase, from, isInitial } = transfer
+  // The task is repeated when the machine is back. Until then the places may be half replaced.
+  if (phase === 'install' && from === to) return undefined
+  // After the final pass, a move no longer needs its old home.
+  const needed = kind === 'move' && phase !== 'install' && from !== undefined ? [to, from] : [to]
+  if (needed.some(seen.isLost)) {
+    const text = `the ${seen.isLost(to) ? 'new' : 'old'} machine was lost`
+    return { kind: 'machine-lost', text, hint: 'see which machines are down: fleetctl status' }
+  }
+  const hint = 'run the command again'
+  if (!isInitial && (seen.set === undefined || contentOf(seen.set) !== contentOf(set)))
+    return { kind: 'units-changed', text: 'the units or their data have changed meanwhile', hint }
+  if ((seen.home ?? seen.machine ?? from) !== from)
+    return { kind: 'units-changed', text: 'the unit has got another home meanwhile', hint }
+  const objection = phase === 'admission' || phase === 'install' ? seen.objection(to) : undefined
+  return objection === undefined ? undefined : { kind: 'no-longer-fits', text: objection, hint: 'name another machine' }
+}
+
+const contentOf = ({ units, places }: BackupSet): string =>
+  factKey({ units, places: places.map(({ place, excludes }) => ({ place, excludes })) })
