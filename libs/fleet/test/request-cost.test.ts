@@ -132,9 +132,18 @@ describe('the main thread', () => {
     }
   })
 
-  it('parses no large body', () => {
-    const large = Object.entries<Route>(routes).filter(([, { bodyBytesMax = 0 }]) => bodyBytesMax > defaultBodyBytesMax)
-    expect(large.map(([name]) => name).filter((name) => !workerRoutes.has(name))).toEqual([])
+  const routesWithLargeBodies = Object.entries<Route>(routes).filter(
+    ([name, { body, bodyBytesMax = 0 }]) =>
+      bodyBytesMax > defaultBodyBytesMax || (body !== undefined && workerRoutes.has(name)),
+  )
+
+  it.each(routesWithLargeBodies)('leaves a body of 4 KiB for %s to a worker', async (_, { method, path }) => {
+    // The fake worker answers 202 to everything. The main thread would refuse this body with 400.
+    const body = async function* () {
+      yield Buffer.alloc(4096, '[')
+    }
+    const request = createApiRequest(method, path.replace('{name}', 'shop'))
+    expect(await api({ ...request, body: body() })).toMatchObject({ status: 202 })
   })
 
   it('logs nothing for a client that hangs up in the middle of its body', async () => {

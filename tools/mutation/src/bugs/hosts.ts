@@ -363,7 +363,7 @@ export const hostBugs: readonly PlantedBug[] = [
     file: 'libs/fleet/src/api/worker-protocol.ts',
     find: "['putBlob', largeBodyBytes]",
     replace: "['putBlob', Infinity]",
-    test: ['libs/fleet/test/request-cost.test.ts', 'costliest requests for putBlob'],
+    test: ['libs/fleet/test/request-cost.test.ts', 'leaves a body of 4 KiB for putBlob to a worker'],
   },
   {
     name: 'parser-takes-no-turns',
