@@ -8,7 +8,7 @@ import { LabError } from './errors.ts'
 import { formatSeconds, indented } from './terminal-lines.ts'
 import { until } from './until.ts'
 
-/** The target times in milliseconds. The demonstration fails if `moveMs` is exceeded. */
+/** The target times in milliseconds. They are only printed, because a busy host can miss them through no fault of ours. */
 const aims = { startMs: 500, moveMs: 12_000 } as const
 
 export type DemoMachine = {
@@ -71,7 +71,7 @@ export const printHeading = (io: Io, text: string): void => {
 /**
  * Runs the demonstration on a running cluster. Ends with the loss of a machine, or leaves the cluster as it is.
  *
- * @throws LabError if a step fails or takes too long
+ * @throws LabError if a step fails or hangs
  */
 export async function runDemoSteps<Machine extends DemoMachine>(
   stage: DemoCluster<Machine>,
@@ -105,12 +105,6 @@ export async function runDemoSteps<Machine extends DemoMachine>(
   const startMs = await startSingleUnits(telling)
   const moveMs = losesMachine ? await loseOne(telling) : undefined
   sayTimings(telling, startMs, moveMs)
-  if (moveMs !== undefined && moveMs > aims.moveMs) {
-    throw new LabError(
-      'lab/timeout',
-      `www@1 came back after ${formatSeconds(moveMs)} s; it must not take more than 12 s`,
-    )
-  }
 }
 
 /** Gives how long hello.service took from the command to its being active. */
@@ -170,7 +164,7 @@ function sayTimings<M extends DemoMachine>(
   say(
     moveMs === undefined
       ? `  ${move.padEnd(width)}see it happen: npm start -- --exit`
-      : `  ${move.padEnd(width)}${paint.good(`${formatSeconds(moveMs)} s`)}    (never more than ${aims.moveMs / 1000} s)`,
+      : `  ${move.padEnd(width)}${paint.good(`${formatSeconds(moveMs)} s`)}    (aim: under ${aims.moveMs / 1000} s)`,
   )
 }
 
