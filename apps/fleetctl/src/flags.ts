@@ -46,6 +46,9 @@ export const noBlockFlag = /* @__PURE__ */ booleanFlag({ help: 'Do not wait' })
 export const replaceFlag = /* @__PURE__ */ booleanFlag({
   help: 'Replace a unit in the cluster when the local file differs',
 })
+export const haveBackupPasswordFlag = /* @__PURE__ */ booleanFlag({
+  help: 'Delete the secret restic.env too: you have a copy of it, or need the backups no more',
+})
 export const signFlag = /* @__PURE__ */ booleanFlag({ help: 'Has no effect', hidden: true })
 export const sshPortFlag = /* @__PURE__ */ integerFlag({ default: 22, help: 'Use this SSH port' })
 export const fullIdsFlag = /* @__PURE__ */ booleanFlag({ short: 'l', help: 'Show whole IDs and hashes' })

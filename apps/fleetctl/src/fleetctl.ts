@@ -13,6 +13,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   'list-apps': ['apps', 'list-applications'],
   names: ['dns', 'endpoints', 'list-names'],
   secret: ['secrets', 'credentials', 'vault'],
+  data: ['volume', 'volumes', 'snapshots', 'backups'],
   stop: ['down', 'kill', 'disable'],
   restart: ['try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
@@ -63,7 +64,7 @@ const aliases = {
 /** Scripts for the original abbreviate its commands, such as `lo` for `load`. These must not make that ambiguous. */
 const unabbreviated = [
   ...['apply', 'diff', 'list-apps', 'history', 'rollback', 'promote', 'scale', 'secret', 'names', 'reboot'],
-  ...['login', 'logout', 'context', 'console'],
+  ...['login', 'logout', 'context', 'console', 'data'],
 ]
 
 type Row = readonly [
@@ -102,6 +103,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['restart', 'Stop running units and start them again', () => import('./commands/restart.ts')],
     ['reload', 'Reload the configuration of running units', () => import('./commands/reload.ts')],
     ['move', 'Move a unit to another machine', () => import('./commands/move.ts')],
+    ['data', 'List, back up and restore the data of units', () => import('./commands/data.ts')],
     ['submit', 'Send units to the cluster without starting them', () => import('./commands/submit.ts')],
     ['load', 'Put units on machines without starting them', () => import('./commands/load.ts')],
     ['unload', 'Take units off their machines; they stay in the cluster', () => import('./commands/unload.ts')],

@@ -30,6 +30,10 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   // previews.test.ts has an uncordon that moves a running unit.
   uncordon: [],
   move: ['db m2'],
+  // data.test.ts has a cluster with backups.
+  'data backup': [],
+  'data restore': [],
+  'data cancel': [],
   adopt: ['own'],
   drain: ['m1'],
   rebalance: [''],
@@ -57,7 +61,7 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
     ...['diff', 'list-apps', 'history', 'secret list', 'secret grants', 'names list', 'status', 'journal', 'events'],
     ...['why', 'list-units', 'list-unit-files', 'list-timers', 'cat', 'list-machines', 'engine', 'store status'],
     ...['doctor', 'lint', 'what-if', 'token list', 'machine certificates', 'context list', 'completion', 'version'],
-    ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i'],
+    ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i', 'data list'],
   ],
   'it adds something or changes a setting, and all units keep running': [
     ...['submit', 'reload', 'secret recover', 'names setup', 'store add', 'token create'],

@@ -151,7 +151,7 @@ it('a move survives a new leader, and a reboot of the old home does not start th
 
 it.each([
   ['the new machine is lost', 'machine-lost', ({ cluster }: BackupWorld) => cluster.powerOff(2)],
-  ['it is canceled', 'canceled', ({ cluster }: BackupWorld) => cluster.client.cancelTransfer('db.service')],
+  ['it is canceled', 'canceled', ({ cluster }: BackupWorld) => cluster.client.cancelTransfer('db.service', {})],
   [
     'the unit was started by hand after the final pass',
     'failed',
@@ -177,7 +177,7 @@ it('a restore at the home keeps the old data, and the unit stays down while the 
   faultsOf(1).set('install', 'hang')
   await shop.restore()
   await reach(shop, 'install')
-  await expect(cluster.client.cancelTransfer('db.service')).rejects.toThrow('no complete data')
+  await expect(cluster.client.cancelTransfer('db.service', {})).rejects.toThrow('no complete data')
   await cluster.powerOff(1)
   await advance(world, 60_000)
   faultsOf(1).set('install', broken)

@@ -1,7 +1,7 @@
 /** The state of the connection in words. */
 
+import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Connection } from './connection.ts'
-import { formatAge } from './format-age.ts'
 import { toSentences } from './text.ts'
 
 /** For a status line. */

@@ -1,7 +1,7 @@
 /** The states of a reboot in words. */
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
-import { formatAge } from './format-age.ts'
 import { sentence } from './text.ts'
 
 /** A machine's entry in the reboot queue. */

@@ -7,7 +7,14 @@ import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { updateFailure as failure, unitReason } from './schema.ts'
 import { unitStatusKinds } from './unit-status.ts'
-import { type DecodedValue, isDryRun, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
+import {
+  booleanParameter,
+  type DecodedValue,
+  isDryRun,
+  wireObject,
+  withMessage,
+  withOpenApiDescription,
+} from './wire.ts'
 
 const text = v.string()
 const optionalText = v.optional(text)
@@ -58,6 +65,11 @@ export const revision = v.object({
   ),
   sources: fileEntries,
 })
+
+export const hasBackupPassword = booleanParameter(
+  'haveBackupPassword',
+  'The caller has a copy of the secret restic.env, without which the backups cannot be read',
+)
 
 const applyFields = {
   revision,
@@ -119,6 +131,7 @@ export const plan = wireObject({
       replicas: optionalCount,
       scaled: v.optional(v.object({ count, isReset: v.boolean() })),
       data: optionalTexts,
+      backup: v.optional(v.object({ schedule: text, mode: v.picklist(['stop', 'live']) })),
       maxUnavailable: optionalText,
       spare: v.optional(v.picklist(['first', 'no-room'])),
       canary: optionalCount,

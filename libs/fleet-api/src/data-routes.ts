@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { route } from './route.ts'
 import { backup, machineIdSchema } from './schema.ts'
-import { isDryRun, wireObject, withOpenApiDescription } from './wire.ts'
+import { dryRunParameter, isDryRun, wireObject, withOpenApiDescription } from './wire.ts'
 
 const invalidSnapshot = '"snapshot" is the ID of a snapshot, or at least its first 8 hex digits'
 
@@ -38,6 +38,7 @@ export const dataRoutes = {
   /** Refused once the home is changing, and while the units have no usable data to go back to. */
   cancelTransfer: route('DELETE', '/fleet/v1/units/{name}/transfer', 'manage', {
     summary: 'End a move or a restore; the unit goes on at its home, with the data that it had',
+    query: wireObject({ isDryRun: dryRunParameter }),
     reply: backup,
     outcomes: { 404: 'no-such-unit' },
   }),

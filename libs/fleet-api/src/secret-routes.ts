@@ -1,6 +1,6 @@
 /** The routes of secrets. No route returns a value, and no message about a request repeats a value or a key. */
 import * as v from 'valibot'
-import { applicationName, plan } from './application-schema.ts'
+import { applicationName, hasBackupPassword, plan } from './application-schema.ts'
 import { limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import {
@@ -95,7 +95,7 @@ export const secretRoutes = {
   removeSecret: route('DELETE', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
     summary: 'Delete a secret that no unit names',
     name: applicationName,
-    query: wireObject({ secret: secretName, isDryRun: dryRunParameter }),
+    query: wireObject({ secret: secretName, isDryRun: dryRunParameter, hasBackupPassword }),
     outcomes: { 404: 'no-such-secret' },
   }),
   createSecretKey: route('POST', '/fleet/v1/secrets/key', 'manage', {

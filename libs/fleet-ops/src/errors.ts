@@ -30,6 +30,10 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/rolled-back'
   /** An update failed, and was not rolled back. */
   | 'fleet-ops/halted'
+  /** A backup has failed. After `apply`, the application runs nevertheless. */
+  | 'fleet-ops/backup-failed'
+  /** A restore, or a move with data, has failed. */
+  | 'fleet-ops/transfer-failed'
   /** Another client stopped or destroyed the unit, or replaced the update, during the wait. */
   | 'fleet-ops/withdrawn'
   /** The wait timed out. The request stays in effect. */

@@ -3,6 +3,7 @@
 import {
   type ApplicationStatus,
   catchUnsupportedRoute,
+  type FleetBackup,
   type FleetClient,
   type FleetUnitState,
 } from '@cluster/fleet-api/browser'
@@ -13,8 +14,12 @@ import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ApplicationFiles } from './applications/apply.ts'
 import type { CommitOptions } from './applications/commit-revision.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
-import { type DrainEvent, drain } from './cluster/drain.ts'
-import type { OpsContext } from './context.ts'
+import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
+import { conflictReason, type OpsContext } from './context.ts'
+import { type DataEntry, listData } from './data/list-data.ts'
+import { requireArrived, requireSaved } from './data/outcome-errors.ts'
+import { type BackupEvent, requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
+import { followTransfer, type TransferEvent } from './data/transfer.ts'
 import type { DrainResult } from './effects/drain.ts'
 import type { ApplicationEvent } from './effects/rollout.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
@@ -50,10 +55,18 @@ export type FleetOpsEvent = SubmitEvent | RestartEvent | StopEvent | DrainEvent
 export type CallOptions<Event = FleetOpsEvent> = {
   /** Cancels the call. Changes that were already sent stay in effect. */
   readonly signal?: AbortSignal | undefined
-  /** Limit of each wait. Default: 5 minutes; `Infinity` for none. */
+  /** Limit of each wait. Default: 5 minutes, and none while data is copied; `Infinity` for none. */
   readonly timeoutMs?: number | undefined
   /** Receives progress and warnings. */
   readonly onEvent?: ((event: Event) => void) | undefined
+}
+
+/** The options of `restore` and `moveWithData`. */
+export type TransferOptions = CallOptions<TransferEvent> & {
+  /** The full ID of a machine. Default: for a restore the home, if it is up; otherwise the best other machine. */
+  readonly to?: string | undefined
+  /** Wait neither for running jobs nor for instances that are unavailable already. */
+  readonly isForced?: boolean | undefined
 }
 
 /** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
@@ -80,15 +93,30 @@ export type FleetOps = {
   /**
    * Deploys or updates an application, as `fleetctl apply` does. Resolves when the update is done, or paused for a canary.
    * @throws FleetOpsError `fleet-ops/invalid-unit` or `fleet-ops/refused` if nothing was changed;
-   * `fleet-ops/rolled-back` or `fleet-ops/halted` if an instance failed
+   * `fleet-ops/rolled-back` or `fleet-ops/halted` if an instance failed; `fleet-ops/backup-failed` if the update is done,
+   * but the first backup of a unit with `Backup=` has failed
    */
   readonly apply: (
     name: string,
     files: ApplicationFiles,
     options?: CallOptions<ApplicationEvent> & Omit<CommitOptions, 'isNamed'>,
   ) => Promise<ApplicationStatus>
+  /** Every volume and directory in which units keep data, with its machine and its backup. */
+  readonly listData: (options?: Pick<CallOptions, 'signal'>) => Promise<readonly DataEntry[]>
+  /** Backs up a unit with `Backup=` now, and resolves to the snapshot. @throws FleetOpsError `fleet-ops/backup-failed` */
+  readonly backUp: (name: string, options?: CallOptions<BackupEvent>) => Promise<NonNullable<FleetBackup['latest']>>
+  /**
+   * Starts a unit with the data of a snapshot, by default the last good one. Resolves when the unit is ready.
+   * @throws FleetOpsError `fleet-ops/refused` if nothing was changed; `fleet-ops/transfer-failed`
+   */
+  readonly restore: (name: string, options?: TransferOptions & { readonly snapshot?: string }) => Promise<FleetBackup>
+  /** Moves a unit with `Backup=` and its data. Resolves and rejects as `restore` does. */
+  readonly moveWithData: (name: string, options?: TransferOptions) => Promise<FleetBackup>
   /** Moves the units off machines, given by full ID. Units that fit nowhere else are listed in `staying`. */
-  readonly drain: (machineIds: readonly string[], options?: CallOptions) => Promise<DrainResult>
+  readonly drain: (
+    machineIds: readonly string[],
+    options?: CallOptions & Pick<DrainOptions, 'movesData'>,
+  ) => Promise<DrainResult>
   /** The health of the store, the machines and the units, with a list of problems, as `fleetctl status` shows it. */
   readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
   /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
@@ -123,20 +151,38 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       for (const name of await findAwaitedUnits(call, condition))
         await complete({ ...call, name }, (each) => waitFor(each, condition))
     },
-    async apply(name, files, { signal, timeoutMs = defaultTimeoutMs, onEvent, ...options } = {}) {
+    async apply(name, files, { signal, timeoutMs, onEvent, ...options } = {}) {
       // Loaded on demand, because building a revision needs the linter and the Quadlet converter.
       const { awaitUpdate, commitFiles } = await import('./applications/apply.ts')
       const context = { fleet, clock, signal }
-      return await awaitUpdate(context, await commitFiles(context, name, files, options), timeoutMs, onEvent)
+      const plan = await commitFiles(context, name, files, options)
+      const limitMs = timeoutMs ?? (options.isRestore ? undefined : defaultTimeoutMs)
+      const status = await awaitUpdate(context, plan, limitMs, onEvent)
+      if (status.state !== 'done') return status
+      for (const outcome of await runOperation(runFirstBackups(context, status, { timeoutMs }), onEvent))
+        requireSaved(outcome)
+      return status
     },
-    async drain(machineIds, { signal, timeoutMs = defaultTimeoutMs, onEvent } = {}) {
+    listData: async ({ signal } = {}) => listData(await readMirror({ fleet, signal })),
+    async backUp(name, { signal, timeoutMs, onEvent } = {}) {
+      const context = { fleet, clock, signal }
+      const running = runBackup(context, await requireBackup(context, name), { timeoutMs })
+      return requireSaved(await runOperation(running, onEvent))
+    },
+    restore: (name, options) => transfer({ fleet, clock }, 'restore', name, options),
+    moveWithData: (name, options) => transfer({ fleet, clock }, 'move', name, options),
+    async drain(machineIds, { signal, timeoutMs: copyTimeoutMs, onEvent, movesData } = {}) {
       const snapshot = await readMirror({ fleet, signal })
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
       if (unknown !== undefined)
         throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
       if ((await catchUnsupportedRoute(fleet.listCordons(signal))) === 'unsupported')
         throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
-      const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
+      const options = { snapshot, timeoutMs: copyTimeoutMs ?? defaultTimeoutMs, copyTimeoutMs, movesData }
+      const result = await runOperation(drain({ fleet, clock, signal }, machineIds, options), (event) => {
+        onEvent?.(event)
+        if (event.kind === 'transfer-ended') requireArrived(event.outcome)
+      })
       if (result.isCalledOff) throw new FleetOpsError('fleet-ops/refused', 'another client has called the drain off')
       if (result.isOver || result.isBlocked) return result
       const units = [...result.leaving, ...result.stopping, ...result.starting].join(', ')
@@ -162,6 +208,22 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       return predict(snapshot, plan.value)
     },
   }
+}
+
+async function transfer(
+  { fleet, clock }: OpsContext,
+  kind: 'move' | 'restore',
+  typed: string,
+  { signal, timeoutMs, onEvent, ...request }: TransferOptions = {},
+): Promise<FleetBackup> {
+  const context = { fleet, clock, signal }
+  const { unit } = await requireBackup(context, typed)
+  const started = await fleet.startTransfer(unit, { ...request, kind }, signal).catch((error: unknown) => {
+    const [message = '', hint] = conflictReason(error).split(/\n */)
+    throw new FleetOpsError('fleet-ops/refused', message, { hint })
+  })
+  if (started === 'no-such-unit') throw notFoundError(unit)
+  return requireArrived(await runOperation(followTransfer(context, started, { timeoutMs }), onEvent))
 }
 
 type Call = {

@@ -15,6 +15,10 @@ export { followEvents } from './cluster/follow-events.ts'
 export type { MachineDetails, MachinesById } from './cluster/machine-label.ts'
 export { readSnapshot } from './cluster/read-snapshot.ts'
 export type { OpsContext } from './context.ts'
+export type { BackupFailure, DataTransfer } from './data/backups.ts'
+export { type DataEntry, listData } from './data/list-data.ts'
+export { type BackupEvent, type BackupOutcome, runBackup } from './data/run-backup.ts'
+export { followTransfer, type TransferEvent, type TransferOutcome } from './data/transfer.ts'
 export type { DrainProgress, DrainResult } from './effects/drain.ts'
 export type { MoveResult } from './effects/move.ts'
 export type { ApplicationEvent, ApplicationGoal, ApplicationOutcome } from './effects/rollout.ts'
@@ -51,7 +55,14 @@ export {
   type UnitFiles,
 } from './files/unit-argument.ts'
 export type { FileLine, UnitSource } from './files/unit-source.ts'
-export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, type WaitCondition } from './fleet-ops.ts'
+export {
+  type CallOptions,
+  createFleetOps,
+  type FleetOps,
+  type FleetOpsEvent,
+  type TransferOptions,
+  type WaitCondition,
+} from './fleet-ops.ts'
 export { assessCluster, type ClusterStatus } from './health/assess.ts'
 export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export type { ClusterProblem, ProblemKind } from './health/problem.ts'

@@ -28,6 +28,7 @@ export {
   rolesOffText,
 } from './cluster/check-access.ts'
 export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
+export { backupsOn } from './cluster/drain.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
@@ -50,6 +51,25 @@ export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from 
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
 export { type RebootEvent, requestReboots, waitForReboots } from './cluster/wait-for-reboots.ts'
 export { conflictReason, ifSupported, undefinedIfNotFound } from './context.ts'
+export {
+  describeBackup,
+  describeCopy,
+  describeTransfer,
+  failedRestore,
+  findBackup,
+  formatBytes,
+  restoreCommand,
+  shortSnapshotId,
+  transferUnderWay,
+  withDataCommand,
+} from './data/backups.ts'
+export {
+  backupProgressText,
+  describeTransferPlan,
+  renderBackupOutcome,
+  renderTransferOutcome,
+} from './data/outcome-text.ts'
+export { requireBackup, runFirstBackups } from './data/run-backup.ts'
 export { checkHost } from './doctor/check-host.ts'
 export {
   checkNameServerStatus,
@@ -86,6 +106,7 @@ export { quadletSuffix } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
 export { isTemplate, type LineLocator } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
+export { formatAge } from './format-age.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'
 export { formatUtcMinute } from './health/problem-text.ts'

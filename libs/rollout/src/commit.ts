@@ -7,6 +7,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'
+import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'
 import { describeInstanceFailure } from './facts/failure.ts'
 import { homeUnitOf } from './renames.ts'
@@ -204,8 +205,18 @@ export const missingSecretRefusals = (application: string, revision: Revision): 
     .map(({ name, group }) => ({
       kind: 'missing-secret',
       source: group.source,
-      line: `Secret=${name}`,
-      text: `${group.name} needs the secret ${name}, which ${application} does not have`,
+      ...(isBackupUnit(group.name)
+        ? {
+            line: 'Backup=',
+            text: `Backup= needs the secret ${name}, which ${application} does not have`,
+            reasons: [
+              "its lines are RESTIC_REPOSITORY=…, RESTIC_PASSWORD=…, and the keys of the repository's provider",
+            ],
+          }
+        : {
+            line: `Secret=${name}`,
+            text: `${group.name} needs the secret ${name}, which ${application} does not have`,
+          }),
       hint: `set it first: fleetctl secret set ${application}/${name} < FILE`,
     }))
 

@@ -7,9 +7,11 @@ import {
   findLocalData,
   listedUnits,
   parseFleetName,
+  readBackupSettings,
   readRequirements,
 } from '@cluster/unit-file/internal'
 import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
+import type { BackupSet } from './data/backup-set.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
@@ -69,6 +71,8 @@ export type GroupPlan = {
   readonly scaled?: { readonly count: number; readonly isReset: boolean } | undefined
   /** Present if the group is sticky: the lines that keep data, such as `StateDirectory=shop`. */
   readonly data?: readonly string[] | undefined
+  /** Present if the group has `Backup=`. */
+  readonly backup?: Pick<BackupSet, 'schedule' | 'mode'> | undefined
   /** `1` or `25%`. */
   readonly maxUnavailable?: string | undefined
   /** Present if instances are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */
@@ -321,12 +325,14 @@ function describeGroup({ name, source, text, replicas }: RevisionGroup, instance
   const options = readOptionsOrEmpty(text)
   const { sticky, maxUnavailable: budget, maxSurge, canary } = readFleetSettings(name, options)
   const hasSteps = instances.some(({ change }) => change === 'restart' || change === 'reload')
+  const { schedule, mode } = readBackupSettings(name, options)
   return {
     name,
     source,
     replicas,
     isGlobal: readRequirements(name, options).global ? true : undefined,
     data: sticky ? findLocalData(options).map((data) => data.text) : undefined,
+    backup: schedule === undefined ? undefined : { schedule, mode },
     maxUnavailable: budget && ('count' in budget ? `${budget.count}` : `${budget.percent}%`),
     spare: hasSteps && maxSurge > 0 && replicas !== undefined ? 'first' : undefined,
     canary: hasSteps && canary > 0 ? canary : undefined,

@@ -13,22 +13,28 @@ import {
   type ApplicationEvent,
   type ApplicationGoal,
   type ApplicationOutcome,
+  type BackupOutcome,
   type MachinesById,
   runOperation,
   watchApplication,
 } from '@cluster/fleet-ops'
 import {
+  backupProgressText,
   countReady,
+  describeTransfer,
   machineLabel,
   parseName,
   readKnownMachinesOrNone,
   renderApplicationOutcome,
+  renderBackupOutcome,
   renderUpdateFailure,
+  runFirstBackups,
   unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
+import { isBackupUnit } from '@cluster/rollout/internal'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
 import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'
@@ -75,9 +81,14 @@ type ResultDetails = { plan?: ApplicationPlan | undefined; status?: ApplicationS
 export const printResultJson = (
   { io }: FleetContext,
   application: string | null,
-  outcome: ApplicationOutcome['kind'] | 'committed' | 'refused' | 'interrupted' | 'unknown',
-  { plan, status, problems }: ResultDetails & { problems?: readonly SourceProblem[] },
-): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems })
+  outcome: ApplicationOutcome['kind'] | 'backup-failed' | 'committed' | 'refused' | 'interrupted' | 'unknown',
+  {
+    plan,
+    status,
+    problems,
+    backups,
+  }: ResultDetails & { problems?: readonly SourceProblem[]; backups?: readonly BackupOutcome[] | undefined },
+): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems, backups })
 
 /** The part of a preview that follows from a plan. Any difference needs confirmation, also a first deployment. */
 export const previewOfPlan = (plan: ApplicationPlan) => ({
@@ -105,7 +116,7 @@ export async function followApplication(
   context: FleetContext,
   name: string,
   goal: ApplicationGoal,
-  flags: WaitLimits & { readonly noBlock: boolean; readonly output: string },
+  flags: WaitLimits & { readonly noBlock: boolean; readonly output: string; readonly makesFirstBackups?: true },
 ): Promise<number> {
   const { io, clock } = context
   const { noBlock, output } = flags
@@ -122,19 +133,37 @@ export async function followApplication(
     const machines = await readKnownMachinesOrNone(context)
     const describe = createEventDescriber(machines)
     const watching = watchApplication(context, name, goal, { timeoutMs: timeoutMsOf(flags) })
-    const outcome = await runOperation(watching, (event) => {
+    const show = (event: ApplicationEvent) => {
+      if (event.kind === 'backing-up') return progress.show(backupProgressText(event))
       if (event.kind === 'application-progress') return progress.show(progressText(event.status))
       if (event.kind === 'waiting') return progress.show('waiting for the removed units to stop')
       const lines = isJson ? [] : describe(event)
       if (lines.length > 0) progress.clear()
       io.stdout.write(renderLines(forTerminal(lines, machines)))
-    }).finally(progress.clear)
-    const [heading, ...details] = renderApplicationOutcome(name, outcome)
-    const lines = forTerminal([heading, ...details.map((line) => `  ${line}`)], machines)
+    }
+    const outcome = await runOperation(watching, show).finally(progress.clear)
+    const lines = forTerminal(indented(renderApplicationOutcome(name, outcome)), machines)
     const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : ['done', 'paused'].includes(outcome.kind)
-    if (isJson) printResultJson(context, name, outcome.kind, { plan, status: outcome.status })
-    else if (isSuccess) io.stdout.write(renderLines(lines))
-    return isSuccess ? exitCodes.done : printErrorLines(context, ...lines)
+    const { kind, status } = outcome
+    if (isSuccess && !isJson) io.stdout.write(renderLines(lines))
+    const backups =
+      flags.makesFirstBackups && kind === 'done' && status !== undefined
+        ? await runOperation(runFirstBackups(context, status, { timeoutMs: timeoutMsOf(flags) }), show).finally(
+            progress.clear,
+          )
+        : []
+    const isSaved = backups.every((backup) => backup.kind === 'saved')
+    const details = { plan, status, backups: backups.length === 0 ? undefined : backups }
+    if (isJson) printResultJson(context, name, isSaved ? kind : 'backup-failed', details)
+    if (!isSuccess) return printErrorLines(context, ...lines)
+    for (const backup of backups) {
+      const text = renderLines(forTerminal(indented(renderBackupOutcome(backup)), machines))
+      if (backup.kind !== 'saved') io.stderr.write(text)
+      else if (!isJson) io.stdout.write(text)
+    }
+    return isSaved
+      ? exitCodes.done
+      : printErrorLines(context, `${name} is deployed and runs, but has data without a backup`)
   } catch (error) {
     if (isJson) printResultJson(context, name, isInterruption(error) ? 'interrupted' : 'unknown', { plan })
     if (isInterruption(error)) {
@@ -145,6 +174,8 @@ export async function followApplication(
     return printErrorLines(context, `Error watching ${name}: ${message}`, ...more, goesOn)
   }
 }
+
+const indented = ([heading = '', ...details]: readonly string[]) => [heading, ...details.map((line) => `  ${line}`)]
 
 function progressText(status: ApplicationStatus | undefined): string {
   if (status === undefined) return 'the cluster does not answer; trying again'
@@ -160,7 +191,19 @@ function progressText(status: ApplicationStatus | undefined): string {
 function createEventDescriber(machines: MachinesById) {
   /** The lines of each instance since its step or the rollback began. A crash loop goes through the same ones again. */
   const printed = new Map<string, Set<string>>()
-  return (event: Exclude<ApplicationEvent, { kind: 'application-progress' | 'waiting' }>): readonly string[] => {
+  const once = (subject: string, text: string | undefined): readonly string[] => {
+    const texts = getOrCreate(printed, subject, () => new Set())
+    if (text === undefined || texts.has(text)) return []
+    texts.add(text)
+    return [`${subject}: ${text}`]
+  }
+  return (
+    event: Exclude<ApplicationEvent, { kind: 'application-progress' | 'waiting' | 'backing-up' }>,
+  ): readonly string[] => {
+    if (event.kind === 'transferring') return once(event.unit, describeTransfer(event.transfer))
+    // The result of the first backup says more than the progress of its timer and its service.
+    if (event.kind === 'instance' && isBackupUnit(event.instance.unit) && event.instance.status.kind !== 'failed')
+      return []
     if (event.kind === 'group-waits') return [`${event.group} waits: ${event.reason}`]
     if (event.kind === 'rolling-back') {
       const { name, newest, good } = event.status
@@ -175,10 +218,7 @@ function createEventDescriber(machines: MachinesById) {
     const text = event.kind === 'instance-removed' ? 'removed' : instanceChangeText(instance, event.before)
     if (event.kind === 'instance' && instance.step !== undefined && event.before?.step === undefined)
       printed.delete(subject)
-    const texts = getOrCreate(printed, subject, () => new Set())
-    if (text === undefined || texts.has(text)) return []
-    texts.add(text)
-    return [`${subject}: ${text}`]
+    return once(subject, text)
   }
 }
 

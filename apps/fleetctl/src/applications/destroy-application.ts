@@ -6,12 +6,27 @@ import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
 import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'
 
+type PasswordFlag = { readonly haveBackupPassword: boolean }
+
+const passwordOption = ({ haveBackupPassword }: PasswordFlag) => (haveBackupPassword ? { hasBackupPassword: true } : {})
+
+const removeSecret = (
+  { fleet, signal }: FleetContext,
+  name: string,
+  secret: string,
+  flags: PasswordFlag,
+  isDryRun?: true,
+) => fleet.removeSecret(name, { secret, ...passwordOption(flags), ...(isDryRun && { isDryRun }) }, signal)
+
 /** The lines of a preview that name the history and the secrets of an application. Throws fleetd's refusal. */
-export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName) {
+export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName, flags: PasswordFlag) {
   const { fleet, signal } = context
-  const secrets = (await listSecretNames(context, name)).map((secret) => `Deletes the secret ${name}/${secret}`)
+  const names = await listSecretNames(context, name)
+  const secrets = names.map((secret) => `Deletes the secret ${name}/${secret}`)
+  for (const secret of exists ? [] : names)
+    await askAbout(context, name, removeSecret(context, name, secret, flags, true))
   if (!exists) return secrets
-  await askAbout(context, name, fleet.destroyApplication(name, { isDryRun: true }, signal))
+  await askAbout(context, name, fleet.destroyApplication(name, { ...passwordOption(flags), isDryRun: true }, signal))
   const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
   return [`Deletes the history of ${name}: ${pluralize(history.length, 'revision')}`, ...secrets]
 }
@@ -25,7 +40,7 @@ async function listSecretNames({ fleet, signal }: FleetContext, name: string): P
 export async function destroyApplication(
   context: FleetContext,
   application: ResolvedName,
-  flags: Parameters<typeof followApplication>[3],
+  flags: Parameters<typeof followApplication>[3] & PasswordFlag,
 ): Promise<number> {
   const { fleet, signal } = context
   const { name, exists } = application
@@ -33,18 +48,24 @@ export async function destroyApplication(
   // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
   const status = await askToChange(context, name, fleet.getApplication(name, signal), flags)
   const units = instancesOf(status).map(({ unit }) => unit)
-  await askToChange(context, name, fleet.destroyApplication(name, {}, signal), flags)
+  await askToChange(context, name, fleet.destroyApplication(name, passwordOption(flags), signal), flags)
   return await followApplication(context, name, { kind: 'destroy', units }, flags)
 }
 
 /** Removes the secrets of an application that was never applied. Returns the exit code. */
-async function destroySecrets(context: FleetContext, unknown: ResolvedName, flags: { readonly output: string }) {
-  const { fleet, io, signal } = context
+async function destroySecrets(
+  context: FleetContext,
+  unknown: ResolvedName,
+  flags: PasswordFlag & { readonly output: string },
+) {
+  const { io } = context
   const { name } = unknown
   const own = await listSecretNames(context, name)
   if (own.length === 0) return printFailure(context, '', await unknownNameError(context, unknown))
+  // A refusal must come before the first removal.
+  for (const secret of own) await askToChange(context, name, removeSecret(context, name, secret, flags, true), flags)
   for (const secret of own) {
-    await askToChange(context, name, fleet.removeSecret(name, { secret }, signal), flags)
+    await askToChange(context, name, removeSecret(context, name, secret, flags), flags)
     if (flags.output !== 'json') io.stdout.write(`The secret ${name}/${secret} is removed\n`)
   }
   if (flags.output === 'json') printResultJson(context, name, 'destroyed', {})

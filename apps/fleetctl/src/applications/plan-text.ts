@@ -3,7 +3,7 @@ import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { groupOf, isInstanceAffected } from '@cluster/rollout/internal'
+import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
@@ -25,8 +25,10 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
 }
 
 /** `+` added, `-` removed, `~` changed, `=` unchanged. */
-export function renderGroups({ groups }: ApplicationPlan, style: TextStyle): string {
+export function renderGroups(plan: ApplicationPlan, style: TextStyle): string {
   const { paint } = style
+  // The note beside the unit with `Backup=` stands for the timer and the service that `apply` adds.
+  const groups = plan.groups.filter((group) => !isBackupUnit(group.name) || ['-', '~'].includes(markOf(group)))
   const width = Math.max(...groups.map(({ name }) => name.length))
   const colours = { '+': paint.good, '-': paint.bad, '~': paint.bold, '=': paint.dim }
   const lines = groups.flatMap((group) => {
@@ -87,7 +89,7 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
 }
 
 function notesOf(
-  { instances, data, secrets = [], scaled, replicas, interrupts, others, source }: Group,
+  { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, source }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Instance[]): string => {
@@ -102,6 +104,8 @@ function notesOf(
       ({ name, before, after }) => `secret ${name}: version ${before === undefined ? '' : `${before} -> `}${after}`,
     ),
     data && (data.length === 0 ? sticky : `${sticky} (${joinTruncated(data, 3)})`),
+    backup &&
+      `backed up (${backup.schedule}), with its companions; they ${backup.mode === 'stop' ? 'pause for a moment each time' : 'keep running'}`,
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,

@@ -34,6 +34,7 @@ const applyFlags = {
   name: nameFlag,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
   restart: booleanFlag({ help: 'Restart all instances, also those that have not changed' }),
+  restore: booleanFlag({ help: 'Start the new units that have Backup= with the data of their newest snapshots' }),
   retry: booleanFlag({ help: 'Retry content that has failed before' }),
   ...confirmationFlags,
   ...watchFlags,
@@ -46,11 +47,12 @@ export const command = defineFleetCommand({
     'The cluster then updates a few instances at a time, and rolls back if one fails. The same content again\n' +
     'changes nothing, but starts instances that were stopped by hand.\n' +
     'Exits with 0 when the update is done or paused for a canary, and with 1 if it is refused, rolled back or\n' +
-    'halted. The update continues after Ctrl-C.',
+    'halted. The update continues after Ctrl-C. A unit with Backup= then gets its first backup, which must succeed too.',
   examples: [
     { line: 'fleetctl apply shop/', about: 'Deploy or update the application "shop"' },
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
     { line: 'fleetctl apply --restart shop/', about: 'Restart all instances, a few at a time' },
+    { line: 'fleetctl apply --restore shop/', about: 'In a new cluster: create it from its backups' },
   ],
   flags: applyFlags,
   errorPrefix: 'Error, nothing was changed: ',
@@ -68,7 +70,7 @@ export async function applyDirectory(
   flags: FlagValues<typeof applyFlags> & { readonly isCreationConfirmed?: boolean },
 ): Promise<number> {
   const isJson = flags.output === 'json'
-  const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry }
+  const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry, isRestore: flags.restore }
   const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch((error: unknown) => {
     if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
     throw error
@@ -113,7 +115,7 @@ export async function applyDirectory(
   if (typeof committed === 'number') return committed
   if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
   const goal = { kind: 'revision', revision: committed.revision, plan: committed } as const
-  const exitCode = await followApplication(context, name, goal, flags)
+  const exitCode = await followApplication(context, name, goal, { ...flags, makesFirstBackups: true })
   if (exitCode === exitCodes.failed) await printFailedLine(context, planned.value)
   return exitCode
 }

@@ -7,7 +7,7 @@ import { confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
 import { type RemovalWaitOptions, resolveNames, waitForRemoval } from '@cluster/fleet-ops'
 import { findUnitStates, isActiveOrChanging, renderFailureReasons, toUnitSelection } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { blockFlags, noBlockFlag, timeoutMsOf } from '../flags.ts'
+import { blockFlags, haveBackupPasswordFlag, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
 import { createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
@@ -22,14 +22,20 @@ export const command = defineUnitsCommand({
     { line: "fleetctl destroy 'web-*'", about: 'All units with a matching name' },
     { line: 'fleetctl destroy shop/', about: 'An application: its units, history and secrets' },
   ],
-  flags: { ...confirmationFlags, ...blockFlags, noBlock: noBlockFlag, output: outputFlag },
+  flags: {
+    ...confirmationFlags,
+    ...blockFlags,
+    haveBackupPassword: haveBackupPasswordFlag,
+    noBlock: noBlockFlag,
+    output: outputFlag,
+  },
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     const timeoutMs = timeoutMsOf(flags)
     const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })
     const ended = await confirmUnits(context, flags, 'Destroy', names, {
       describeMore: async (application) =>
-        (await import('../applications/destroy-application.ts')).describeDeletions(context, application),
+        (await import('../applications/destroy-application.ts')).describeDeletions(context, application, flags),
     })
     if (ended !== undefined) return ended
     let exitCode: number = exitCodes.done

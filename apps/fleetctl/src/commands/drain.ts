@@ -9,7 +9,9 @@ import {
   outputFlag,
   type Preview,
   printJson,
+  renderLines,
 } from '@cluster/cli'
+import type { FleetBackup } from '@cluster/fleet-api'
 import {
   type ClusterMirror,
   type DrainResult,
@@ -18,8 +20,11 @@ import {
   predict,
   readMirror,
   runOperation,
+  type TransferOutcome,
 } from '@cluster/fleet-ops'
 import {
+  backupsOn,
+  findBackup,
   findMachines,
   findUnitsWithData,
   findUpMachine,
@@ -30,7 +35,9 @@ import {
   pluralize,
   renderFailureReasons,
   shellQuoted,
+  withDataCommand,
 } from '@cluster/fleet-ops/internal'
+import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -43,9 +50,10 @@ import {
   unwrapOrThrow,
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
+import { failuresJson, renderLeftData } from '../print/step-progress.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
+import { printTransferOutcome, renderOutline, startTransferProgress, transferJson } from '../shared/transfers.ts'
 
 type Drain = {
   readonly context: FleetContext
@@ -56,6 +64,9 @@ type Drain = {
   /** The labels of the machines, joined for messages. */
   readonly named: string
   readonly expected: Prediction
+  /** The sets that move with their data. */
+  readonly backups: readonly FleetBackup[]
+  readonly copyTimeoutMs: number | undefined
 }
 
 const drainFlags = {
@@ -64,15 +75,16 @@ const drainFlags = {
   full: fullIdsFlag,
   output: outputFlag,
   timeout: timeoutFlag(300),
+  withData: booleanFlag({ help: 'Also move the sticky units that have Backup=, as "move --with-data" does' }),
   ...confirmationFlags,
 }
 
 export const command = defineFleetCommand({
-  usage: '[--yes] [--force] [--timeout DURATION] MACHINE...',
+  usage: '[--yes] [--force] [--with-data] [--timeout DURATION] MACHINE...',
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
     'their units, within the budget (MaxUnavailable=) of each group. What fits nowhere else stays until it fits.\n' +
-    'Sticky units and global units stay. "uncordon" ends a drain.\n' +
+    'Global units stay, and so do sticky units, unless --with-data takes them along. "uncordon" ends a drain.\n' +
     'Exits with 0 when no unit is left and each is ready at its new place. The drain continues after Ctrl-C.',
   examples: [
     { line: 'fleetctl drain m1', about: 'Before you switch the machine off' },
@@ -81,7 +93,7 @@ export const command = defineFleetCommand({
   flags: drainFlags,
   completionsFrom: machineCompletionArgs,
   errorPrefix: 'Error reading the cluster: ',
-  run: async (context, { args, flags }) => {
+  run: async (context, { args, flags, given }) => {
     const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
     const [snapshot] = await Promise.all([
@@ -91,37 +103,93 @@ export const command = defineFleetCommand({
     const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
-    const expected = predict(snapshot, { drained: ids, isForced: flags.force })
-    const drain = { context, flags, snapshot, ids, named, expected }
+    const backups = flags.withData ? backupsOn(snapshot, ids) : []
+    const expected = withoutUnits(predict(snapshot, { drained: ids, isForced: flags.force }), backups)
+    const copyTimeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
+    const drain = { context, flags, snapshot, ids, named, expected, backups, copyTimeoutMs }
     return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
 
-function previewOf({ context, flags, snapshot, ids, named, expected }: Drain): Preview {
+/** The prediction without its remarks about units that will not stay, because their data moves. */
+function withoutUnits(prediction: Prediction, backups: readonly FleetBackup[]): Prediction {
+  const stays = ({ unit }: { readonly unit: string }): boolean => !backups.some(({ units }) => units.includes(unit))
+  return { ...prediction, unplaced: prediction.unplaced.filter(stays), held: prediction.held.filter(stays) }
+}
+
+/** What `--with-data` will do, or the offer of it. */
+function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
+  const backups = backupsOn(snapshot, ids)
+  if (backups.length === 0) return []
+  if (!flags.withData) {
+    const units = joinTruncated(
+      backups.map(({ unit }) => unit),
+      10,
+    )
+    return [`To move ${units} too, with the data: fleetctl drain --with-data ${argumentsOf(ids, snapshot)}`]
+  }
+  return [
+    'These move with their data, and are down for the final pass of a backup plus the whole restore:',
+    ...backups.map(({ unit, data, excluded }) => {
+      const left = excluded.length === 0 ? '' : `; not moved: ${excluded.join(', ')}`
+      return escapeControlCharacters(`  ${unit}: ${data.join(', ')}${left}`)
+    }),
+  ]
+}
+
+function previewOf(drain: Drain): Preview {
+  const { context, flags, snapshot, ids, named, expected, backups } = drain
+  const withData = backups.length === 0 ? '' : `, ${backups.length} more with data`
   const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
   const stays = expected.unplaced.length + expected.held.length
   const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
   const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
   return {
-    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}\n`,
-    question: `Drain ${named}? ${moves}${rest}`,
-    json: { machines: ids, expected: whatIfReportToJson(expected, snapshot.machines) },
+    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}${renderLines(dataLines(drain))}\n`,
+    question: `Drain ${named}? ${moves}${withData}${rest}`,
+    json: {
+      machines: ids,
+      withData: backups.map(({ unit }) => unit),
+      expected: whatIfReportToJson(expected, snapshot.machines),
+    },
   }
 }
 
 async function carryOut(drain: Drain): Promise<number> {
-  const { context, snapshot, ids, named, flags } = drain
+  const { context, snapshot, ids, named, flags, copyTimeoutMs } = drain
   const cordoned: string[] = []
-  const progress = startStepProgress(context, snapshot.knownMachines)
-  const options = { snapshot, timeoutMs: timeoutMsOf(flags), isForced: flags.force }
+  const progress = startTransferProgress(context, snapshot.knownMachines)
+  const transfers: TransferOutcome[] = []
+  const options = {
+    snapshot,
+    timeoutMs: timeoutMsOf(flags),
+    isForced: flags.force,
+    movesData: flags.withData,
+    copyTimeoutMs,
+  }
   try {
     const result = await runOperation(drainAndWait(context, ids, options), (event) => {
       if (event.kind === 'cordoned') return void cordoned.push(event.machineId)
+      if (event.kind === 'transferring') return progress.showTransfer(event)
+      if (event.kind !== 'draining') progress.clear()
+      if (event.kind === 'transfer-refused')
+        return printStderr(
+          context,
+          ...renderOutline(`Not moved: ${event.reason}`.split(/\n */), snapshot.knownMachines),
+        )
+      if (event.kind === 'transfer-ended') {
+        transfers.push(event.outcome)
+        return void printTransferOutcome(context, event.outcome, snapshot.knownMachines, flags)
+      }
       const { leaving, stopping, starting, waitsFor } = event
       const text = `${pluralize(leaving.length, 'unit')} to leave, ${stopping.length} to stop, ${starting.length} to start`
       progress.show(text, waitsFor)
     }).finally(progress.clear)
-    return report(drain, result)
+    return report(
+      drain,
+      { ...result, isDone: result.isDone && transfers.every(({ kind }) => kind === 'done') },
+      transfers,
+    )
   } catch (error) {
     const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids, snapshot)}" ends that`
     if (cordoned.length === ids.length) return printAbortedWait(context, intent, error)
@@ -131,7 +199,11 @@ async function carryOut(drain: Drain): Promise<number> {
 }
 
 /** Prints the result. Exit code 0 means that the machines are empty and their units run elsewhere, so a script may switch them off. */
-function report({ context, flags, snapshot, ids, named, expected }: Drain, result: DrainResult): number {
+function report(
+  { context, flags, snapshot, ids, named, expected }: Drain,
+  result: DrainResult,
+  transfers: readonly TransferOutcome[],
+): number {
   const { io } = context
   const { isOver, isBlocked, moved, leaving, stopping, staying, sticky, starting, failed, waitsFor } = result
   const withData = findUnitsWithData(snapshot)
@@ -141,7 +213,15 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
     // Scripts rely on the keys of this JSON output.
     const predicted = whatIfReportToJson(expected, snapshot.machines)
     const units = { moved, leaving, stopping, staying, sticky, starting, failed: failuresJson(failed), waitsFor }
-    printJson(io, { machines: ids, isDone: result.isDone, isOver, isEmpty, ...units, expected: predicted })
+    printJson(io, {
+      machines: ids,
+      isDone: result.isDone,
+      isOver,
+      isEmpty,
+      ...units,
+      transfers: transfers.map(transferJson),
+      expected: predicted,
+    })
   } else if (flags.output === 'plain')
     io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, held: [], unplaced: [] }))
   else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
@@ -166,11 +246,24 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
     const owners = new Set(
       sticky.map((unit) => withData.get(unit)).flatMap((data) => (data?.kind === 'sticky' ? data.owner : [])),
     )
+    const saved = [...new Set([...owners].flatMap((unit) => findBackup(snapshot.homes, unit)?.unit ?? []))]
+    const unsaved = [...owners].filter((unit) => findBackup(snapshot.homes, unit) === undefined)
+    const offer = (heading: string, commands: readonly string[]): readonly string[] =>
+      commands.length === 0
+        ? []
+        : [heading, ...commands.slice(0, flags.all ? undefined : 10).map((each) => `  ${each}`)]
     printStderr(
       context,
       `Sticky, and so still on ${named} with their data: ${list(sticky)}`,
-      'They are down while their machine is, and start again when it is back. To move one without its data:',
-      ...[...owners].slice(0, flags.all ? undefined : 10).map((unit) => `  ${leaveDataCommand(unit)}`),
+      'They are down while their machine is, and start again when it is back.',
+      ...offer(
+        'To move one with its data:',
+        saved.map((unit) => withDataCommand(unit)),
+      ),
+      ...offer(
+        'To move one without its data:',
+        unsaved.map((unit) => leaveDataCommand(unit)),
+      ),
     )
   }
   const unfit = staying.filter((unit) => !sticky.includes(unit))

@@ -40,6 +40,7 @@ import {
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
+import { transferData } from '../shared/transfers.ts'
 
 const moveFlags = {
   ...confirmationFlags,
@@ -48,6 +49,7 @@ const moveFlags = {
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
   output: textOrJsonFlag,
   timeout: timeoutFlag(300),
+  withData: booleanFlag({ help: 'Take its data along, through its backup; no --timeout unless you give one' }),
 }
 
 type Move = {
@@ -58,13 +60,15 @@ type Move = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--leave-data] [--force] UNIT [MACHINE]',
+  usage: '[--with-data | --leave-data] [--force] UNIT [MACHINE]',
   description:
     'Stops the unit, and then starts it on MACHINE or on the best other machine. Units that are tied to it by\n' +
     'MachineOf= move with it. Waits for the budget of its group, and exits with 0 when the unit is ready.\n' +
-    'No data is copied, so a sticky unit needs --leave-data. The move continues after Ctrl-C.',
+    'A sticky unit needs --with-data, which works if it has Backup=, or --leave-data. With its data, it is down for\n' +
+    'the final pass of a backup plus the whole restore. The move continues after Ctrl-C.',
   examples: [
     { line: 'fleetctl move web@2 m3', about: 'Move one instance' },
+    { line: 'fleetctl move db.service m3 --with-data', about: 'A unit with Backup=' },
     { line: 'fleetctl move db.service m3 --leave-data', about: 'You have copied its data, or its home is lost' },
   ],
   flags: moveFlags,
@@ -72,8 +76,13 @@ export const command = defineFleetCommand({
   completionsFrom: unitCompletionArgs,
   quadlet: 'inspect',
   errorPrefix: 'Error moving the unit: ',
-  run: async (context, { args: [typed, machine], flags }) => {
+  run: async (context, { args: [typed, machine], flags, given }) => {
     if (typed === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
+    if (flags.withData && flags.leaveData) return printUsage(context, 'Give either --with-data or --leave-data')
+    if (flags.withData) {
+      const timeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
+      return await transferData(context, flags, { kind: 'move', unit: typed, machine, timeoutMs })
+    }
     const { fleet, signal } = context
     const [snapshot] = await Promise.all([readMirror(context), requireSupportedRoute('move', fleet.listSteps(signal))])
     const found = machine === undefined ? undefined : findUpMachine(machine, snapshot.knownMachines)

@@ -31,7 +31,7 @@ import {
 } from '../applications/application-command.ts'
 import { renderPlan } from '../applications/plan-text.ts'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
+import { haveBackupPasswordFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import {
   printDone,
@@ -255,14 +255,18 @@ const remove = defineFleetSubcommand('secret', {
   summary: 'Delete a secret that no unit names',
   usage: 'APPLICATION/NAME',
   examples: [{ line: 'fleetctl secret remove shop/old-password', about: 'After the last unit has stopped naming it' }],
-  flags: confirmationFlags,
+  flags: { ...confirmationFlags, haveBackupPassword: haveBackupPasswordFlag },
   run: async (context, { args, flags }) => {
     const secret = parseSecretArgument(args)
     if (secret === undefined) return printUsage(context, 'Name one APPLICATION/NAME', 'secret remove shop/old-password')
     const { application, name } = secret
     const missing = `There is no secret ${application}/${name}. To see all: fleetctl secret list`
     const send = async (options?: { readonly isDryRun: true }): Promise<void> => {
-      const request = context.fleet.removeSecret(application, { secret: name, ...options }, context.signal)
+      const request = context.fleet.removeSecret(
+        application,
+        { secret: name, hasBackupPassword: flags.haveBackupPassword || undefined, ...options },
+        context.signal,
+      )
       if ((await ask(context, request)) === 'no-such-secret') throw refusal(missing)
     }
     const ended = await confirm(context, flags, async () => {

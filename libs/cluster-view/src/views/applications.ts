@@ -4,6 +4,7 @@ import {
   compareNames,
   countReady,
   describeRemedy,
+  formatAge,
   haltedRemedy,
   instancesOf,
   isFailingLater,
@@ -12,7 +13,6 @@ import {
 } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
 import { describeCause, progressOf, stageOf, stages } from '../rollout-progress.ts'
 import { type Status, unitStatuses } from '../status.ts'

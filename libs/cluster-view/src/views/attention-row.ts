@@ -1,5 +1,5 @@
+import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import type { RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'
 

@@ -1,11 +1,10 @@
 /** The revisions of an application, newest first, and the changed lines of one of them. */
 import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '@cluster/fleet-ops'
-import { joinTruncated, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
+import { formatAge, joinTruncated, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { historyLength, rollbackTarget } from '@cluster/rollout/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { describeCause } from '../rollout-progress.ts'
 import type { Status } from '../status.ts'
 import { capitalize } from '../text.ts'

@@ -6,6 +6,7 @@ import {
   createDrainCheck,
   describeEffect,
   findMachine,
+  formatAge,
   isMachineUp,
   predictMoves,
   renderQuestions,
@@ -14,7 +15,6 @@ import {
 import { readFleetSettings } from '@cluster/unit-file'
 import { expandFleetSpecifiers } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { amountText, toGauges } from '../gauge.ts'
 import { rebootText } from '../reboot-text.ts'
 import { showProblem } from '../remedy.ts'

@@ -1,11 +1,10 @@
 /** The list of machines, with what can be done to a selection. */
 import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
-import { compareNames, isMachineUp } from '@cluster/fleet-ops/internal'
+import { compareNames, formatAge, isMachineUp } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
-import { formatAge } from '../format-age.ts'
 import { shareOf, toGauges } from '../gauge.ts'
 import { listView } from '../list-view.ts'
 import { machineStatus, type StateCount, severityRank } from '../status.ts'

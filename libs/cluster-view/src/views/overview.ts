@@ -1,9 +1,8 @@
 /** The overview: whether a person must do something. Its verdict is that of `fleetctl status`. */
 import type { ClusterProblem } from '@cluster/fleet-ops'
-import { compareNames, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
+import { compareNames, formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { type Guide, guides } from '../guides.ts'
 import { holdsRebootSlot, type Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'

@@ -1,9 +1,8 @@
 /** The reboot queue: which machine has the slot, and why the others wait. */
 import type { FleetReboot } from '@cluster/fleet-api/browser'
-import { joinTruncated } from '@cluster/fleet-ops/internal'
+import { formatAge, joinTruncated } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'
 import { showProblem } from '../remedy.ts'
 import type { Status } from '../status.ts'

@@ -1,11 +1,10 @@
 /** The names of secrets, and where they go. The API has no route that returns a value. */
 import type { FleetSecrets } from '@cluster/fleet-api/browser'
-import { compareNames } from '@cluster/fleet-ops/internal'
+import { compareNames, formatAge } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { bounded } from '../bounded.ts'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
-import { formatAge } from '../format-age.ts'
 import { guides } from '../guides.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { joinedView } from '../view.ts'

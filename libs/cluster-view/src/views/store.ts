@@ -5,13 +5,13 @@ import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import {
   describeFaultTolerance,
   describeStoreMember,
+  formatAge,
   formatUtcMinute,
   ifSupported,
   storeMemberAddress,
   undefinedIfNotFound,
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { showProblem, showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'

@@ -3,6 +3,7 @@ import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
 import {
   adviseOnData,
   findUnitsWithData,
+  formatAge,
   isMachineUp,
   isRebooting,
   joinTruncated,
@@ -18,7 +19,6 @@ import { createDecidingLineFinder, verdictText } from '@cluster/scheduler/intern
 import { renderAmount } from '@cluster/unit-file/internal'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { showProblem } from '../remedy.ts'
 import { machineStatus, type Notice, type Tone } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'

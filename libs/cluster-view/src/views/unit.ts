@@ -3,6 +3,7 @@ import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
 import {
   compareNames,
   findSimilarUnitNames,
+  formatAge,
   groupBy,
   isActiveOrChanging,
   isGlobalUnit,
@@ -19,7 +20,6 @@ import {
   withDefaultServiceSuffix,
 } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
-import { formatAge } from '../format-age.ts'
 import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'

@@ -1,12 +1,11 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
-import { compareNames, createLoadOnlyCheck } from '@cluster/fleet-ops/internal'
+import { compareNames, createLoadOnlyCheck, formatAge } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
-import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
 import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'

@@ -3,10 +3,12 @@ import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/brow
 import { assert } from '@cluster/prelude/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
+import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
 import { runOperation } from '../wait/poll.ts'
 import { type CommitOptions, commitRevision } from './commit-revision.ts'
+import { renderApplicationOutcome } from './outcome-text.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 import { watchApplication } from './watch-application.ts'
 
@@ -43,12 +45,13 @@ export async function commitFiles(
 export async function awaitUpdate(
   context: OpsContext,
   plan: ApplicationPlan,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
   onEvent: ((event: ApplicationEvent) => void) | undefined,
 ): Promise<ApplicationStatus> {
   const { application, revision } = plan
   const watch = watchApplication(context, application, { kind: 'revision', revision, plan }, { timeoutMs })
-  const { kind, status, pending = [], running = [] } = await runOperation(watch, onEvent)
+  const outcome = await runOperation(watch, onEvent)
+  const { kind, status, pending = [], running = [] } = outcome
   const update = `revision ${revision} of ${application}`
   switch (kind) {
     case 'done':
@@ -69,6 +72,8 @@ export async function awaitUpdate(
         'fleet-ops/start-failed',
         `${pending.map(({ unit }) => unit).join(', ')} did not get ready`,
       )
+    case 'restore-failed':
+      throw outcomeError('fleet-ops/transfer-failed', renderApplicationOutcome(application, outcome))
     case 'not-stopped':
       throw new FleetOpsError('fleet-ops/stop-failed', `${running.join(', ')} did not stop`)
     case 'timeout':

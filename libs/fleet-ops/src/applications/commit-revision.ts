@@ -12,6 +12,8 @@ export type RevisionContent = { readonly revision: Revision; readonly blobs: Rea
 export type CommitOptions = ApplyOptions & {
   /** Commit although an instance fits on no machine, and do not wait for instances that are unavailable already. */
   readonly isForced?: boolean | undefined
+  /** The new units with `Backup=` start with the data of their newest snapshots. */
+  readonly isRestore?: boolean | undefined
   /** Remove the units that the revision no longer has. */
   readonly mayPrune?: boolean | undefined
 }

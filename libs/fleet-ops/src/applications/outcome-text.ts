@@ -1,5 +1,6 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
+import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
@@ -27,7 +28,7 @@ export const haltedRemedy = ({ name, newest, good, rollbackFailure }: Applicatio
 
 /** One sentence, then details and the next command. */
 export function renderApplicationOutcome(name: string, outcome: ApplicationOutcome): readonly [string, ...string[]] {
-  const { kind, status, pending = [], running = [] } = outcome
+  const { kind, status, pending = [], running = [], backup } = outcome
   if (kind === 'not-stopped')
     return [`${name}: removed, but still running: ${joinTruncated(running, 10)}`, 'see: fleetctl list-units']
   if (kind === 'timeout')
@@ -79,6 +80,11 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         describeRemedy(haltedRemedy(status)),
       ]
     }
+    case 'restore-failed':
+      return [
+        `${revision} waits for data`,
+        ...(backup?.transfer ? renderFailedTransfer(backup.unit, backup.transfer) : []),
+      ]
     case 'superseded':
       return [`${revision} by ${newest.user} has taken over`, `see: fleetctl status ${name}/`]
     case 'not-ready':

@@ -2,12 +2,14 @@
 
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
+import { failedRestore, transferUnderWay } from '../data/backups.ts'
 import {
   type ApplicationEvent,
   type ApplicationGoal,
   type ApplicationOutcome,
   briefWaitMs,
   createRolloutCheck,
+  instancesOf,
 } from '../effects/rollout.ts'
 import { poll } from '../wait/poll.ts'
 import { isActiveOrChanging } from '../wait/unit-status.ts'
@@ -43,6 +45,15 @@ export async function* watchApplication(
       yield* [...checked.events, ...lastingWaits(status, elapsedMs())]
       outcome = checked.outcome
       if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
+      const isPaused = instancesOf(status).some((each) => each.status.reason?.kind === 'paused')
+      if (outcome !== undefined || !isPaused || goal.kind === 'destroy') return outcome !== undefined
+      const { backups = [] } = await fleet.listHomes(signal)
+      for (const backup of backups.filter(({ application }) => application === name)) {
+        const transfer = transferUnderWay(backup)
+        if (transfer !== undefined) yield { kind: 'transferring', unit: backup.unit, transfer, waitsFor: [] }
+        // The update would wait for these units for ever.
+        if (failedRestore(backup) !== undefined) outcome ??= { kind: 'restore-failed', status, backup }
+      }
       return outcome !== undefined
     },
     progress: () => [{ kind: 'application-progress', status: isAnswered ? status : undefined }],

@@ -1,14 +1,23 @@
 /** Drains machines: sets the cordons, and waits until every unit that fits elsewhere is ready there. */
 
-import type { OpsContext } from '../context.ts'
+import type { FleetBackup } from '@cluster/fleet-api/browser'
+import { conflictReason, type OpsContext } from '../context.ts'
+import { transferUnderWay } from '../data/backups.ts'
+import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'
 import { createDrainCheck, type DrainResult, type DrainState } from '../effects/drain.ts'
 import { type ClusterMirror, refreshMirror } from '../mirror/cluster-mirror.ts'
 import { poll } from '../wait/poll.ts'
+import type { FleetSnapshot } from './cluster-snapshot.ts'
 
 /** The progress that `drain` yields. */
 export type DrainEvent =
   /** The machine is marked for draining. It stays so until it is uncordoned, whatever happens to this operation. */
-  { readonly kind: 'cordoned'; readonly machineId: string } | ({ readonly kind: 'draining' } & DrainState)
+  | { readonly kind: 'cordoned'; readonly machineId: string }
+  | ({ readonly kind: 'draining' } & DrainState)
+  | TransferEvent
+  | { readonly kind: 'transfer-ended'; readonly outcome: TransferOutcome }
+  /** The unit stays with its data. `reason` is fleetd's, with the remedy on a second line. */
+  | { readonly kind: 'transfer-refused'; readonly unit: string; readonly reason: string }
 
 /** The options of `drain`. */
 export type DrainOptions = {
@@ -18,19 +27,29 @@ export type DrainOptions = {
   readonly timeoutMs?: number | undefined
   /** Instances that are unavailable already do not count against a budget. Units still leave one at a time. */
   readonly isForced?: boolean | undefined
+  /** Sticky units with `Backup=` move too, with their data. */
+  readonly movesData?: boolean | undefined
+  /** How long to wait for each move with data. That time does not count for `timeoutMs`. Absent: no limit. */
+  readonly copyTimeoutMs?: number | undefined
 }
+
+/** The backup sets whose units are on these machines. */
+export const backupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
+  homes.backups?.filter(({ unit }) => machineIds.includes(units.get(unit)?.machineId ?? '')) ?? []
 
 /** Drains the machines, and waits until each unit has stopped there, and is ready or has failed elsewhere. @throws FleetApiError */
 export async function* drain(
   context: OpsContext,
   machineIds: readonly string[],
-  { snapshot: before, timeoutMs, isForced }: DrainOptions,
+  options: DrainOptions,
 ): AsyncGenerator<DrainEvent, DrainResult> {
   const { fleet, signal } = context
+  const { snapshot: before, timeoutMs, isForced, movesData } = options
   for (const machineId of machineIds) {
     await fleet.cordon({ machineId, drain: true, ...(isForced && { isForced }) }, signal)
     yield { kind: 'cordoned', machineId }
   }
+  if (movesData) yield* moveData(context, backupsOn(before, machineIds), options)
   const check = createDrainCheck(before, machineIds)
   const read = async (elapsedMs: number) => check(await refreshMirror(context, before), elapsedMs)
   let latest: DrainResult | undefined
@@ -44,4 +63,27 @@ export async function* drain(
     timeoutMs,
   })
   return latest ?? (await read(0))
+}
+
+/** Starts all moves before it waits for one, so that they go on without the caller. A repeated drain finds its own. */
+async function* moveData(
+  context: OpsContext,
+  backups: readonly FleetBackup[],
+  { isForced, copyTimeoutMs: timeoutMs }: DrainOptions,
+): AsyncGenerator<DrainEvent, void> {
+  const started: FleetBackup[] = []
+  for (const backup of backups) {
+    const { unit } = backup
+    try {
+      const isMoving = transferUnderWay(backup)?.kind === 'move'
+      const reply = isMoving
+        ? backup
+        : await context.fleet.startTransfer(unit, { kind: 'move', isForced }, context.signal)
+      if (reply !== 'no-such-unit') started.push(reply)
+    } catch (error) {
+      yield { kind: 'transfer-refused', unit, reason: conflictReason(error) }
+    }
+  }
+  for (const backup of started)
+    yield { kind: 'transfer-ended', outcome: yield* followTransfer(context, backup, { timeoutMs }) }
 }

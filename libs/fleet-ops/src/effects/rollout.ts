@@ -1,7 +1,9 @@
 /** Decides how far the leader has come with a commit of an application. Pure. */
-import type { ApplicationInstance, ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationInstance, ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import type { UnitFailureKind } from '@cluster/unit-file'
+import type { BackupEvent } from '../data/run-backup.ts'
+import type { TransferEvent } from '../data/transfer.ts'
 import type { WaitProgressEvent } from '../wait/poll-units.ts'
 
 /** The progress that `watchApplication` yields. */
@@ -19,6 +21,9 @@ export type ApplicationEvent =
   /** Before each pause. `status` is absent while the cluster does not answer. */
   | { readonly kind: 'application-progress'; readonly status: ApplicationStatus | undefined }
   | WaitProgressEvent
+  /** Units wait for their data, as after `apply --restore`. */
+  | TransferEvent
+  | BackupEvent
 
 /** How the wait of `watchApplication` has ended. `done` means that the goal was reached. */
 export type ApplicationOutcome = {
@@ -26,6 +31,7 @@ export type ApplicationOutcome = {
    * `superseded`: a newer revision has taken over. `not-ready`: the units in `pending` did not get ready, or did not
    * leave, within their `ReadyTimeoutSec=`, or have no live machine.
    * `not-stopped`: the units in `running` are removed, but still run.
+   * `restore-failed`: the units of `backup` stay stopped until another restore succeeds.
    */
   readonly kind:
     | 'done'
@@ -36,11 +42,13 @@ export type ApplicationOutcome = {
     | 'destroyed'
     | 'not-ready'
     | 'not-stopped'
+    | 'restore-failed'
     | 'timeout'
   /** The last status that was read; absent if the application no longer exists. */
   readonly status: ApplicationStatus | undefined
   readonly pending?: readonly ApplicationInstance[]
   readonly running?: readonly string[]
+  readonly backup?: FleetBackup
 }
 
 /** The condition that `watchApplication` waits for. */

@@ -199,7 +199,7 @@ export const destroyApplication: RouteHandler<'destroyApplication'> = async (con
   return changed.ok ? undefined : changed.error
 }
 
-const backupPasswordRefusal = (application: string): Refusal => ({
+export const backupPasswordRefusal = (application: string): Refusal => ({
   kind: 'not-possible',
   text: `this would delete the secret ${application}/${backupSecretName}, without which no backup of ${application} can be read`,
   hint: 'if you have a copy of it, or need the backups no more, add --have-backup-password',

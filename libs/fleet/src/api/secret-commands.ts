@@ -1,11 +1,11 @@
 /** The routes that set and remove secrets, an extension of fleet's API. Nothing here may put a value into a message. */
 
 import { secretBytesMax } from '@cluster/fleet-api/internal'
-import { revisionSecrets } from '@cluster/rollout/internal'
+import { backupSecretName, revisionSecrets } from '@cluster/rollout/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersion, deleteVersions, listVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, secretsInUse } from '../secrets/versions.ts'
-import { checkSecretChange, commitSecretChange } from './application-commands.ts'
+import { backupPasswordRefusal, checkSecretChange, commitSecretChange } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { openClusterKey, secretRefusal } from './secret-key.ts'
@@ -84,7 +84,12 @@ export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) 
   if (versionsIn(await secrets.readIndex(application, signal)).length === 0)
     return errorReply(404, `there is no secret ${application}/${input.secret}`)
   const refusal = await refuseIfNamed(context, call, input.secret)
-  if (refusal !== undefined || input.isDryRun) return refusal
+  if (refusal !== undefined) return refusal
+  if (input.secret === backupSecretName && !input.hasBackupPassword) {
+    const { text, hint } = backupPasswordRefusal(application)
+    return secretRefusal(text, hint)
+  }
+  if (input.isDryRun) return undefined
   const marked = await secrets.changeIndex(application, (index) =>
     index.map((secret) => (secret.name === input.secret ? { ...secret, current: undefined } : secret)),
   )

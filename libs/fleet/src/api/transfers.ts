@@ -56,7 +56,7 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
 
 export const cancelTransfer: RouteHandler<'cancelTransfer'> = (context, call) => {
   call.noteRequest('unit', call.name, 'data cancel')
-  return changeRecord(context, call, false, async (_view, { record }) => {
+  return changeRecord(context, call, call.input.isDryRun, async (_view, { record }) => {
     const { set, transfer } = record
     if (!isTransferring(transfer))
       return refuse(`no move or restore of ${set.unit} is under way`, 'see: fleetctl data list')

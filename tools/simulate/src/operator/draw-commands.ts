@@ -105,6 +105,7 @@ export const drawPrediction = (w: Vocabulary): string =>
 /** The commands that the operator does not type, by the reason. */
 export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
   'the oracle reads it': ['list-apps', 'list-units', 'list-unit-files', 'names list', 'engine'],
+  'the simulated applications have no Backup=': ['data list', 'data backup', 'data restore', 'data cancel'],
   'it neither changes nor predicts anything': [
     ...['history', 'journal', 'events', 'list-timers', 'list-machines', 'cat', 'secret list', 'secret grants'],
     ...['store status', 'doctor', 'completion', 'version', 'verify'],

@@ -1,0 +1,247 @@
+/** `fleetctl data`: the data of units, their backups, and restores. Not in the original. */
+import {
+  booleanFlag,
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  printJson,
+  startProgress,
+  stringFlag,
+} from '@cluster/cli'
+import type { FleetBackup } from '@cluster/fleet-api'
+import { type DataEntry, listData, readMirror, runBackup, runOperation } from '@cluster/fleet-ops'
+import {
+  backupProgressText,
+  describeCopy,
+  describeTransfer,
+  failedRestore,
+  formatAge,
+  formatBytes,
+  formatUtcMinute,
+  joinTruncated,
+  machineLabel,
+  readKnownMachines,
+  renderBackupOutcome,
+  requireBackup,
+  requireNames,
+  shortSnapshotId,
+  transferUnderWay,
+} from '@cluster/fleet-ops/internal'
+import { isClusterError } from '@cluster/prelude'
+import type { CommandContext, FleetContext } from '../context.ts'
+import { tableFlags, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
+import { defineFleetSubcommand } from '../fleet-command.ts'
+import {
+  printDone,
+  printErrorLines,
+  printHint,
+  printList,
+  printStderr,
+  printUsage,
+  refusal,
+} from '../print/messages.ts'
+import { printAbortedWait } from '../print/progress.ts'
+import { askAboutTransfer, renderOutline, transferData } from '../shared/transfers.ts'
+
+const ofOneUnit = { completionsFrom: unitCompletionArgs, quadlet: 'inspect' } as const
+
+const list = defineFleetSubcommand('data', {
+  name: 'list',
+  summary: 'List the volumes and directories of units, with their backups',
+  usage: '[--snapshots] [APPLICATION/ | UNIT]...',
+  description:
+    'BACKUP is the age of the last good backup, and SIZE its size: one backup covers a unit and its companions.\n' +
+    'Below the table are failures, moves and restores that are under way, and copies that no unit uses.',
+  examples: [{ line: 'fleetctl data list --snapshots db', about: 'The IDs for "data restore --snapshot"' }],
+  flags: { snapshots: booleanFlag({ help: 'List the snapshots, as of the last good backup' }), ...tableFlags },
+  ...ofOneUnit,
+  run: async (context, { args, flags }) => {
+    const [cluster, { units }] = await Promise.all([readMirror(context), requireNames(context, args)])
+    const { nowMs } = cluster
+    const isAsked = (names: readonly string[]) => args.length === 0 || units.some(({ name }) => names.includes(name))
+    const backups = (cluster.homes.backups ?? []).filter((backup) => isAsked(backup.units))
+    if (flags.snapshots) return printList(context, flags, snapshotTable(backups, nowMs))
+    const entries = listData(cluster).filter((entry) => isAsked(entry.backup?.units ?? entry.units))
+    const rows = entries.map((entry) => [
+      entry.name,
+      machineLabel(entry.machine, cluster.knownMachines),
+      joinTruncated(entry.units, 4).replaceAll(', ', ','),
+      ...backupCells(entry, nowMs),
+    ])
+    const json = entries.map(({ machine = null, application = null, backup = null, ...entry }) => ({
+      ...entry,
+      ...{ machine, application, backup },
+    }))
+    printList(context, flags, { heading: ['DATA', 'MACHINE', 'UNITS', 'BACKUP', 'SIZE'], rows, json })
+    const notes = flags.output === 'json' ? [] : backups.flatMap((backup) => notesOf(backup, nowMs))
+    printStderr(context, ...notes.flatMap((note) => renderOutline([note], cluster.knownMachines)))
+    const isExposed = entries.some(({ backup }) => backup === undefined)
+    printHint(context, isExposed ? 'To back data up, add Backup=daily to [X-Fleet] of its unit, and apply' : undefined)
+    return exitCodes.done
+  },
+})
+
+function backupCells({ backup, isExcluded }: DataEntry, nowMs: number): readonly [string, string] {
+  if (backup === undefined || isExcluded) return [isExcluded ? 'excluded' : 'none', '-']
+  if (backup.latest === undefined) return ['none yet', '-']
+  const { atMs, bytes } = backup.latest
+  return [`${formatAge(nowMs - atMs)} ago`, bytes === undefined ? '-' : formatBytes(bytes)]
+}
+
+function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
+  const { unit, lastRun, copies } = backup
+  const transfer = transferUnderWay(backup) ?? failedRestore(backup) ?? recentFailure(backup)
+  return [
+    ...(lastRun?.failure ? [`the last backup has failed: ${lastRun.failure.text}`] : []),
+    ...(transfer ? [describeTransfer(transfer)] : []),
+    ...copies.map((copy) => describeCopy(copy, nowMs)),
+  ].map((note) => `${unit}: ${note}`)
+}
+
+/** After Ctrl-C, this list is where the operator learns that a transfer has failed. The next good backup ends the note. */
+const recentFailure = ({ transfer, lastRun }: FleetBackup) =>
+  transfer?.phase === 'failed' && transfer.sinceMs >= (lastRun?.endedAtMs ?? 0) ? transfer : undefined
+
+function snapshotTable(backups: readonly FleetBackup[], nowMs: number) {
+  const json = backups.flatMap(({ unit, latest, snapshots }) =>
+    [...(latest ? [latest] : []), ...snapshots.filter(({ id }) => id !== latest?.id)].map((each) => ({
+      unit,
+      ...each,
+    })),
+  )
+  const rows = json.map((each) => [
+    each.unit,
+    shortSnapshotId(each),
+    formatUtcMinute(each.atMs),
+    formatAge(nowMs - each.atMs),
+    each.bytes === undefined ? '-' : formatBytes(each.bytes),
+  ])
+  return { heading: ['UNIT', 'SNAPSHOT', 'MADE', 'AGE', 'SIZE'], rows, json }
+}
+
+const backup = defineFleetSubcommand('data', {
+  name: 'backup',
+  summary: 'Back up the data of a unit now',
+  usage: 'UNIT',
+  description:
+    'Does what the timer of Backup= does: unless BackupMode=live, the unit and its companions stop for a moment.\n' +
+    'If a backup is running, it waits and makes another. Exits with 0 when the snapshot is in the repository.',
+  examples: [{ line: 'fleetctl data backup db', about: 'Before an upgrade' }],
+  flags: { ...confirmationFlags, output: textOrJsonFlag, timeout: timeoutFlag(0) },
+  argsMax: 1,
+  ...ofOneUnit,
+  run: async (context, { args: [typed], flags }) => {
+    if (typed === undefined) return printUsage(context, 'Name a unit', 'data backup db.service')
+    const found = await findOrRefuse(context, typed)
+    const { unit, data, mode } = found
+    const ended = await confirm(context, flags, {
+      effects: [`Backs up ${data.join(', ')}${mode === 'stop' ? `; ${unit} stops for a moment` : ''}`],
+      question: `Back up ${unit}?`,
+      // The unit's file has agreed to this pause, and its timer does the same unasked.
+      isHarmless: true,
+      json: { unit },
+    })
+    if (ended !== undefined) return ended
+    const progress = startProgress(context.io, context.clock)
+    try {
+      const running = runBackup(context, found, { timeoutMs: timeoutMsOf(flags) })
+      const outcome = await runOperation(running, (event) => progress.show(backupProgressText(event))).finally(
+        progress.clear,
+      )
+      const lines = renderOutline(renderBackupOutcome(outcome), new Map())
+      const { kind, ...details } = outcome
+      if (flags.output === 'json') printJson(context.io, { outcome: kind, snapshot: null, failure: null, ...details })
+      if (kind !== 'saved') return printErrorLines(context, ...lines)
+      return flags.output === 'json' ? exitCodes.done : printDone(context, ...lines)
+    } catch (error) {
+      return printAbortedWait(context, `a backup of ${unit} that has begun continues; see "fleetctl data list"`, error)
+    }
+  },
+})
+
+const findOrRefuse = (context: FleetContext, typed: string): Promise<FleetBackup> =>
+  requireBackup(context, typed).catch((error: unknown) => {
+    throw isClusterError(error, 'fleet-ops/refused')
+      ? refusal(`Nothing done: ${error.message}`, `  ${error.hint}`)
+      : error
+  })
+
+const restore = defineFleetSubcommand('data', {
+  name: 'restore',
+  summary: 'Start a unit with the data of a backup',
+  usage: '[--snapshot ID] UNIT [MACHINE]',
+  description:
+    "Shows the snapshot's age, and asks. The unit and its companions then start with that data on MACHINE. Default:\n" +
+    'their home if it is up, or else the best other machine. It needs nothing of the old machine, and deletes no data.\n' +
+    'Exits with 0 when the unit is ready. The restore continues after Ctrl-C.',
+  examples: [
+    { line: 'fleetctl data restore db', about: 'Its machine is gone, or its data is damaged' },
+    { line: 'fleetctl data restore --snapshot 4f2a9c01 db m3', about: 'An older snapshot, on another machine' },
+  ],
+  flags: {
+    force: booleanFlag({ help: 'Do not wait for running jobs, nor for other instances that are unavailable' }),
+    snapshot: stringFlag({
+      placeholder: 'ID',
+      help: 'From "data list --snapshots"; default: the last good backup',
+      validate: (id) => (/^[\da-f]{8,64}$/.test(id) ? undefined : 'expected at least 8 hex digits of an ID'),
+    }),
+    ...confirmationFlags,
+    output: textOrJsonFlag,
+    timeout: timeoutFlag(0),
+  },
+  argsMax: 2,
+  ...ofOneUnit,
+  run: async (context, { args: [unit, machine], flags }) => {
+    if (unit === undefined) return printUsage(context, 'Name a unit', 'data restore db.service')
+    const snapshot = flags.snapshot || undefined
+    return await transferData(context, flags, {
+      kind: 'restore',
+      unit,
+      machine,
+      snapshot,
+      timeoutMs: timeoutMsOf(flags),
+    })
+  },
+})
+
+const cancel = defineFleetSubcommand('data', {
+  name: 'cancel',
+  summary: 'End a move with data, or a restore',
+  usage: 'UNIT',
+  description:
+    'The unit goes on at its home, with the data that it had. It is refused if that data is no longer complete.',
+  examples: [{ line: 'fleetctl data cancel db', about: 'The move takes too long' }],
+  flags: { ...confirmationFlags, output: textOrJsonFlag },
+  argsMax: 1,
+  ...ofOneUnit,
+  run: async (context, { args: [typed], flags }) => {
+    if (typed === undefined) return printUsage(context, 'Name a unit', 'data cancel db.service')
+    const machines = await readKnownMachines(context)
+    const send = (options: { readonly isDryRun?: true }) =>
+      askAboutTransfer(context, typed, machines, (name) => context.fleet.cancelTransfer(name, options, context.signal))
+    const ended = await confirm(context, flags, async () => {
+      const { unit, transfer } = await send({ isDryRun: true })
+      const effect = `Ends the ${transfer?.kind} of ${unit}. Its home stays ${transfer?.from}, with the data that it has.`
+      return { effects: renderOutline([effect], machines), question: 'End it?', json: { unit } }
+    })
+    if (ended !== undefined) return ended
+    const { unit, transfer } = await send({})
+    if (flags.output !== 'json')
+      return printDone(
+        context,
+        `The ${transfer?.kind} of ${unit} is canceled; its home is ${machineLabel(transfer?.from, machines)}`,
+      )
+    printJson(context.io, { unit, outcome: 'canceled', machine: transfer?.from ?? null })
+    return exitCodes.done
+  },
+})
+
+export const command: CommandGroup<CommandContext> = {
+  examples: [
+    { line: 'fleetctl data list', about: 'Where is the data, and how old are its backups?' },
+    { line: 'fleetctl data restore db', about: 'Bring a unit with Backup= back from its last backup' },
+    { line: 'fleetctl move db m3 --with-data', about: 'Move it without losing anything' },
+  ],
+  subcommands: [list, backup, restore, cancel],
+}

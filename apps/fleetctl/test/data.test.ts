@@ -1,0 +1,244 @@
+/** What an operator sees of backups, restores and moves with data. transfers.test.ts has the cluster's side. */
+import { createFleetOps } from '@cluster/fleet-ops'
+import { expect, it } from 'vitest'
+import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
+import { advance, first, fleetctlIn, second, third } from './world.ts'
+
+const job = 'fleet-backup-db.service'
+const place = 'state:shop'
+const broken = { kind: 'wrong-password', text: 'the password is wrong', hint: 'correct restic.env' } as const
+
+/** The database runs on m2 with `rows 2`, and has a backup of `rows 1`. */
+async function openShop(text = database, files: Record<string, string> = {}) {
+  const shop = await openBackupWorld()
+  const { world, cluster, succeed } = shop
+  for (const [name, content] of Object.entries({ ...files, 'db.service': text }))
+    world.files.set(`shop/${name}`, content)
+  const [disk, faults] = [cluster.machine(1).backups.disk, cluster.machine(1).backups.faults]
+  disk.set(place, 'rows 1')
+  for (const machineId of [first, third]) await cluster.client.cordon({ machineId, drain: false })
+  const applied = await succeed('apply --yes shop/')
+  for (const machineId of [first, third]) await cluster.client.uncordon(machineId)
+  disk.set(place, 'rows 2')
+  return { ...shop, applied, disk, faults }
+}
+
+/** The data of the database on each machine that runs it. */
+const served = ({ cluster }: BackupWorld) =>
+  cluster.runsOn('db.service').map((index) => `m${index + 1}: ${cluster.machine(index).backups.disk.get(place)}`)
+
+/** The arguments of the last command in a text that begins with these words. */
+const commandIn = (text: string, words: string): string =>
+  [...text.matchAll(new RegExp(`fleetctl (${words}[^"\\n]*)`, 'g'))].at(-1)?.[1] ?? `no "${words}" in: ${text}`
+
+it('apply makes the first backup, and data list shows all data, with or without one', async () => {
+  const text = `${database.replace('StateDirectory=shop', 'StateDirectory=shop media')}BackupExclude=state:media\n`
+  const shop = await openShop(text, { 'cache.service': serviceText('StateDirectory=cache') })
+  const { succeed, run, applied, cluster } = shop
+  expect(applied).toMatchInlineSnapshot(`
+    "shop: new application
+      + cache.service  add
+                       sticky: stays on the machine that gets it (StateDirectory=cache)
+      + db.service     add
+                       sticky: stays on the machine that gets it (StateDirectory=shop media)
+                       backed up (daily), with its companions; they pause for a moment each time
+
+    cache.service on m2: ready with revision 1
+    db.service on m2: ready with revision 1
+    shop: revision 1 is done; 4 of 4 ready
+    db.service is backed up: snapshot 00000001 (6B)
+      left out: state:media
+    "
+  `)
+  expect(await succeed('data list')).toMatchInlineSnapshot(`
+    "DATA		MACHINE	UNITS		BACKUP		SIZE
+    state:cache	m2	cache.service	none		-
+    state:media	m2	db.service	excluded	-
+    state:shop	m2	db.service	0 s ago		6B
+    "
+  `)
+  expect(JSON.parse(await succeed('data list --json db'))).toMatchObject([
+    { name: 'state:media', isExcluded: true },
+    { name: place, machine: second, application: 'shop', units: ['db.service'], backup: { latest: { bytes: 6 } } },
+  ])
+  await succeed('apply --yes shop/')
+  expect(cluster.machine(1).backups.repository).toHaveLength(1)
+  expect(await run('data backup cache')).toMatchObject({ exit: 1, output: expect.stringContaining('add Backup=daily') })
+  expect(await succeed('move --with-data --dry-run db m3')).toMatchInlineSnapshot(`
+    "db.service moves from m2 to m3, with state:shop
+      it runs during a first copy, and is then down for the final pass plus the whole restore (6B at the last backup)
+      not moved, because the backup leaves it out: state:media
+      the data on m2 stays there, as a copy that no unit uses
+    Nothing done: this is a dry run
+    "
+  `)
+})
+
+it('a first backup that fails makes apply fail, although the application runs', async () => {
+  const { cluster, run, succeed } = await openBackupWorld()
+  for (const { backups } of cluster.machines) backups.faults.set('backup', broken)
+  const { exit, output } = await run('apply --yes shop/')
+  expect([exit, cluster.runsOn('db.service').length]).toEqual([1, 1])
+  expect(output).toMatch(/password is wrong\n +correct restic.env; then: .*\nshop is deployed and runs/)
+  const again = await run('apply --yes --json shop/')
+  expect(JSON.parse(again.output.slice(0, again.output.lastIndexOf('}') + 1))).toMatchObject({
+    outcome: 'backup-failed',
+    backups: [{ failure: broken }],
+  })
+  const ops = createFleetOps(cluster.client, { clock: cluster.clock })
+  await expect(cluster.wait(ops.apply('shop', { 'db.service': database }))).rejects.toMatchObject({
+    code: 'fleet-ops/backup-failed',
+  })
+  for (const { backups } of cluster.machines) backups.faults.clear()
+  expect(await succeed(commandIn(output, 'data'))).toContain('db.service is backed up')
+})
+
+it('data backup does not take a run that began before it for its own', async () => {
+  const { world, cluster, disk, succeed, backup } = await openShop()
+  const { systemd, backups } = cluster.machine(1)
+  systemd.slowStart(job)
+  systemd.elapse('fleet-backup-db.timer')
+  await advance(world)
+  let rounds = 0
+  world.meanwhile = () => {
+    if (++rounds % 3 === 0 && systemd.runtimeOf(job)?.activeState === 'activating') systemd.finishStart(job)
+  }
+  disk.set(place, 'rows 3')
+  const { snapshot } = JSON.parse(await succeed('data backup --json db'))
+  expect(backups.repository).toHaveLength(3)
+  expect([snapshot.id, (await backup())?.latest?.id]).toEqual([backups.repository[2]?.id, snapshot.id])
+})
+
+it('a restore takes the snapshot that it has shown, and revives a unit that has failed at its home', async () => {
+  const shop = await openShop(database.replace('Restart=always', ''))
+  const { world, cluster, succeed, run, disk, backup, until } = shop
+  const { systemd } = cluster.machine(1)
+  const shown = (await backup())?.latest?.id
+  systemd.crash('db.service', { kind: 'exited', status: 1 })
+  expect(await run('data restore db')).toMatchObject({ exit: 1, output: expect.stringContaining('--yes') })
+  const { startTransfer } = cluster.client
+  world.api.overrides = {
+    async startTransfer(unit, request) {
+      const reply = await startTransfer(unit, request)
+      if (request.isDryRun) systemd.elapse('fleet-backup-db.timer')
+      await until(async () => (await backup())?.latest?.id !== shown)
+      return reply
+    },
+  }
+  const { exit, stdout, stderr } = await fleetctlIn(world, ['data', 'restore', 'db'], {
+    isTerminal: true,
+    stdin: 'y\n',
+  })
+  expect([exit, ...served(shop)], stdout + stderr).toEqual([0, 'm2: rows 1'])
+  expect(stdout).toMatchInlineSnapshot(`
+    "db.service gets snapshot 00000001 (0 s old, 6B) on m2
+      it will not have what was written after that snapshot
+      replaces state:shop on m2; data that is there now is set aside, not deleted
+    db.service is restored on m2 from snapshot 00000001 (2 s old, 6B)
+      earlier copies of the data are kept; see: fleetctl data list
+    "
+  `)
+  expect(disk.get(`${place}.before-restore`)).toBe('rows 2')
+  expect(await succeed('data list')).toMatch(/set the earlier data aside on m2.*state:shop.before-restore/)
+  const [, newest = ''] = /^db.service\s+(\w{8})/m.exec(await succeed('data list --snapshots shop/')) ?? []
+  await succeed(`data restore --yes --snapshot ${newest} db m3`)
+  expect(served(shop)).toEqual(['m3: rows 2'])
+})
+
+it('a move with data outlasts the default timeout and Ctrl-C, and can be canceled', async () => {
+  const shop = await openShop()
+  const { world, cluster, succeed, run, faults } = shop
+  faults.set('live', 'hang')
+  const timedOut = await run('move --with-data --yes --timeout 2 db m3')
+  expect(timedOut).toMatchObject({ exit: 1, output: expect.stringContaining('it continues') })
+  expect(await succeed('data list')).toContain('db.service: move to m3: copying the data while the units run')
+  expect(await succeed('status')).toContain('db.service')
+  expect(await succeed('data cancel --dry-run db')).toContain('Ends the move')
+  expect(await succeed('data cancel --yes db')).toContain('canceled')
+
+  faults.set('live', broken)
+  const failed = await run('move --with-data --yes db m3')
+  expect([failed.exit, ...served(shop)]).toEqual([1, 'm2: rows 2'])
+  faults.clear()
+  await succeed(`${commandIn(failed.output, 'move')} --yes`)
+  expect(served(shop)).toEqual(['m3: rows 2'])
+  expect(await succeed('data list')).toContain('a copy was left behind on m2')
+
+  world.meanwhile = () => {
+    for (const index of cluster.runsOn('db.service').filter((index) => index === 0))
+      cluster.machine(index).systemd.crash('db.service', { kind: 'exited', status: 1 })
+  }
+  const crashing = await run('move --with-data --yes db m1')
+  expect(crashing).toMatchObject({ exit: 1, output: expect.stringContaining('with its data, but is not ready') })
+})
+
+it('drain offers to move the data, and does that with --with-data', async () => {
+  const shop = await openShop()
+  const { run, succeed } = shop
+  const { exit, output } = await run('drain --yes m2')
+  expect([exit, commandIn(output, 'move')]).toEqual([1, 'move db.service --with-data'])
+  expect(await succeed(`${commandIn(output, 'drain --with')} --yes`)).toMatchInlineSnapshot(`
+    "Draining m2
+
+    No unit moves.
+
+    Before: 3 units on 3 machines, at most 3 (m2)
+    After:  3 units on 3 machines, at most 3 (m2)
+    These move with their data, and are down for the final pass of a backup plus the whole restore:
+      db.service: state:shop
+
+    db.service has moved to m1 with its data
+      earlier copies of the data are kept; see: fleetctl data list
+    3 units moved off m2.
+    db.service: move to m1: copying the data while the units run
+    db.service: move to m1: checking the new machine
+    db.service: move to m1: the units are stopped; copying the last changes
+    db.service: move to m1: the units are stopped; putting the data in place
+    "
+  `)
+  expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 2/)])
+})
+
+it('apply --restore ends with the failure of its restore, and its remedy brings the application up', async () => {
+  const { repository } = (await openShop()).cluster.machine(0).backups
+  const shop = await openBackupWorld([{ repository }, { repository }, { repository }])
+  const { cluster, run, succeed } = shop
+  for (const { backups } of cluster.machines) backups.faults.set('stage', broken)
+  const { exit, output } = await run('apply --yes --restore shop/')
+  expect(exit).toBe(1)
+  expect(output).toMatchInlineSnapshot(`
+    "shop: new application
+      + db.service  add
+                    sticky: stays on the machine that gets it (StateDirectory=shop)
+                    backed up (daily), with its companions; they pause for a moment each time
+
+    db.service on m1: waits until its data is restored
+    db.service: restore on m1: fetching the snapshot
+    db.service on m1: waits for its data, because the restore has failed: the password is wrong
+    shop: revision 1 waits for data
+      the restore of db.service has failed: the password is wrong
+      it has no complete data, and stays stopped
+      correct restic.env; then: fleetctl data restore db.service
+    "
+  `)
+  for (const { backups } of cluster.machines) backups.faults.clear()
+  await succeed(`${commandIn(output, 'data restore')} --yes`)
+  await succeed('apply --yes --restore shop/')
+  expect(served(shop)).toEqual([expect.stringContaining('rows 1')])
+})
+
+it('no command deletes the password of the backups without --have-backup-password', async () => {
+  const { run, succeed } = await openShop()
+  for (const name of ['a/a-first', 'a/restic.env']) await succeed(`secret set ${name}`, 'value')
+  const lines = [
+    'destroy --yes shop/',
+    'destroy --dry-run shop',
+    'secret remove --yes a/restic.env',
+    'destroy --yes a/',
+  ]
+  for (const line of lines)
+    expect(await run(line), line).toMatchObject({ exit: 1, output: expect.stringContaining('--have-backup-password') })
+  expect(await succeed('secret list')).toContain('a/a-first')
+  for (const name of ['a/', 'shop/']) await succeed(`destroy --yes --have-backup-password ${name}`)
+  expect((await run('apply --yes shop/')).output).toMatch(/db.service:\d+: error: Backup= needs.*RESTIC_PASSWORD/s)
+})

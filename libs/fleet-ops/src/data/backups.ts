@@ -1,0 +1,91 @@
+/** Finds the backup of a unit, and puts its state into words. Machines are named by their full ID. Pure. */
+import type { FleetBackup, FleetHomes } from '@cluster/fleet-api/browser'
+import { renderAmount } from '@cluster/unit-file/internal'
+import { formatAge } from '../format-age.ts'
+import type { Remedy } from '../health/remedy.ts'
+import { shellQuoted } from '../text.ts'
+
+/** The latest move with data, or restore, of a backup set. */
+export type DataTransfer = NonNullable<FleetBackup['transfer']>
+
+/** Why a backup, a restore or a move with data has failed. */
+export type BackupFailure = NonNullable<DataTransfer['failure']>
+
+type Snapshot = NonNullable<FleetBackup['latest']>
+
+/** The backup set that a unit belongs to; `undefined` if neither it nor a companion has `Backup=`. */
+export const findBackup = (homes: FleetHomes | undefined, unit: string): FleetBackup | undefined =>
+  homes?.backups?.find(({ units }) => units.includes(unit))
+
+/** The transfer of a set, unless it has ended. */
+export const transferUnderWay = (backup: FleetBackup | undefined): DataTransfer | undefined =>
+  backup?.transfer?.phase === 'done' || backup?.transfer?.phase === 'failed' ? undefined : backup?.transfer
+
+/** The restore of a set, if it has failed and has left the units without usable data. */
+export const failedRestore = (backup: FleetBackup | undefined): DataTransfer | undefined =>
+  backup?.transfer?.phase === 'failed' && backup.transfer.keepsStopped ? backup.transfer : undefined
+
+const command = (...words: readonly (string | undefined)[]): string => ['fleetctl', ...words].filter(Boolean).join(' ')
+
+export const backupCommand = (unit: string): string => command('data backup', shellQuoted(unit))
+
+export const restoreCommand = (unit: string, machine?: string): string =>
+  command('data restore', shellQuoted(unit), machine)
+
+export const withDataCommand = (unit: string, machine?: string): string =>
+  command('move', shellQuoted(unit), machine, '--with-data')
+
+/** What to do after a failure: its hint, and then the command that has failed. */
+export const retryRemedy = (failure: BackupFailure | undefined, retry: string): Remedy => ({
+  text: failure?.hint === undefined || failure.hint === 'run the command again' ? 'try again' : `${failure.hint}; then`,
+  command: retry,
+})
+
+/** A size as `Memory=` writes it: `512`, `1.5G`. */
+export const formatBytes = (bytes: number): string => (bytes < 1024 ? `${bytes}B` : renderAmount('memory', bytes))
+
+/** The first 8 digits of a snapshot's ID, as restic prints it. */
+export const shortSnapshotId = ({ id }: Snapshot): string => id.slice(0, 8)
+
+/** `snapshot 1a2b3c4d (3 h old, 1.5G)` */
+export function describeSnapshot(snapshot: Snapshot, nowMs: number): string {
+  const size = snapshot.bytes === undefined ? '' : `, ${formatBytes(snapshot.bytes)}`
+  return `snapshot ${shortSnapshotId(snapshot)} (${formatAge(nowMs - snapshot.atMs)} old${size})`
+}
+
+/** `its newest backup is 3 h old`, or that there is none. */
+export const describeNewestCopy = (backup: FleetBackup | undefined, nowMs: number): string =>
+  backup?.latest === undefined
+    ? `it has no backup${backup === undefined ? '' : ' yet'}`
+    : `its newest backup is ${formatAge(nowMs - backup.latest.atMs)} old`
+
+const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
+  live: 'copying the data while the units run',
+  check: 'checking the new machine',
+  stage: 'fetching the snapshot',
+  admission: 'waiting for the budget, and for running jobs',
+  final: 'the units are stopped; copying the last changes',
+  install: 'the units are stopped; putting the data in place',
+  switch: 'starting the units',
+  done: 'done',
+  failed: 'failed',
+}
+
+/** `move to ID: checking the new machine` */
+export const describeTransfer = ({ kind, to, phase, failure }: DataTransfer): string =>
+  `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure ? `: ${failure.text}` : ''}`
+
+/** One line for `status`: the age of the newest copy, and whatever is unusual. */
+export function describeBackup(backup: FleetBackup, nowMs: number): string {
+  const { unit, lastRun } = backup
+  const transfer = transferUnderWay(backup) ?? failedRestore(backup)
+  const failure = lastRun?.failure && `the last attempt has failed: ${lastRun.failure.text}`
+  const parts = [describeNewestCopy(backup, nowMs), failure, transfer && describeTransfer(transfer)]
+  return `${unit}: ${parts.filter(Boolean).join('; ')}`
+}
+
+/** Where a copy is that no unit uses. */
+export const describeCopy = ({ kind, machine, paths = [], atMs }: FleetBackup['copies'][number], nowMs: number) =>
+  kind === 'left-behind'
+    ? `a copy was left behind on ${machine}, ${formatAge(nowMs - atMs)} ago`
+    : `a restore has set the earlier data aside on ${machine}, ${formatAge(nowMs - atMs)} ago: ${paths.join(', ')}`

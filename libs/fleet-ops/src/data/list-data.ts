@@ -1,0 +1,47 @@
+/** Every volume and directory in which units keep data, with its machine and its backup. Pure. */
+import type { FleetBackup } from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { groupOf } from '@cluster/rollout/internal'
+import { dataKey, dataName, findDataPlaces } from '@cluster/unit-file/internal'
+import { isTemplate } from '../files/unit-argument.ts'
+import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { compareNames } from '../text.ts'
+
+/** One volume or directory on one machine. */
+export type DataEntry = {
+  /** `volume:NAME`, `state:NAME` or `path:PATH`. */
+  readonly name: string
+  /** The home of its units, or else their machine; absent if they have neither. */
+  readonly machine: string | undefined
+  readonly units: readonly string[]
+  readonly application: string | undefined
+  /** The backup set of its units; absent without `Backup=`. */
+  readonly backup: FleetBackup | undefined
+  /** The backup leaves it out, and so does a move. */
+  readonly isExcluded: boolean
+}
+
+/** The data of all units, by name. A global unit has an entry for each machine that reports it. */
+export function listData({ units, states, state, homes, applications }: ClusterMirror): readonly DataEntry[] {
+  const owners = new Map(applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)))
+  const backups = new Map(homes.backups?.flatMap((backup) => backup.units.map((unit) => [unit, backup] as const)))
+  const entries = new Map<string, DataEntry & { readonly units: string[] }>()
+  for (const { name: unit, machine: placed, constraints, requirements } of state.units) {
+    const places = isTemplate(unit) ? [] : findDataPlaces(unit, units.get(unit)?.options ?? [])
+    if (places.length === 0) continue
+    const backup = backups.get(unit)
+    const machines = requirements.global
+      ? states.flatMap(({ name, machineId }) => (name === unit ? machineId : []))
+      : [constraints?.home?.machine ?? placed]
+    for (const place of places) {
+      const name = dataName(place)
+      const common = { name, application: owners.get(groupOf(unit)), backup }
+      const isExcluded = backup?.excluded.includes(name) === true
+      for (const machine of machines) {
+        const key = `${dataKey(place)} ${machine ?? unit} ${backup?.job}`
+        getOrCreate(entries, key, () => ({ ...common, machine, isExcluded, units: [] })).units.push(unit)
+      }
+    }
+  }
+  return [...entries.values()].sort((one, other) => compareNames(one.name, other.name))
+}

@@ -1,0 +1,131 @@
+/** What a transfer will do, and how a backup or a transfer has ended, in words. Machines are named by their full ID. Pure. */
+import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser'
+import { isBackupUnit } from '@cluster/rollout/internal'
+import { describeRemedy } from '../health/remedy.ts'
+import { shellQuoted } from '../text.ts'
+import {
+  backupCommand,
+  type DataTransfer,
+  describeSnapshot,
+  formatBytes,
+  restoreCommand,
+  retryRemedy,
+  shortSnapshotId,
+  withDataCommand,
+} from './backups.ts'
+import type { BackupEvent, BackupOutcome } from './run-backup.ts'
+import type { TransferOutcome } from './transfer.ts'
+
+/** One sentence, then details and the next command. */
+type Lines = readonly [string, ...string[]]
+
+const present = (...lines: readonly (string | false | undefined)[]): readonly string[] =>
+  lines.filter((line) => typeof line === 'string')
+
+/**
+ * What a transfer will do.
+ * @param backup the reply of a dry run of `startTransfer`
+ * @param wanted the ID of a snapshot that the operator has named
+ */
+export function describeTransferPlan(backup: FleetBackup, wanted?: string): Lines {
+  const { unit, data, excluded, latest, transfer } = backup
+  const { kind, from, to, snapshot, sinceMs: nowMs = 0 } = transfer ?? {}
+  const companions = backup.units.filter((each) => each !== unit && !isBackupUnit(each))
+  const withIt = companions.length > 0 && `with it: ${companions.join(', ')}`
+  if (kind === 'move') {
+    const size = latest?.bytes === undefined ? '' : ` (${formatBytes(latest.bytes)} at the last backup)`
+    return [
+      `${unit} moves from ${from} to ${to}, with ${data.join(', ')}`,
+      ...present(
+        withIt,
+        `it runs during a first copy, and is then down for the final pass plus the whole restore${size}`,
+        excluded.length > 0 && `not moved, because the backup leaves it out: ${excluded.join(', ')}`,
+        `the data on ${from} stays there, as a copy that no unit uses`,
+      ),
+    ]
+  }
+  const unknown = wanted === undefined ? 'the newest snapshot in the repository' : `snapshot ${wanted}`
+  const isElsewhere = from !== undefined && from !== to
+  return [
+    `${unit} gets ${snapshot ? describeSnapshot(snapshot, nowMs) : `${unknown} (its age is not known)`} on ${to}`,
+    ...present(
+      withIt,
+      'it will not have what was written after that snapshot',
+      `replaces ${data.join(', ')} on ${to}; data that is there now is set aside, not deleted`,
+      excluded.length > 0 &&
+        `${isElsewhere ? 'starts without' : 'leaves alone'} what the backup leaves out: ${excluded.join(', ')}`,
+      isElsewhere && `the data on ${from} is left behind; the unit will not go back to it`,
+    ),
+  ]
+}
+
+export function renderBackupOutcome(outcome: BackupOutcome): Lines {
+  const { unit } = outcome
+  switch (outcome.kind) {
+    case 'saved': {
+      const { snapshot, excluded } = outcome
+      const size = snapshot.bytes === undefined ? '' : ` (${formatBytes(snapshot.bytes)})`
+      const heading = `${unit} is backed up: snapshot ${shortSnapshotId(snapshot)}${size}`
+      return [heading, ...present(excluded.length > 0 && `left out: ${excluded.join(', ')}`)]
+    }
+    case 'failed': {
+      const { failure } = outcome
+      return [
+        `the backup of ${unit} has failed: ${failure.text}`,
+        describeRemedy(retryRemedy(failure, backupCommand(unit))),
+      ]
+    }
+    case 'timeout':
+      return [`the backup of ${unit} has not finished in time; it continues`, 'see: fleetctl data list']
+  }
+}
+
+/** Why a transfer has failed, where its units are now, and what to do. */
+export function renderFailedTransfer(unit: string, transfer: DataTransfer): Lines {
+  const { kind, from, to, failure, keepsStopped } = transfer
+  const retry = kind === 'move' && !keepsStopped ? withDataCommand : restoreCommand
+  const isMachineAtFault = failure?.kind === 'machine-lost' || failure?.kind === 'no-longer-fits'
+  const snapshot =
+    kind === 'restore' && transfer.snapshot && !keepsStopped ? ` --snapshot ${shortSnapshotId(transfer.snapshot)}` : ''
+  const command = `${retry(unit, isMachineAtFault || to === from ? undefined : to)}${failure?.kind === 'no-snapshot' ? '' : snapshot}`
+  return [
+    `the ${kind} of ${unit} has failed: ${failure?.text}`,
+    keepsStopped
+      ? 'it has no complete data, and stays stopped'
+      : `its home is still ${from}, with the data that it had`,
+    describeRemedy(retryRemedy(failure, command)),
+  ]
+}
+
+export function renderTransferOutcome(outcome: TransferOutcome): Lines {
+  const { unit, copies } = outcome.backup
+  const { kind, to, snapshot, skipped = [], sinceMs: nowMs } = outcome.transfer
+  const arrived =
+    kind === 'move'
+      ? `${unit} has moved to ${to} with its data`
+      : `${unit} is restored on ${to}${snapshot ? ` from ${describeSnapshot(snapshot, nowMs)}` : ''}`
+  const notes = present(
+    skipped.length > 0 && `not in the snapshot: ${skipped.join(', ')}`,
+    copies.length > 0 && 'earlier copies of the data are kept; see: fleetctl data list',
+  )
+  switch (outcome.kind) {
+    case 'done':
+      return [arrived, ...present(!outcome.isLaunched && 'it was not running, and has not been started'), ...notes]
+    case 'not-ready':
+      return [
+        `${arrived}, but is not ready`,
+        ...outcome.units.map((each) => `${each.name}: ${describeUnitStatus(each)}`),
+        ...notes,
+        `see: fleetctl status ${shellQuoted(outcome.units[0]?.name ?? unit)}`,
+      ]
+    case 'failed':
+      return renderFailedTransfer(unit, outcome.transfer)
+    case 'withdrawn':
+      return [`another client has replaced the ${kind} of ${unit}, or removed the unit`, 'see: fleetctl data list']
+    case 'timeout':
+      return [`the ${kind} of ${unit} has not finished in time; it continues`, 'see: fleetctl data list']
+  }
+}
+
+export const backupProgressText = ({ unit, isEarlierRun }: BackupEvent): string =>
+  isEarlierRun ? `waiting for the running backup of ${unit} to end` : `backing up ${unit}`
