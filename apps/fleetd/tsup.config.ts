@@ -4,12 +4,13 @@ import { gzipSync } from 'node:zlib'
 import { defineConfig } from 'tsup'
 import { appFilesWithTunnel, lazyFiles } from '../../tools/config/tsup.program.config.ts'
 
-/** The supervisor, the name server and the workers are separate entries: each has its own process or thread. */
+/** The supervisor, the name server, fleet-data and the workers are separate entries: each has its own process or thread. */
 const bundles = appFilesWithTunnel(
   {
     fleetd: 'src/main.ts',
     'fleetd-supervisor': 'src/supervisor.ts',
     'fleet-dns': 'src/name-server.ts',
+    'fleet-data': 'src/data.ts',
     'fleetd-api-worker': 'src/api-worker.ts',
     'fleetd-store-worker': 'src/store-worker.ts',
     'fleetd-udp-worker': 'src/udp-worker.ts',

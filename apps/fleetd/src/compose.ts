@@ -20,7 +20,7 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
 import { openDbusUnitManager, readJournal } from '@cluster/systemd'
-import { stopOrphanedContainers } from '@cluster/systemd/internal'
+import { createDataJobs, stopOrphanedContainers } from '@cluster/systemd/internal'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
@@ -136,6 +136,10 @@ export async function composeFleetd(
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
+    dataJobs:
+      config.unitManager === 'process' || config.systemdUser
+        ? undefined
+        : createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')]),
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,

@@ -62,6 +62,7 @@ export function collectPackageFiles(
     }
     contents.set(`usr/bin/${program}`, { kind: 'link', to: `../lib/cluster/${program}/${program}.cjs` })
   }
+  contents.set('usr/bin/fleet-data', { kind: 'link', to: '../lib/cluster/fleetd/fleet-data.cjs' })
 
   const own = join(repository, 'tools/package/files')
   for (const name of readdirSync(own).filter((one) => /\.(service|socket|path|mount)$/.test(one))) {

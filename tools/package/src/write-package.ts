@@ -52,7 +52,7 @@ Architecture: ${architecture}
 Maintainer: the authors of cluster <cluster@example.org>
 Installed-Size: ${Math.ceil(bytes / 1024)}
 Depends: ${depends.join(', ')}
-Recommends: iproute2, nftables | iptables, sudo
+Recommends: iproute2, nftables | iptables, restic, sudo
 Section: admin
 Priority: optional
 Description: systemd for a whole cluster

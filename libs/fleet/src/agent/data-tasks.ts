@@ -45,6 +45,8 @@ type Task = Pick<Transfer, 'id' | 'phase'> & { readonly stop: AbortController; r
 
 /** A report expires, so it is written again until the leader has stored it. */
 const reportAgainMs = 60_000
+/** Longer than `restic init` takes. */
+const creationTurnMs = 20_000
 const idleMs = 3_600_000
 
 export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
@@ -112,7 +114,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
 
   /** Keeps the orders of a service that is placed here. Returns the result of its last run, if the record lacks it. */
   async function updateService(job: string, state: Tracked, record: BackupRecord | undefined, runtimes: Runtimes) {
-    const orders = record && ordersOf(record, runtimes, readHealth)
+    const orders = record && ordersOf(record, runtimes, readHealth, observed.view()?.records.backup.values() ?? [])
     const text = orders && JSON.stringify(orders)
     if (text !== state.orders) await dataJobs?.writeOrders(job, orders)
     state.orders = text
@@ -172,12 +174,20 @@ const failed = (text: string, hint?: string): { readonly failure: DataFailure } 
   failure: { kind: 'failed', text: text.slice(0, 2000), hint },
 })
 
-function ordersOf({ set, latest }: BackupRecord, runtimes: Runtimes, readHealth: ReadUnitHealth): BackupOrders {
+function ordersOf(
+  { set, latest }: BackupRecord,
+  runtimes: Runtimes,
+  readHealth: ReadUnitHealth,
+  all: Iterable<BackupRecord>,
+): BackupOrders {
   const starting = set.writers.filter((unit) => {
     const runtime = runtimes.get(unit)
     return runtime?.activeState === 'active' && readHealth(unit, runtime).health?.status === 'starting'
   })
-  return { set, mayCreateRepository: latest === undefined, starting }
+  const siblings = [...all].filter((other) => other.set.application === set.application)
+  const mayCreateRepository = latest === undefined && siblings.every((other) => other.latest === undefined)
+  const turn = siblings.filter((other) => other.set.unit < set.unit).length
+  return { set, mayCreateRepository, createAfterMs: turn * creationTurnMs, starting }
 }
 
 function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret }: Transfer): DataTask {

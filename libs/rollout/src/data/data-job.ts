@@ -83,6 +83,8 @@ export type BackupOrders = {
   readonly set: BackupSet
   /** The set has never had a good backup, so a repository that does not exist is new, and not lost. */
   readonly mayCreateRepository: boolean
+  /** The wait before it does so. The sets of an application take turns, because two `restic init` at once corrupt it. */
+  readonly createAfterMs?: number | undefined
   /** The units that run, and have not passed their health check since their start. They may be replaying a log. */
   readonly starting: readonly string[]
 }

@@ -1,0 +1,60 @@
+/** The entry point of fleet-data, which runs restic for backups, moves and restores. See docs/backups.md. */
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { hostname } from 'node:os'
+import { createInterface } from 'node:readline'
+import { systemClock as clock } from '@cluster/prelude/system'
+import type { DataFailure, DataTask } from '@cluster/rollout/internal'
+import { failureOf, readResticEnvironment, runBackup, runTask } from '@cluster/systemd/internal'
+
+const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
+Runs restic with the variables of a restic.env. fleetd uses the commands "backup" and "task".`
+
+const stop = new AbortController()
+const common = { clock, signal: stop.signal, hostName: hostname() }
+
+function report({ text, hint }: DataFailure): number {
+  console.error(hint === undefined ? text : `${text}\n${hint}`)
+  return 1
+}
+
+function stopOnSignals(text: string): void {
+  for (const name of ['SIGTERM', 'SIGINT']) process.on(name, () => stop.abort(new Error(text)))
+}
+
+async function backup(job: string, environmentFile: string): Promise<number> {
+  stopOnSignals('the backup was stopped')
+  const { failure } = await runBackup({ ...common, job, environmentFile, say: console.log })
+  return failure === undefined ? 0 : report(failure)
+}
+
+/** Reads the task from the first line of the input. The end of the input stops it. */
+async function task(job: string): Promise<number> {
+  stopOnSignals('the task was stopped')
+  for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined)
+  const input = createInterface(process.stdin).on('close', () => stop.abort(new Error('fleetd has stopped the task')))
+  const [line] = await once(input, 'line', { signal: stop.signal })
+  const given: DataTask = JSON.parse(line)
+  const context = { ...common, job, set: given.set, environmentFile: given.environmentFile, say: console.error }
+  const result = await runTask(context, given).catch((error: unknown) => ({ failure: failureOf(error) }))
+  console.log(JSON.stringify(result))
+  process.stdin.destroy()
+  return result.failure === undefined ? 0 : 1
+}
+
+function restic(environmentFile: string, words: readonly string[]): number {
+  const variables = readResticEnvironment({ ...common, environmentFile, set: { application: 'APP' } })
+  return spawnSync('restic', words, { stdio: 'inherit', env: { ...process.env, ...variables } }).status ?? 1
+}
+
+async function main([command, first, ...rest]: readonly string[]): Promise<number> {
+  if (command === 'backup' && first !== undefined && rest[0] !== undefined) return backup(first, rest[0])
+  if (command === 'task' && first !== undefined) return task(first)
+  if (command === 'restic' && first !== undefined) return restic(first, rest)
+  console[command === '--help' ? 'log' : 'error'](usage)
+  return command === '--help' ? 0 : 2
+}
+
+void main(process.argv.slice(2))
+  .catch((error: unknown) => report(failureOf(error)))
+  .then((code) => (process.exitCode = code))

@@ -1,0 +1,141 @@
+/** One run of a backup's service. */
+import { rmSync } from 'node:fs'
+import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout/internal'
+import { DataFailureError, failureOf } from './failure.ts'
+import { jobFiles, readJson, writeJson } from './job-files.ts'
+import { waitUntilResumed, waitUntilStoppable, whilePaused } from './pause.ts'
+import { type DataContext, listSnapshots, restic, resticError, runLocking } from './restic.ts'
+import { discardAbandonedStaging } from './restore.ts'
+import {
+  choosePlaces,
+  markChanged,
+  pauseLimit,
+  RejectedSnapshotError,
+  type SaveNotes,
+  savePartial,
+  savePass,
+  withoutRejected,
+} from './save.ts'
+import { expiredSnapshots, isComplete, parentFor, type StoredSnapshot, toSnapshot } from './snapshots.ts'
+
+const ordersWaitMs = 30_000
+
+/** Backs up the set that the agent has named for this job, and writes the result for the agent, also after a failure. */
+export async function runBackup(given: Omit<DataContext, 'set'>): Promise<BackupResult> {
+  const { job, clock, say } = given
+  const files = jobFiles(job)
+  const finish = (outcome: Omit<BackupResult, 'endedAtMs'>): BackupResult => {
+    const result = { ...outcome, endedAtMs: Math.floor(clock.nowMs()) }
+    writeJson(files.result, result)
+    rmSync(files.running, { force: true })
+    return result
+  }
+  writeJson(files.running, { pid: process.pid, atMs: Math.floor(clock.nowMs()) })
+  try {
+    const orders = await waitForOrders(given)
+    const context = { ...given, set: orders.set }
+    const earlier = await openRepository(context, orders)
+    const { snapshot, partial, skipped } = await save(context, earlier)
+    say(`Saved snapshot ${snapshot.id.slice(0, 8)}, of ${snapshot.bytes} bytes.`)
+    // The new snapshot counts for its day, as it does in the next run's listing.
+    const own: StoredSnapshot = { id: snapshot.id, time: localTime(snapshot.atMs), paths: [], tags: ['complete'] }
+    const expired = expiredSnapshots([own, ...earlier], context.set.keep, clock.nowMs())
+    const kept = earlier.filter((each) => isComplete(each) && !expired.includes(each)).map(toSnapshot)
+    const result = finish({ snapshot, skipped, snapshots: [snapshot, ...kept].slice(0, listedSnapshotsMax) })
+    await cleanUp(
+      context,
+      [...expired, ...(partial ? [partial] : [])].map(({ id }) => id),
+    ).catch((error: unknown) => say(`Warning: old snapshots stay until the next backup: ${failureOf(error).text}`))
+    return result
+  } catch (error) {
+    return finish({ failure: failureOf(given.signal.aborted ? given.signal.reason : error) })
+  }
+}
+
+const localTime = (atMs: number): string => new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
+
+// The file is fleetd's own, and only root can write it.
+const readOrders = (job: string) => readJson(jobFiles(job).orders) as BackupOrders | undefined
+
+async function waitForOrders({ job, clock, signal, hostName }: Omit<DataContext, 'set'>): Promise<BackupOrders> {
+  for (let waitedMs = 0; waitedMs < ordersWaitMs; waitedMs += 200) {
+    const orders = readOrders(job)
+    if (orders !== undefined) return orders
+    await clock.sleep(200, signal)
+  }
+  const text = `fleetd on ${hostName} has not said what ${job} should save`
+  throw new DataFailureError({ kind: 'failed', text, hint: 'see whether it reaches the cluster: fleetctl status' })
+}
+
+/** Lists the set's snapshots. It creates the repository only for the first backup: later, a missing one is a lost one. */
+async function openRepository(context: DataContext, orders: BackupOrders): Promise<readonly StoredSnapshot[]> {
+  const { clock, signal, say } = context
+  const createAtMs = clock.monotonicMs() + (orders.createAfterMs ?? 0)
+  for (;;) {
+    const isDue = clock.monotonicMs() >= createAtMs
+    try {
+      return await listSnapshots(context)
+    } catch (error) {
+      if (!orders.mayCreateRepository || failureOf(error).kind !== 'no-repository') throw error
+    }
+    if (isDue) break
+    await clock.sleep(2000, signal)
+  }
+  await restic(context, ['init'])
+  say('Created the repository.')
+  return []
+}
+
+async function save(context: DataContext, earlier: readonly StoredSnapshot[]) {
+  const { set, job, say } = context
+  const notes: SaveNotes = { volumes: {}, previous: earlier.find(isComplete)?.id, empty: [] }
+  const readStarting = (): readonly string[] => readOrders(job)?.starting ?? []
+  // A unit that is starting may have yet to create its places.
+  if (set.mode === 'stop') await waitUntilStoppable(context, readStarting)
+  const { places, skipped: leftOut } = await choosePlaces(context, notes)
+  for (const { name, reason } of leftOut) say(`Leaving out ${name}, which ${reason}.`)
+  const skipped = leftOut.map(({ name }) => name)
+  say(`Saving ${places.map(({ name }) => name).join(', ') || 'no files'} while the units run.`)
+  if (set.mode === 'live') {
+    const pass = { kind: 'running', parent: parentFor('running', earlier)?.id } as const
+    return { snapshot: await withoutRejected(context, () => savePass(context, places, pass)), skipped }
+  }
+  const partial = await savePartial(context, places, parentFor('partial', earlier)?.id)
+  let snapshot: Snapshot | undefined
+  try {
+    while (snapshot === undefined) {
+      await waitUntilStoppable(context, readStarting)
+      snapshot = await withoutRejected(context, () => saveStopped(context, notes, partial, readStarting))
+    }
+  } finally {
+    await waitUntilResumed(context).catch(() => undefined)
+  }
+  return { snapshot, partial, skipped }
+}
+
+const saveStopped = (
+  context: DataContext,
+  notes: SaveNotes,
+  partial: Snapshot,
+  readStarting: () => readonly string[],
+) =>
+  whilePaused(context, readStarting, async (pause) => {
+    const paused = { ...context, signal: pause.signal }
+    const { places } = await choosePlaces(paused, notes)
+    await markChanged(paused, places, partial.atMs)
+    const snapshot = await savePass(paused, places, { kind: 'stopped', parent: partial.id, pause })
+    // restic ends before the time limit, but an operator can stop the gate or start a unit past it.
+    if (context.clock.monotonicMs() < pause.endsAtMs && !(await pause.hasHeld()) && !context.signal.aborted) {
+      const text = 'a unit was started during the pause'
+      throw new RejectedSnapshotError({ ...pauseLimit(context).failure, text, hint: undefined }, snapshot.id)
+    }
+    return snapshot
+  })
+
+async function cleanUp(context: DataContext, expired: readonly string[]): Promise<void> {
+  await discardAbandonedStaging(context)
+  if (expired.length === 0) return
+  // Without waiting: the lock is exclusive, and the backups of other sets need the repository.
+  const result = await runLocking(context, ['forget', '--quiet', '--prune', ...expired], 0)
+  if (result.code !== 0) throw resticError(context, result)
+}

@@ -1,0 +1,262 @@
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import type { BackupSet } from '@cluster/rollout/internal'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createDataJobs } from './data-jobs.ts'
+import { parseResticEnvironment } from './environment-file.ts'
+import { classifyResticError } from './failure.ts'
+import { jobFiles, writeJson } from './job-files.ts'
+import { findObstacle, parseServiceStates, unitsToRestart } from './pause.ts'
+import { hasFiles, resolveLinks } from './places.ts'
+import { expiredSnapshots, parentFor, type StoredSnapshot, snapshotsOfSet } from './snapshots.ts'
+import { mountOf, parseMounts, storageOfVolume } from './storage.ts'
+import { planSwap, takeSwapStep } from './swap.ts'
+
+const set: BackupSet = {
+  application: 'shop',
+  unit: 'db.service',
+  units: ['db.service', 'dump.service', 'migrate.service', 'web.service'],
+  writers: ['db.service', 'migrate.service'],
+  places: [{ place: { kind: 'state', name: 'db' }, excludes: [] }],
+  excluded: [],
+  schedule: 'daily',
+  mode: 'stop',
+  keep: {},
+  pauseMs: 300_000,
+}
+
+/** A directory with these files; a name that ends with a slash is a directory. */
+function directoryWith(files: Readonly<Record<string, string>>): string {
+  const root = resolveLinks(mkdtempSync(join(tmpdir(), 'fleet-data-')))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(name.endsWith('/') ? join(root, name) : dirname(join(root, name)), { recursive: true })
+    if (!name.endsWith('/')) writeFileSync(join(root, name), text)
+  }
+  return root
+}
+
+const filesIn = (root: string): Record<string, string> =>
+  Object.fromEntries(
+    readdirSync(root, { recursive: true, encoding: 'utf8' })
+      .filter((name) => statSync(join(root, name)).isFile())
+      .map((name) => [name, readFileSync(join(root, name), 'utf8')]),
+  )
+
+describe('restic.env', () => {
+  it('takes every character of a value as it is', () => {
+    const text = '# keys\nexport RESTIC_REPOSITORY="/a b"\r\n\nRESTIC_PASSWORD=a #$b"=\nKEY=\'x"\n'
+    expect(parseResticEnvironment(text)).toEqual({
+      ok: true,
+      value: { RESTIC_REPOSITORY: '/a b', RESTIC_PASSWORD: 'a #$b"=', KEY: '\'x"' },
+    })
+  })
+
+  it.each([
+    ['RESTIC_REPOSITORY=/a\nhunter2', 'line 2 of restic.env is not KEY=VALUE'],
+    ['RESTIC_REPOSITORY=/a\nRESTIC_PASSWORD=', 'restic.env lacks RESTIC_PASSWORD'],
+    ['RESTIC_PASSWORD_FILE=/p', 'restic.env lacks RESTIC_REPOSITORY'],
+  ])('refuses %j without quoting it', (text, error) => {
+    expect(parseResticEnvironment(text)).toEqual({ ok: false, error })
+  })
+})
+
+describe("restic's errors", () => {
+  const opening = (why: string) =>
+    `Fatal: unable to open config file: ${why}\nIs there a repository at the following location?\n/timeout`
+  const classify = (output: string) =>
+    classifyResticError(output.split('\n'), { set, environmentFile: '/run/restic.env', hostName: 'node1' })
+
+  it.each([
+    ['no-repository', opening('stat /a/config: no such file or directory')],
+    ['no-repository', opening('Stat: The specified key does not exist.')],
+    ['unreachable', opening('Head "https://s3/config": dial tcp: lookup s3: no such host')],
+    ['unreachable', opening('Stat: Access Denied.')],
+    ['unreachable', 'Fatal: unable to open repository at sftp:a: exec: "ssh": executable file not found in $PATH'],
+    [
+      'unreachable',
+      `Stat(<config/>) returned error, retrying after 2s: connection refused\n${opening('context canceled')}`,
+    ],
+    ['wrong-password', 'Fatal: wrong password or no key found'],
+    ['repository-full', 'Save(<data/1>) returned error, retrying after 1s: write /a: no space left on device\nsignal'],
+    ['locked', 'unable to create lock in backend: repository is already locked exclusively by PID 7 on node2'],
+    ['failed', 'Fatal: pack 1234 does not exist'],
+  ])('%s: %j', (kind, output) => expect(classify(output).kind).toBe(kind))
+
+  it('hides the password in an address', () => {
+    expect(classify(opening('Head "http://me:hunter2@a/config": dial tcp')).text).toContain('http://me:***@a/')
+  })
+})
+
+describe('snapshots', () => {
+  const at = (time: string, tags = ['complete'], more?: Partial<StoredSnapshot>): StoredSnapshot => ({
+    id: time,
+    time: `2030-${time}:00:00Z`,
+    hostname: 'shop',
+    paths: ['/run/fleet-data/state/db'],
+    tags,
+    ...more,
+  })
+  const ids = (snapshots: readonly StoredSnapshot[]) => snapshots.map(({ id }) => id)
+
+  it('a set has those of its application and instance that share a place with it, newest first', () => {
+    const all = [
+      at('01-01T01'),
+      at('01-01T02', ['complete'], { paths: ['/run/fleet-data/state/db', '/run/fleet-data/volume/old'] }),
+      at('01-01T03', ['complete'], { hostname: 'wiki' }),
+      at('01-01T04', ['complete'], { paths: ['/run/fleet-data/state/other'] }),
+      at('01-01T05', ['complete', 'instance=1']),
+    ]
+    expect(ids(snapshotsOfSet(set, all))).toEqual(['01-01T02', '01-01T01'])
+    expect(ids(snapshotsOfSet({ ...set, instance: '1' }, all))).toEqual(['01-01T05'])
+  })
+
+  it('a pass before a pause builds only on a snapshot of stopped units', () => {
+    const all = [at('01-03T00', ['partial']), at('01-02T00', ['complete', 'live']), at('01-01T00')]
+    expect([parentFor('partial', all)?.id, parentFor('running', all)?.id]).toEqual(['01-01T00', '01-02T00'])
+  })
+
+  it('keeps the last day, and the newest complete one of each period', () => {
+    // 2030-03-11 is a Monday.
+    const all = [
+      ...[at('03-12T12'), at('03-12T11', ['partial']), at('03-12T03')],
+      ...[at('03-11T09', ['partial']), at('03-11T04'), at('03-11T03')],
+      ...[at('03-10T03'), at('03-09T03'), at('03-03T03'), at('02-20T03'), at('01-20T03'), at('01-01T00', ['by-hand'])],
+    ]
+    const expired = expiredSnapshots(all, { daily: 2, weekly: 2, monthly: 2 }, Date.parse('2030-03-12T12:00:00Z'))
+    expect(ids(expired)).toEqual(['03-11T09', '03-11T03', '03-09T03', '03-03T03', '01-20T03'])
+  })
+
+  it('never forgets the newest complete one', () => {
+    expect(ids(expiredSnapshots([at('01-02T00'), at('01-01T00')], {}, Date.parse('2040-01-01')))).toEqual(['01-01T00'])
+  })
+})
+
+describe('places', () => {
+  it.each([
+    [{}, { kind: 'directory', path: '/volumes/a/_data' }],
+    [
+      { type: 'none', o: 'rw,bind', device: '/srv/a' },
+      { kind: 'directory', path: '/srv/a' },
+    ],
+    [{ type: 'nfs', o: 'addr=nas', device: ':/a' }, { kind: 'skipped' }],
+    [{ type: 'tmpfs', device: 'tmpfs' }, { kind: 'skipped' }],
+    [{ type: 'ext4', device: '/dev/sdb' }, { kind: 'unsupported' }],
+  ])('a volume with the options %j is %j', (Options, storage) => {
+    expect(storageOfVolume([{ Driver: 'local', Mountpoint: '/volumes/a/_data', Options }])).toMatchObject(storage)
+  })
+
+  it('a path lies on the innermost and latest mount', () => {
+    const line = (path: string, type: string) => `1 1 0:1 / ${path} rw shared:1 - ${type} source rw\n`
+    const mounts = parseMounts(line('/', 'ext4') + line('/a\\040b', 'autofs') + line('/a\\040b', 'nfs4'))
+    expect(['/a b/c', '/a bc'].map((path) => mountOf(path, mounts)?.type)).toEqual(['nfs4', 'ext4'])
+  })
+
+  it('follows the link of a dynamic user, also while its target is set aside', () => {
+    const root = directoryWith({ 'private/': '' })
+    symlinkSync('private/db', `${root}/db`)
+    expect(resolveLinks(`${root}/db`)).toBe(`${root}/private/db`)
+  })
+
+  it('directories, excluded files and old copies do not count as files', () => {
+    const path = directoryWith({ 'base/1/': '', 'cache/a': '', '.fleet.before-restore/a': '' })
+    expect([hasFiles({ path, excludes: ['cache'] }), hasFiles({ path, excludes: [] })]).toEqual([false, true])
+  })
+})
+
+describe('the pause', () => {
+  const states = (...rows: string[]) =>
+    parseServiceStates(
+      rows
+        .map((row) => row.split(' '))
+        .map(
+          ([id, type, active, sub, stop]) =>
+            `Id=${id}.service\nType=${type}\nActiveState=${active}\nSubState=${sub}\n${stop ? 'ExecStop={}\n' : ''}`,
+        )
+        .join('\n'),
+    )
+
+  it.each([
+    ['dump oneshot activating start', [], 'job'],
+    ['db notify activating start', [], 'start'],
+    ['db simple active running', ['db.service'], 'start'],
+    ['db simple active running', [], undefined],
+    ['db simple activating auto-restart', [], undefined],
+    ['web notify activating start', [], undefined],
+  ])('with %s and %j unready, it waits for: %s', (row, starting, kind) => {
+    expect(findObstacle(set, states(row), starting)?.kind).toBe(kind)
+  })
+
+  it.each([
+    ['db simple active running', true],
+    ['db simple inactive dead', false],
+    ['web simple active running', false],
+    ['migrate oneshot active exited', false],
+    ['db oneshot active exited stop', true],
+  ])('%s is restarted: %s', (row, isRestarted) => {
+    expect(unitsToRestart(set, states(row)).length > 0).toBe(isRestarted)
+  })
+})
+
+describe('the swap', () => {
+  const before = { 'db/base': 'old', 'db/wal/stale': 'old', 'db/media/film': 'big', 'db/media/index': 'old' }
+  const staged = { 'staged/base': 'new', 'staged/media/index': 'new', 'staged/wal/': '' }
+  const restored = { 'db/base': 'new', 'db/media/index': 'new' }
+  const under = (aside: string, ...names: string[]) =>
+    Object.fromEntries(names.map((name) => [`${aside}/${name}`, name === 'media/film' ? 'big' : 'old']))
+  const earlier = { 'db.before-restore/base': 'older' }
+
+  it.each([
+    ['a directory', false, [], under('db.before-restore.1', 'base', 'wal/stale', 'media/film', 'media/index')],
+    ['a mount point', true, [], under('db/.fleet.before-restore', 'base', 'wal/stale', 'media/film', 'media/index')],
+    [
+      'a directory with an excluded path',
+      false,
+      ['media/film'],
+      { 'db/media/film': 'big', ...under('db.before-restore.1', 'base', 'wal/stale', 'media/index') },
+    ],
+  ])('replaces %s and loses no file, wherever the power fails', (_, isMountPoint, excludes, kept) => {
+    for (let taken = 0, count = 0; taken <= count; taken++) {
+      const root = directoryWith({ ...before, ...staged, ...earlier })
+      const { steps } = planSwap({ path: `${root}/db`, isMountPoint, excludes }, `${root}/staged`)
+      count = steps.length
+      for (const step of [...steps.slice(0, taken), ...steps]) takeSwapStep(step)
+      expect(filesIn(root)).toEqual({ ...restored, ...kept, ...earlier })
+    }
+  })
+
+  it('keeps no copy of an empty directory', () => {
+    const root = directoryWith({ 'db/': '', ...staged })
+    const { steps, setAside } = planSwap({ path: `${root}/db`, isMountPoint: false, excludes: [] }, `${root}/staged`)
+    steps.forEach(takeSwapStep)
+    expect([filesIn(root), setAside, existsSync(`${root}/db.before-restore`)]).toEqual([restored, [], false])
+  })
+
+  it('never overwrites a file that has appeared since the plan', () => {
+    const root = directoryWith({ staged: 'new' })
+    const { steps } = planSwap({ path: `${root}/db`, isMountPoint: false, excludes: [] }, `${root}/staged`)
+    writeFileSync(`${root}/db`, 'written')
+    expect(() => steps.forEach(takeSwapStep)).toThrow('has been created during the restore')
+  })
+})
+
+it('a backup that was killed has failed, whatever the run before it has left', async () => {
+  const [directory, job] = [directoryWith({}), 'fleet-backup-db.service']
+  const [jobs, files] = [createDataJobs([], directory), jobFiles(job, directory)]
+  writeJson(files.result, { endedAtMs: 1 })
+  writeJson(files.running, { pid: process.pid, atMs: 2 })
+  expect(await jobs.readResult(job)).toEqual({ endedAtMs: 1 })
+  writeJson(files.running, { pid: 2 ** 30, atMs: 2 })
+  expect(await jobs.readResult(job)).toMatchObject({ endedAtMs: 2, failure: { text: 'the backup was killed' } })
+})

@@ -1,0 +1,72 @@
+/** fleetd's end of the backups. Its sandbox can neither read the data nor mount, so `fleet-data` runs as a unit. */
+import { spawn } from 'node:child_process'
+import { existsSync, rmSync } from 'node:fs'
+import { createKeyedSerialQueue, tryOrUndefined } from '@cluster/prelude/internal'
+import type { DataJobs } from '@cluster/rollout'
+import type { BackupResult, DataTask, DataTaskResult } from '@cluster/rollout/internal'
+import * as v from 'valibot'
+import { runCommand } from './command.ts'
+import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
+
+const runningSchema = v.object({ pid: v.number(), atMs: v.number() })
+
+/**
+ * @param program the command line that starts `fleet-data`
+ * @param directory for tests; the program itself always uses /run/fleet/data
+ */
+export function createDataJobs(program: readonly string[], directory?: string): DataJobs {
+  const enqueue = createKeyedSerialQueue()
+  return {
+    async writeOrders(job, orders) {
+      const files = jobFiles(job, directory)
+      if (orders !== undefined) return writeJson(files.orders, orders)
+      for (const path of [files.orders, files.result, files.running]) rmSync(path, { force: true })
+    },
+    async readResult(job) {
+      const files = jobFiles(job, directory)
+      const running = v.parse(v.optional(runningSchema), readJson(files.running))
+      if (running === undefined || existsSync(`/proc/${running.pid}`)) return readJson(files.result)
+      const hint = `see why: fleetctl journal ${job}`
+      const failure = { kind: 'failed', text: 'the backup was killed', hint } as const
+      return { endedAtMs: running.atMs, failure } satisfies BackupResult
+    },
+    run: (job, task, signal) => enqueue(job, () => runTask(program, job, task, signal)),
+  }
+}
+
+async function runTask(program: readonly string[], job: string, task: DataTask, signal: AbortSignal) {
+  const unit = `fleet-data-${shortNameOf(job)}.service`
+  await runCommand(['systemctl', 'stop', '--', unit])
+  signal.throwIfAborted()
+  const options = [
+    `--unit=${unit}`,
+    `--description=Transfer of the data of ${task.set.unit}`,
+    '--property=KillMode=mixed',
+  ]
+  const child = spawn('systemd-run', [
+    '--quiet',
+    '--collect',
+    '--wait',
+    '--pipe',
+    ...options,
+    '--',
+    ...program,
+    'task',
+    job,
+  ])
+  const output = { stdout: '', stderr: '' }
+  for (const name of ['stdout', 'stderr'] as const)
+    child[name].setEncoding('utf8').on('data', (text: string) => (output[name] = (output[name] + text).slice(-500_000)))
+  // The program stops at the end of its input, and so also when fleetd dies.
+  const stop = (): void => void child.stdin.destroy()
+  signal.addEventListener('abort', stop)
+  child.stdin.on('error', () => undefined).write(`${JSON.stringify(task)}\n`)
+  await new Promise((resolve) =>
+    child.on('error', (error) => resolve((output.stderr += error.message))).on('close', resolve),
+  )
+  signal.removeEventListener('abort', stop)
+  signal.throwIfAborted()
+  const text = `fleet-data has ended without a result: ${output.stderr.trim().slice(-500) || 'it was killed'}`
+  const failed: DataTaskResult = { failure: { kind: 'failed', text, hint: 'run the command again' } }
+  return tryOrUndefined((): unknown => JSON.parse(output.stdout)) ?? failed
+}

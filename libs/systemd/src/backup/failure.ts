@@ -1,0 +1,82 @@
+/** The failures of `fleet-data`, and what restic's messages mean. restic 0.14 has no exit codes for them. Pure. */
+import { describeError } from '@cluster/prelude'
+import type { BackupSet, DataFailure } from '@cluster/rollout/internal'
+
+/** Carries a `DataFailure` to the end of the program, which writes it as its result. */
+export class DataFailureError extends Error {
+  readonly failure: DataFailure
+  constructor(failure: DataFailure) {
+    super(failure.text)
+    this.failure = failure
+  }
+}
+
+/** The failure for anything that was thrown, within the size limits of a result. */
+export function failureOf(error: unknown): DataFailure {
+  const { kind, text, hint }: DataFailure =
+    error instanceof DataFailureError ? error.failure : { kind: 'failed', text: describeError(error).join(': ') }
+  return { kind, text: text.slice(0, 2000), hint: hint?.slice(0, 2000) }
+}
+
+/** What the remedies name. */
+export type RepositoryAccess = {
+  readonly set: Pick<BackupSet, 'application'>
+  readonly environmentFile: string
+  readonly hostName: string
+}
+
+/** The command that replaces the secret with the repository and its password. */
+export const setSecretCommand = ({ set }: RepositoryAccess): string =>
+  `fleetctl secret set ${set.application}/restic.env < restic.env`
+
+/** Whether restic says that a disk or a quota is used up. */
+export const saysFull = (message: string): boolean =>
+  /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(message)
+
+const unreachable =
+  /dial tcp|no such host|connection (?:refused|reset|timed out|closed)|timeout|no route to host|network is unreachable|unable to start the sftp session|x509:|tls:|unexpected EOF|response.*\b50[234]\b/i
+const absent = /does not exist|no such file or directory|not ?found|\b404\b/i
+
+/** The failure for restic's error output. */
+export function classifyResticError(lines: readonly string[], access: RepositoryAccess): DataFailure {
+  const output = lines.join('\n').replace(/(:\/\/[^/:@\s]+:)[^@\s]+@/g, '$1***@')
+  const said = summarize(output)
+  const restic = (words: string): string =>
+    `on ${access.hostName}: fleet-data restic ${access.environmentFile} ${words}`
+  if (/wrong password or no key found/.test(output)) {
+    const hint = `correct RESTIC_PASSWORD: ${setSecretCommand(access)}`
+    return { kind: 'wrong-password', text: 'the password in restic.env does not open the repository', hint }
+  }
+  if (saysFull(output)) {
+    const hint = 'make room for it, and run the command again; BackupKeep= says how many snapshots it needs'
+    return { kind: 'repository-full', text: `the repository is full: ${said}`, hint }
+  }
+  if (/repository is already locked/.test(output)) {
+    const hint = `wait for that run; if it no longer exists, ${restic('unlock --remove-all')}`
+    return { kind: 'locked', text: `another run of restic has locked the repository: ${said}`, hint }
+  }
+  const isAtOpening = /unable to open (?:config file|repo)|repository does not exist|create repository at/.test(output)
+  // Only the first line counts: the others repeat the repository's address, which may contain any word.
+  if (isAtOpening && absent.test(said) && !unreachable.test(said) && !/executable file not found/.test(said)) {
+    const location = /following location\?\n(.+)/.exec(output)?.[1] ?? 'the address in restic.env'
+    const hint = `check RESTIC_REPOSITORY and its mount; to begin a new repository, ${restic('init')}`
+    return { kind: 'no-repository', text: `there is no repository at ${location}`, hint }
+  }
+  if (isAtOpening || unreachable.test(said) || /retrying after/.test(said)) {
+    const hint = `check the address and the keys in restic.env; to try them, ${restic('snapshots')}`
+    return { kind: 'unreachable', text: `the repository cannot be reached: ${said}`, hint }
+  }
+  return { kind: 'failed', text: `restic has failed: ${said}`, hint: `check the repository ${restic('check')}` }
+}
+
+/** The line that says most: the fatal error, else the last retry, else the last line. */
+function summarize(output: string): string {
+  const lines = output.split('\n').filter((line) => line.trim() !== '')
+  const line =
+    lines.findLast(saysFull) ??
+    lines.find((each) => /already locked/.test(each)) ??
+    lines.findLast((each) => each.startsWith('Fatal: ') && !each.includes('context canceled')) ??
+    lines.findLast((each) => each.includes('retrying after')) ??
+    lines.at(-1)
+  return (line ?? 'it has printed no reason').replace(/^Fatal: /, '').slice(0, 600)
+}

@@ -1,0 +1,43 @@
+/** The files through which fleetd and the runs of `fleet-data` tell each other about one backup service. */
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
+import { errnoOf } from '@cluster/prelude/internal'
+
+const volatileDirectory = '/run/fleet/data'
+
+/** The name of a job in files and transient units: readable, unique and short. */
+export function shortNameOf(job: string): string {
+  const readable = job.replace(/^fleet-backup-|\.service$/g, '').replace(/[^\w.-]/g, '_')
+  return `${readable.slice(0, 100)}-${createHash('sha256').update(job).digest('hex').slice(0, 8)}`
+}
+
+export function jobFiles(job: string, directory = volatileDirectory) {
+  const base = `${directory}/${shortNameOf(job)}`
+  return {
+    orders: `${base}.orders`,
+    result: `${base}.result`,
+    /** Exists while a run has no result. It stays if the run is killed. */
+    running: `${base}.running`,
+    /** What the earlier tasks of a transfer have found out. It only saves time. */
+    notes: `${base}.notes`,
+    /** How far a restore has come. It survives a power cut. */
+    journal: `/var/lib/fleet/data/${shortNameOf(job)}.json`,
+  }
+}
+
+/** The parsed content of a file; `undefined` if it does not exist. */
+export function readJson(path: string): unknown {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8'))
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return undefined
+    throw error
+  }
+}
+
+export function writeJson(path: string, value: unknown, { fsync = false } = {}): void {
+  ensureDirectory(dirname(path), 0o700)
+  writeFileAtomicSync(path, JSON.stringify(value), { mode: 0o600, fsync })
+}

@@ -1,0 +1,158 @@
+/**
+ * Keeps the writers of a set stopped for one pass. The pause is a gate: a transient oneshot that is ordered before them.
+ * A restart stops them at once, and systemd queues their start behind the gate. The gate ends with this process or at
+ * its time limit, so the units come back whatever happens here, and a unit that was stopped stays stopped.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import type { BackupSet } from '@cluster/rollout/internal'
+import { runOrThrow } from './command.ts'
+import { DataFailureError } from './failure.ts'
+import { shortNameOf } from './job-files.ts'
+import type { DataContext, ResticOptions } from './restic.ts'
+import { pauseLimit } from './save.ts'
+
+/** A service, as `systemctl show` describes it. */
+export type ServiceState = {
+  readonly name: string
+  readonly isOneshot: boolean
+  readonly activeState: string
+  readonly subState: string
+  readonly hasExecStop: boolean
+  readonly hasQueuedJob: boolean
+}
+
+export const parseServiceStates = (output: string): readonly ServiceState[] =>
+  output
+    .split('\n\n')
+    .filter((block) => block.trim() !== '')
+    .map((block) => {
+      const read = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(block)?.[1] ?? ''
+      return {
+        name: read('Id'),
+        isOneshot: read('Type') === 'oneshot',
+        activeState: read('ActiveState'),
+        subState: read('SubState'),
+        hasExecStop: read('ExecStop') !== '',
+        hasQueuedJob: read('Job') !== '',
+      }
+    })
+
+/** A running job is waited for without a limit, and a start, which may be replaying a log, for an hour. */
+export type Obstacle = { readonly kind: 'job' | 'start'; readonly unit: string }
+
+/** Why the units must not be stopped now. `starting` are those that have yet to pass their health check. */
+export function findObstacle(set: BackupSet, states: readonly ServiceState[], starting: readonly string[]) {
+  const busy = states.filter(
+    ({ activeState, subState }) => activeState === 'activating' && !subState.startsWith('auto-restart'),
+  )
+  const job = busy.find(({ isOneshot }) => isOneshot)
+  if (job !== undefined) return { kind: 'job', unit: job.name } satisfies Obstacle
+  const unready = states.filter(({ name, activeState }) => activeState === 'active' && starting.includes(name))
+  const start = [...busy, ...unready].find(({ name }) => set.writers.includes(name))
+  return start && ({ kind: 'start', unit: start.name } satisfies Obstacle)
+}
+
+/** The writers that have to go down. A oneshot that has ended and has nothing to stop, such as a migration, is not run again. */
+export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]): readonly string[] =>
+  states
+    .filter(({ name, activeState }) => set.writers.includes(name) && !['inactive', 'failed'].includes(activeState))
+    .filter(({ isOneshot, subState, hasExecStop }) => !(isOneshot && subState === 'exited' && !hasExecStop))
+    .map(({ name }) => name)
+
+async function readStates({ set, job, signal }: DataContext): Promise<readonly ServiceState[]> {
+  const services = set.units.filter((unit) => unit.endsWith('.service') && unit !== job)
+  if (services.length === 0) return []
+  const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job'
+  return parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
+}
+
+const startWaitMs = 3_600_000
+
+/** Waits until no job of the set runs, and no writer is starting. Throws `not-ready`. */
+export async function waitUntilStoppable(context: DataContext, readStarting: () => readonly string[]): Promise<void> {
+  const { set, clock, signal, say } = context
+  let last: (Obstacle & { readonly sinceMs: number }) | undefined
+  for (;;) {
+    const obstacle = findObstacle(set, await readStates(context), readStarting())
+    if (obstacle === undefined) return
+    const { kind, unit } = obstacle
+    if (unit !== last?.unit || kind !== last.kind)
+      say(`Waiting until ${unit} ${kind === 'job' ? 'has ended' : 'is ready'}.`)
+    last = { ...obstacle, sinceMs: kind === last?.kind ? last.sinceMs : clock.monotonicMs() }
+    if (kind === 'start' && clock.monotonicMs() - last.sinceMs > startWaitMs) {
+      const text = `${unit} has not become ready within an hour, and a backup never interrupts a start`
+      throw new DataFailureError({ kind: 'not-ready', text, hint: `see what it is doing: fleetctl journal ${unit}` })
+    }
+    await clock.sleep(1000, signal)
+  }
+}
+
+/** A pause that has begun. Its signal fires with `pause-limit` if the gate ends first. */
+export type Pause = NonNullable<ResticOptions['pause']> & {
+  readonly signal: AbortSignal
+  /** Whether the writers have been down ever since. */
+  readonly hasHeld: () => Promise<boolean>
+}
+
+/** Stops the writers, calls `work`, and lets them start again. Returns `undefined` if a job or a start has come first. */
+export async function whilePaused<Value>(
+  context: DataContext,
+  readStarting: () => readonly string[],
+  work: (pause: Pause) => Promise<Value>,
+): Promise<Value | undefined> {
+  const { set, job, clock } = context
+  const held = (await readStates(context)).filter(({ name, isOneshot }) => isOneshot || set.writers.includes(name))
+  const endsAtMs = clock.monotonicMs() + set.pauseMs
+  const properties = ['Type=oneshot', `TimeoutStartSec=${set.pauseMs}ms`, ...held.map(({ name }) => `Before=${name}`)]
+  const gate = spawn('systemd-run', [
+    ...['--quiet', '--collect', '--wait', '--pipe', `--unit=fleet-pause-${shortNameOf(job)}-${process.pid}`],
+    `--description=Pause of ${set.unit} for its backup`,
+    ...properties.map((property) => `--property=${property.replaceAll('\\', '\\\\')}`),
+    'cat',
+  ])
+  const ended = new AbortController()
+  let errors = ''
+  gate.stderr.on('data', (text) => (errors += text))
+  const closed = new Promise((resolve) => gate.on('error', resolve).on('close', resolve)).then(() => {
+    const isEarly = clock.monotonicMs() < endsAtMs
+    ended.abort(
+      isEarly
+        ? new Error(`the pause has ended early: ${errors.trim() || 'its unit was stopped'}`)
+        : pauseLimit(context),
+    )
+  })
+  const signal = AbortSignal.any([context.signal, ended.signal])
+  const paused = { ...context, signal }
+  try {
+    // The echo shows that the gate's job is running.
+    gate.stdin.on('error', () => undefined).write('\n')
+    await once(gate.stdout, 'data', { signal }).catch(() => signal.throwIfAborted())
+    const states = await readStates(paused)
+    if (findObstacle(set, states, readStarting()) !== undefined) return undefined
+    const units = unitsToRestart(set, states)
+    if (units.length > 0) {
+      context.say(`Stopping ${units.join(', ')} for at most ${set.pauseMs / 1000} s.`)
+      await runOrThrow(['systemctl', 'try-restart', '--no-block', '--', ...units], signal)
+    }
+    const isDown = async (): Promise<boolean> => unitsToRestart(set, await readStates(paused)).length === 0
+    while (!(await isDown())) await clock.sleep(50, signal)
+    const hasHeld = async (): Promise<boolean> => (await isDown().catch(() => false)) && !ended.signal.aborted
+    return await work({ endsAtMs, pipe: gate.stdin, signal, hasHeld })
+  } catch (error) {
+    throw error instanceof DataFailureError || !signal.aborted ? error : signal.reason
+  } finally {
+    gate.stdout.resume()
+    gate.stdin.destroy()
+    await closed
+  }
+}
+
+/** Waits until systemd has begun the starts that were queued behind the gate. The agent calls them paused until then. */
+export async function waitUntilResumed(context: DataContext): Promise<void> {
+  const { clock, set, signal } = context
+  const endMs = clock.monotonicMs() + set.pauseMs
+  const isQueued = ({ hasQueuedJob, activeState }: ServiceState): boolean =>
+    hasQueuedJob && activeState !== 'activating'
+  while (clock.monotonicMs() < endMs && (await readStates(context)).some(isQueued)) await clock.sleep(500, signal)
+}

@@ -1,0 +1,130 @@
+/** Finds the places of a backup set on this machine. */
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import type { BackedUpPlace } from '@cluster/rollout/internal'
+import { canHoldData, type DataPlace, dataName } from '@cluster/unit-file/internal'
+import { trustedClient } from '@cluster/unit-manager/internal'
+import * as v from 'valibot'
+import { runCommand, runOrThrow } from './command.ts'
+import { DataFailureError } from './failure.ts'
+import type { DataContext } from './restic.ts'
+import { snapshotPathOf } from './snapshots.ts'
+import {
+  isWithin,
+  mountOf,
+  parseMounts,
+  storageOfVolume,
+  type VolumeStorage,
+  volumeInspectionSchema,
+  whyNotLocal,
+} from './storage.ts'
+import { isRestoreEntry } from './swap.ts'
+
+/** A place on a local disk. `path` has no links in it, and may not exist. */
+export type LocalPlace = {
+  readonly kind: 'local'
+  readonly name: string
+  readonly snapshotPath: string
+  readonly path: string
+  readonly isMountPoint: boolean
+  /** Relative paths that no backup reads and no restore replaces: `BackupExclude=`, and mounts that are not local. */
+  readonly excludes: readonly string[]
+  /** The other mount points inside it. */
+  readonly mounts: readonly string[]
+}
+
+/** `no-volume`: the engine has no such volume. `skipped`: it has no data of this machine. */
+export type FoundPlace = { readonly isOptional: boolean } & (
+  | LocalPlace
+  | { readonly kind: 'no-volume'; readonly name: string; readonly snapshotPath: string }
+  | { readonly kind: 'skipped'; readonly name: string; readonly snapshotPath: string; readonly reason: string }
+)
+
+/** The volumes that have been inspected, by name. An inspection takes too long to repeat it during a pause. */
+export type KnownVolumes = Record<string, VolumeStorage>
+
+/** Finds each place of the set, and adds to `volumes`. Throws `place-unsupported`. */
+export const findPlaces = (context: DataContext, volumes: KnownVolumes): Promise<readonly FoundPlace[]> =>
+  Promise.all(context.set.places.map((place) => findPlace(context, place, volumes)))
+
+async function findPlace(context: DataContext, given: BackedUpPlace, volumes: KnownVolumes): Promise<FoundPlace> {
+  const { place } = given
+  const name = dataName(place)
+  const common = { name, snapshotPath: snapshotPathOf(place), isOptional: given.isOptional === true }
+  const storage = volumes[name] ?? (await findStorage(context, place))
+  if (storage === undefined) return { ...common, kind: 'no-volume' }
+  if (place.kind === 'volume') volumes[name] = storage
+  if (storage.kind !== 'directory') {
+    if (storage.kind === 'skipped') return { ...common, kind: 'skipped', reason: storage.reason }
+    const text = `${name} ${storage.reason}, so its files cannot be reached without a container`
+    throw new DataFailureError({ kind: 'place-unsupported', text, hint: excludeHint(name) })
+  }
+  const path = resolveLinks(storage.path)
+  const all = parseMounts(readFileSync('/proc/self/mountinfo', 'utf8'))
+  const reason = whyNotData(path) ?? whyNotLocal(mountOf(path, all)?.type ?? '')
+  if (reason !== undefined) return { ...common, kind: 'skipped', reason }
+  const inside = all.filter((mount) => mount.path !== path && isWithin(mount.path, path))
+  const foreign = inside.filter(({ type }) => whyNotLocal(type) !== undefined)
+  const excludes = [...given.excludes, ...foreign.map((mount) => mount.path.slice(path.length + 1))]
+  const mounts = inside
+    .map((mount) => mount.path)
+    .filter((at) => !excludes.some((one) => isWithin(at, join(path, one))))
+  return { ...common, kind: 'local', path, isMountPoint: all.some((mount) => mount.path === path), excludes, mounts }
+}
+
+export const excludeHint = (name: string): string => `leave it out with BackupExclude=${name}`
+
+function whyNotData(path: string): string | undefined {
+  const found = statSync(path, { throwIfNoEntry: false })
+  if (found !== undefined && !found.isDirectory() && !found.isFile()) return 'is a socket, a pipe or a device'
+  return canHoldData(path) ? undefined : `leads to ${path}, which belongs to the operating system`
+}
+
+/** This program runs as root, whichever user the unit has. So it runs no client from a directory of that user. */
+const clientOf = (client: string): string => trustedClient(client, () => true)
+
+async function findStorage({ signal }: DataContext, place: DataPlace): Promise<VolumeStorage | undefined> {
+  if (place.kind === 'path') return { kind: 'directory', path: place.path }
+  if (place.kind === 'state') {
+    // With DynamicUser=, the first is a link to the second. If neither exists, systemd moves the first at the next start.
+    const paths = [`/var/lib/${place.name}`, `/var/lib/private/${place.name}`] as const
+    return { kind: 'directory', path: paths.find((path) => lstatSync(path, { throwIfNoEntry: false })) ?? paths[0] }
+  }
+  const { code, stdout, errors } = await runCommand([clientOf(place.client), 'volume', 'inspect', place.name], {
+    signal,
+  })
+  if (code === 0) return storageOfVolume(v.parse(volumeInspectionSchema, JSON.parse(stdout)))
+  if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
+  throw new Error(`${place.engine} cannot inspect the volume ${place.name}: ${errors.at(-1)}`)
+}
+
+/** Creates a volume as its unit would, so that it has its options. */
+export async function createVolume({ set, signal }: DataContext, name: string): Promise<void> {
+  for (const { place, create } of set.places) {
+    if (place.kind !== 'volume' || dataName(place) !== name) continue
+    const [client = '', ...words] = create ?? [place.client, 'volume', 'create', place.name]
+    await runOrThrow([clientOf(client), ...words], signal)
+  }
+}
+
+/** Like realpath(3), but the path and the target of a link need not exist. */
+export function resolveLinks(path: string): string {
+  if (existsSync(path)) return realpathSync(path)
+  const own = join(resolveLinks(dirname(path)), basename(path))
+  if (lstatSync(own, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return own
+  // Throws on a loop of links.
+  statSync(own, { throwIfNoEntry: false })
+  return resolveLinks(resolve(dirname(own), readlinkSync(own)))
+}
+
+/** Whether a backup of this place would have anything but directories in it. */
+export function hasFiles({ path, excludes }: Pick<LocalPlace, 'path' | 'excludes'>): boolean {
+  const search = (relative: string): boolean =>
+    existsSync(join(path, relative)) &&
+    readdirSync(join(path, relative), { withFileTypes: true }).some((entry) => {
+      const inner = join(relative, entry.name)
+      if (excludes.includes(inner) || isRestoreEntry(inner) || entry.isSocket()) return false
+      return !entry.isDirectory() || search(inner)
+    })
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true || search('')
+}

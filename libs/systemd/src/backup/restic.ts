@@ -1,0 +1,166 @@
+/** Runs restic, 0.14 or newer, on the repository of one application. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
+import type { Stream } from 'node:stream'
+import type { Clock } from '@cluster/prelude'
+import { tryOrUndefined } from '@cluster/prelude/internal'
+import type { BackupSet } from '@cluster/rollout/internal'
+import * as v from 'valibot'
+import { type CommandResult, runCommand, systemPath } from './command.ts'
+import { parseResticEnvironment } from './environment-file.ts'
+import { classifyResticError, DataFailureError, type RepositoryAccess, saysFull, setSecretCommand } from './failure.ts'
+import { type StoredSnapshot, snapshotRoot, snapshotsOfSet, storedSnapshotsSchema } from './snapshots.ts'
+
+/** What every part of one run of `fleet-data` works with. */
+export type DataContext = RepositoryAccess & {
+  readonly job: string
+  readonly set: BackupSet
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Prints a line for the operator. */
+  readonly say: (line: string) => void
+}
+
+export type ResticOptions = {
+  /** Paths of the machine, and where restic sees them. Without `from`, it sees an empty directory. */
+  readonly mounts?: readonly { readonly from?: string; readonly to: string }[]
+  /** restic has ended before this monotonic time, and before the pipe closes, whatever happens to this process. */
+  readonly pause?: { readonly endsAtMs: number; readonly pipe: Stream } | undefined
+  /** restic 0.18 retries for 15 minutes. With this, it is stopped so long after its first retry. */
+  readonly retryMs?: number
+  readonly onLine?: (line: string) => void
+}
+
+const defaultCache = '/var/cache/fleet-data'
+
+/** The variables of `restic.env`. Throws `restic-missing` and `not-configured`. */
+export function readResticEnvironment(access: RepositoryAccess): Readonly<Record<string, string>> {
+  if (!systemPath.split(':').some((directory) => existsSync(`${directory}/restic`))) {
+    const hint = `on ${access.hostName}: apt-get install restic`
+    throw new DataFailureError({ kind: 'restic-missing', text: `restic is not installed on ${access.hostName}`, hint })
+  }
+  const parsed = parseResticEnvironment(readFileSync(access.environmentFile, 'utf8'))
+  if (parsed.ok) return { RESTIC_CACHE_DIR: defaultCache, ...parsed.value }
+  const hint = `correct it: ${setSecretCommand(access)}`
+  throw new DataFailureError({ kind: 'not-configured', text: parsed.error, hint })
+}
+
+/** Its arguments are pairs of a source and a mount point, `--`, and the command. */
+const mountScript = `set -e
+mkdir -p ${snapshotRoot}; mount -t tmpfs -o mode=700 fleet-data ${snapshotRoot}
+while [ "$1" != -- ]; do
+  if [ -f "$1" ]; then mkdir -p "\${2%/*}"; : > "$2"; else mkdir -p "$2"; fi
+  [ -z "$1" ] || mount --rbind -o ro "$1" "$2"
+  shift 2
+done
+shift; exec "$@"`
+
+/** The time that restic gets to remove its lock before a pause ends, and the same again to die. */
+const pauseMarginMs = 500
+
+/** Runs restic, and gives its result whatever the exit code. Throws the reason of the signal. */
+export async function runRestic(context: DataContext, words: readonly string[], options: ResticOptions = {}) {
+  const { mounts, pause, retryMs, onLine } = options
+  const leftMs = pause && Math.max(1, pause.endsAtMs - context.clock.monotonicMs() - 2 * pauseMarginMs)
+  const argv = [
+    ...(leftMs ? ['timeout', '--signal=INT', `--kill-after=${pauseMarginMs / 1000}`, (leftMs / 1000).toFixed(3)] : []),
+    ...(mounts ? ['unshare', '--mount', '--propagation=slave', 'sh', '-c', mountScript, 'sh'] : []),
+    ...(mounts ? [...mounts.flatMap(({ from = '', to }) => [from, to]), '--'] : []),
+    'restic',
+    ...words,
+  ]
+  const giveUp = new AbortController()
+  const onErrorLine = (line: string): void => {
+    if (!line.includes('retrying after')) return
+    if (saysFull(line)) giveUp.abort()
+    else if (retryMs !== undefined) setTimeout(() => giveUp.abort(), retryMs).unref()
+  }
+  const signal = AbortSignal.any([context.signal, giveUp.signal])
+  const environment = readResticEnvironment(context)
+  const result = await runCommand(argv, { environment, signal, onLine, onErrorLine, holds: pause?.pipe })
+  context.signal.throwIfAborted()
+  return { ...result, errors: result.errors.flatMap(plainLines) }
+}
+
+/** With `--json`, restic 0.18 wraps its fatal error. */
+function plainLines(line: string): readonly string[] {
+  const fatal = parseLine(v.object({ message_type: v.literal('exit_error'), message: v.string() }), line)
+  return fatal?.message.split('\n') ?? [line]
+}
+
+/** One line of restic's JSON output; `undefined` if it is of another kind. */
+export function parseLine<Schema extends v.GenericSchema>(schema: Schema, line: string) {
+  const parsed = v.safeParse(schema, line.startsWith('{') ? tryOrUndefined((): unknown => JSON.parse(line)) : undefined)
+  return parsed.success ? (parsed.output as v.InferOutput<Schema>) : undefined
+}
+
+export const resticError = (context: DataContext, { errors }: CommandResult): DataFailureError =>
+  new DataFailureError(classifyResticError(errors, context))
+
+/** Runs a command of restic that must succeed, and gives its stdout. */
+export async function restic(context: DataContext, words: readonly string[], options?: ResticOptions): Promise<string> {
+  const result = await runRestic(context, words, { retryMs: 15_000, ...options })
+  if (result.code !== 0) throw resticError(context, result)
+  return result.stdout
+}
+
+/** Runs a command that takes a lock. If the repository is locked, it removes stale locks, and tries for `waitMs` more. */
+export async function runLocking(
+  context: DataContext,
+  words: readonly string[],
+  waitMs: number,
+  options?: ResticOptions,
+) {
+  const { clock, signal } = context
+  const endMs = clock.monotonicMs() + waitMs
+  for (let attempt = 0; ; attempt++) {
+    const result = await runRestic(context, words, options)
+    if (result.code === 0 || classifyResticError(result.errors, context).kind !== 'locked') return result
+    if (attempt > 0 && clock.monotonicMs() >= endMs) return result
+    if (attempt === 1) context.say('Waiting for another run of restic, which has locked the repository.')
+    await clock.sleep(Math.min(attempt, 10) * 1000, signal)
+    await restic(context, ['unlock'])
+  }
+}
+
+/** The snapshots of the set, newest first. */
+export async function listSnapshots(context: DataContext): Promise<readonly StoredSnapshot[]> {
+  const output = await restic(context, ['snapshots', '--json', '--no-lock', `--host=${context.set.application}`])
+  return snapshotsOfSet(context.set, v.parse(storedSnapshotsSchema, JSON.parse(output) ?? []))
+}
+
+/** restic 0.14 prints only the beginning of a new snapshot's ID. Its cache has the rest, without the cost of a call. */
+export async function completeId(context: DataContext, beginning: string): Promise<string> {
+  if (beginning.length === 64) return beginning
+  const cache = readResticEnvironment(context)['RESTIC_CACHE_DIR'] ?? defaultCache
+  const namesIn = (directory: string): readonly string[] => tryOrUndefined(() => readdirSync(directory)) ?? []
+  const cached = namesIn(cache)
+    .flatMap((repository) => namesIn(`${cache}/${repository}/snapshots/${beginning.slice(0, 2)}`))
+    .filter((name) => name.startsWith(beginning) && name.length === 64)
+  const id =
+    cached.length === 1 ? cached[0] : (await listSnapshots(context)).find((each) => each.id.startsWith(beginning))?.id
+  if (id === undefined) throw new Error(`the repository lacks the snapshot ${beginning} that restic has reported`)
+  return id
+}
+
+const nodeSchema = v.object({ type: v.string(), path: v.string(), size: v.optional(v.number(), 0) })
+
+/** The content of a place in a snapshot. `entries` counts directories too, and `files` does not. */
+export type PlaceSize = { bytes: number; files: number; entries: number }
+
+/** The sizes of these paths of a snapshot. */
+export async function measureSnapshot(context: DataContext, id: string, paths: readonly string[]) {
+  const sizes = new Map(paths.map((path): [string, PlaceSize] => [path, { bytes: 0, files: 0, entries: 0 }]))
+  const sizeOf = (path: string): PlaceSize | undefined =>
+    sizes.get(path) ?? (basename(path) === '' ? undefined : sizeOf(dirname(path)))
+  const onLine = (line: string): void => {
+    const node = parseLine(nodeSchema, line)
+    const size = node && sizeOf(node.path)
+    if (node === undefined || size === undefined) return
+    size.bytes += node.size
+    size.entries += 1
+    if (node.type !== 'dir') size.files += 1
+  }
+  if (paths.length > 0) await restic(context, ['ls', '--json', '--no-lock', '--recursive', id, ...paths], { onLine })
+  return sizes
+}

@@ -1,0 +1,181 @@
+/** The passes of a backup or a move: which places they cover, and how each becomes a snapshot. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Snapshot } from '@cluster/rollout/internal'
+import * as v from 'valibot'
+import { flushFileSystems, runOrThrow } from './command.ts'
+import { DataFailureError } from './failure.ts'
+import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
+import {
+  completeId,
+  type DataContext,
+  measureSnapshot,
+  parseLine,
+  type ResticOptions,
+  resticError,
+  runLocking,
+} from './restic.ts'
+import { absentPathOf, literalPattern, type PassKind, snapshotRoot, tagsOf } from './snapshots.ts'
+import { isWithin } from './storage.ts'
+import { restoreEntryPatterns } from './swap.ts'
+
+/** What a first pass has found out, so that the pass in the pause need not ask again. */
+export type SaveNotes = {
+  readonly volumes: KnownVolumes
+  /** The ID of the set's newest complete snapshot. */
+  readonly previous?: string | undefined
+  /** The places that have no files in it, by their paths in a snapshot. */
+  readonly empty: string[]
+}
+
+/**
+ * The places to save, and the names of those that are left out. restic itself would skip a missing path, or save an
+ * empty mount point, and report success. Adds to `notes`. Throws `place-missing`, `place-empty` and `place-unsupported`.
+ */
+export async function choosePlaces(context: DataContext, notes: SaveNotes) {
+  const found = await findPlaces(context, notes.volumes)
+  const skipped = found.filter((place) => place.kind === 'skipped')
+  if (skipped.length === found.length) {
+    const text = `there is nothing to save: ${skipped.map(({ name, reason }) => `${name} ${reason}`).join('; ')}`
+    throw new DataFailureError({ kind: 'place-unsupported', text, hint: 'remove Backup=' })
+  }
+  const present = found.filter((place) => place.kind === 'local').filter(({ path }) => existsSync(path))
+  const isPresent = (name: string): boolean => present.some((place) => place.name === name)
+  const missing = (name: string): DataFailureError => {
+    const hint = `start the unit that creates it, or mount its disk, or ${excludeHint(name)}`
+    return new DataFailureError({ kind: 'place-missing', text: `${name} does not exist on ${context.hostName}`, hint })
+  }
+  const empty = found.filter((place) => place.kind === 'no-volume' || (place.kind === 'local' && !hasFiles(place)))
+  for (const { name, isOptional } of empty) if (!isOptional && !isPresent(name)) throw missing(name)
+  const unknown = empty.map(({ snapshotPath }) => snapshotPath).filter((path) => !notes.empty.includes(path))
+  const before = notes.previous === undefined ? undefined : await measureSnapshot(context, notes.previous, unknown)
+  const emptied = empty.find(({ snapshotPath }) => before?.get(snapshotPath)?.files)
+  if (emptied !== undefined) {
+    const { name } = emptied
+    if (!isPresent(name)) throw missing(name)
+    const hint = `if that is intended, create a file in it, or ${excludeHint(name)}`
+    throw new DataFailureError({
+      kind: 'place-empty',
+      text: `${name} had files at the last backup, and has none now`,
+      hint,
+    })
+  }
+  notes.empty.push(...unknown)
+  return { places: present, skipped }
+}
+
+/** Takes the snapshot that shortens the final pass. Its time is from before the flush, as `markChanged` needs it. */
+export async function savePartial(context: DataContext, places: readonly LocalPlace[], parent: string | undefined) {
+  const atMs = Math.floor(context.clock.nowMs())
+  // After its page is written back, the next write through mmap sets a file's times again.
+  await flushFileSystems(
+    places.map(({ path }) => path),
+    context.signal,
+  )
+  return { ...(await savePass(context, places, { kind: 'partial', parent })), atMs }
+}
+
+/** File times may be rounded down to a second, and come from a clock that lags by one tick. */
+const timeMarginMs = 1020
+
+/**
+ * Makes the next pass read each file that has changed since `sinceMs`. restic compares times, and those miss a second
+ * write to a dirty page through mmap, and a write in the same tick as its own `stat`.
+ */
+export async function markChanged({ signal }: DataContext, places: readonly LocalPlace[], sinceMs: number) {
+  const since = `@${((sinceMs - timeMarginMs) / 1000).toFixed(3)}`
+  for (const { path, excludes } of places) {
+    const patterns = [...excludes.map(literalPattern), ...restoreEntryPatterns]
+    const pruned = patterns.flatMap((pattern) => ['-path', `${literalPattern(path)}/${pattern}`, '-prune', '-o'])
+    const touch = ['-exec', 'touch', '-a', '--no-create', '--no-dereference', '--', '{}', '+']
+    await runOrThrow(
+      ['find', path, '-ignore_readdir_race', ...pruned, '-type', 'f', '-newerct', since, ...touch],
+      signal,
+    )
+  }
+}
+
+const summarySchema = v.object({ snapshot_id: v.string(), total_bytes_processed: v.number() })
+const fileErrorSchema = v.object({ message_type: v.literal('error'), item: v.string() })
+
+/** Another set of the application may be pruning. */
+const lockWaitMs = 600_000
+
+type Pass = Pick<ResticOptions, 'pause'> & { readonly kind: PassKind; readonly parent: string | undefined }
+
+/** Takes one snapshot, with one call of restic. */
+export async function savePass(context: DataContext, places: readonly LocalPlace[], pass: Pass): Promise<Snapshot> {
+  const { set, clock } = context
+  const { kind, parent, pause } = pass
+  const mounts =
+    places.length > 0
+      ? places.map(({ path, snapshotPath }) => ({ from: path, to: snapshotPath }))
+      : set.places.map(({ place }) => ({ to: absentPathOf(place) }))
+  const excludes = places.flatMap(({ snapshotPath, excludes }) =>
+    [...excludes.map(literalPattern), ...restoreEntryPatterns].map((each) => `${literalPattern(snapshotPath)}/${each}`),
+  )
+  const words = [
+    ...['backup', '--json', '--quiet', `--host=${set.application}`, parent ? `--parent=${parent}` : '--force'],
+    ...tagsOf(set, kind).map((tag) => `--tag=${tag}`),
+    ...excludes.map((pattern) => `--exclude=${pattern}`),
+    ...mounts.map(({ to }) => to),
+  ]
+  const atMs = Math.floor(clock.nowMs())
+  const result = await runLocking(context, words, lockWaitMs, { mounts, pause })
+  const summary = result.stdout.split('\n').flatMap((line) => parseLine(summarySchema, line) ?? [])[0]
+  // The exit codes of timeout(1).
+  if (pause !== undefined && [124, 137].includes(result.code) && clock.monotonicMs() > pause.endsAtMs - 2000)
+    throw pauseLimit(context)
+  if (summary === undefined || ![0, 3].includes(result.code)) throw resticError(context, result)
+  const id = await completeId(context, summary.snapshot_id)
+  if (result.code === 3 && kind !== 'partial') {
+    const unread = result.errors
+      .flatMap((line) => parseLine(fileErrorSchema, line)?.item ?? [])
+      .map((item) => {
+        const place = places.find(({ snapshotPath }) => isWithin(item, snapshotPath))
+        return place === undefined ? item : join(place.path, item.slice(place.snapshotPath.length))
+      })
+    // A running unit may delete a file between restic's listing and its read.
+    const areDeleted =
+      kind === 'running' &&
+      unread.length > 0 &&
+      unread.length === result.errors.filter((line) => line.startsWith('{')).length &&
+      unread.every((path) => !path.startsWith(snapshotRoot) && !existsSync(path))
+    if (!areDeleted) {
+      const text = `restic could not read ${[...new Set(unread)].slice(0, 3).join(', ') || 'some files'}`
+      const hint = 'look for disk errors with dmesg, or leave the files out with BackupExclude='
+      throw new RejectedSnapshotError({ kind: 'unreadable-files', text, hint }, id)
+    }
+  }
+  return { id, atMs, bytes: summary.total_bytes_processed }
+}
+
+/** A failure after restic has stored a snapshot with the tag `complete`. See `withoutRejected`. */
+export class RejectedSnapshotError extends DataFailureError {
+  readonly id: string
+  constructor(failure: DataFailureError['failure'], id: string) {
+    super(failure)
+    this.id = id
+  }
+}
+
+/** Runs a pass. If it rejects its snapshot, that is forgotten, so that no restore takes it as the newest. */
+export async function withoutRejected<Value>(context: DataContext, pass: () => Promise<Value>): Promise<Value> {
+  try {
+    return await pass()
+  } catch (error) {
+    if (!(error instanceof RejectedSnapshotError)) throw error
+    const forgotten = await runLocking(context, ['forget', error.id], 60_000).catch(() => undefined)
+    if (forgotten?.code === 0) throw error
+    const text = `${error.failure.text}; the incomplete snapshot ${error.id.slice(0, 8)} is still in the repository`
+    const hint = `on ${context.hostName}: fleet-data restic ${context.environmentFile} forget ${error.id.slice(0, 8)}`
+    throw new DataFailureError({ ...error.failure, text, hint })
+  }
+}
+
+export const pauseLimit = ({ set }: DataContext): DataFailureError =>
+  new DataFailureError({
+    kind: 'pause-limit',
+    text: `the backup has not finished within BackupPauseSec=${set.pauseMs / 1000}, so the units run again`,
+    hint: 'see whether the repository answers, or raise BackupPauseSec= and apply again',
+  })

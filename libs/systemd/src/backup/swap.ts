@@ -1,0 +1,81 @@
+/** Puts a restored copy in the place of the data, by renames that can be repeated after a power cut at any point. */
+import { createHash } from 'node:crypto'
+import { chmodSync, chownSync, lstatSync, readdirSync, renameSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { ensureDirectory } from '@cluster/fs'
+import * as v from 'valibot'
+
+export const swapStepSchema = v.variant('kind', [
+  v.object({ kind: v.picklist(['set-aside', 'move-in']), from: v.string(), to: v.string() }),
+  v.object({ kind: v.literal('own'), path: v.string(), uid: v.number(), gid: v.number(), mode: v.number() }),
+])
+
+export type SwapStep = v.InferOutput<typeof swapStepSchema>
+
+type SwappedPlace = { readonly path: string; readonly isMountPoint: boolean; readonly excludes: readonly string[] }
+
+/** What a restore puts inside a place that is a mount point, and what the file system has there, as restic's patterns. */
+export const restoreEntryPatterns = ['.fleet-restore-*', '.fleet.before-restore*', 'lost+found']
+
+/** Whether a path, relative to a place, matches one of `restoreEntryPatterns`. */
+export const isRestoreEntry = (path: string): boolean =>
+  /^(?:\.fleet-restore-[^/]*|\.fleet\.before-restore[^/]*|lost\+found)$/.test(path)
+
+/** The directory to restore into. It is on the file system of the place, so that a rename reaches it. */
+export function stagingDirectoryOf({ path, isMountPoint }: SwappedPlace): string {
+  const name = `.fleet-restore-${createHash('sha256').update(path).digest('hex').slice(0, 12)}`
+  return join(isMountPoint ? path : dirname(path), name)
+}
+
+const inspect = (path: string) => lstatSync(path, { throwIfNoEntry: false })
+const entriesOf = (path: string): readonly string[] => (inspect(path)?.isDirectory() ? readdirSync(path) : [])
+
+/**
+ * The steps that replace a place with the copy at `staged`, and where its present data will be. A directory is renamed
+ * as a whole, unless it is a mount point or contains an excluded path: then its entries are.
+ */
+export function planSwap(place: SwappedPlace, staged: string) {
+  const first = `${place.isMountPoint ? join(place.path, '.fleet') : place.path}.before-restore`
+  let aside = first
+  for (let count = 1; inspect(aside) !== undefined; count++) aside = `${first}.${count}`
+  const kept = place.excludes.filter((relative) => inspect(join(place.path, relative)) !== undefined)
+
+  function stepsAt(relative: string): readonly SwapStep[] {
+    const [path, copy] = [join(place.path, relative), join(staged, relative)]
+    if (kept.includes(relative) || (place.isMountPoint && isRestoreEntry(relative))) return []
+    const [present, restored] = [inspect(path), inspect(copy)]
+    const mustStay =
+      relative === '' ? place.isMountPoint || kept.length > 0 : kept.some((each) => each.startsWith(`${relative}/`))
+    if (mustStay && present?.isDirectory() && restored?.isDirectory() !== false) {
+      const names = new Set([...entriesOf(path), ...entriesOf(copy)])
+      const steps = [...names].flatMap((name) => stepsAt(join(relative, name)))
+      if (restored === undefined) return steps
+      return [...steps, { kind: 'own', path, uid: restored.uid, gid: restored.gid, mode: restored.mode & 0o7777 }]
+    }
+    // rename(2) replaces an empty directory with another one.
+    const isReplaced = present?.isDirectory() && restored?.isDirectory() && entriesOf(path).length === 0
+    return [
+      ...(present && !isReplaced ? [{ kind: 'set-aside', from: path, to: join(aside, relative) } as const] : []),
+      ...(restored ? [{ kind: 'move-in', from: copy, to: path } as const] : []),
+    ]
+  }
+
+  const steps = stepsAt('')
+  return { steps, setAside: steps.some(({ kind }) => kind === 'set-aside') ? [aside] : [] }
+}
+
+/** Takes a step, unless it has been taken. It never overwrites a file. */
+export function takeSwapStep(step: SwapStep): void {
+  if (step.kind === 'own') {
+    if (!inspect(step.path)?.isDirectory()) return
+    chownSync(step.path, step.uid, step.gid)
+    chmodSync(step.path, step.mode)
+    return
+  }
+  const { kind, from, to } = step
+  const occupant = inspect(to)
+  if (inspect(from) === undefined || (kind === 'set-aside' && occupant !== undefined)) return
+  if (occupant?.isDirectory() === false) throw new Error(`${to} has been created during the restore`)
+  ensureDirectory(dirname(to), 0o700)
+  renameSync(from, to)
+}

@@ -1,0 +1,75 @@
+/** One task of a move or a restore. */
+import type { DataTask, DataTaskResult } from '@cluster/rollout/internal'
+import * as v from 'valibot'
+import { DataFailureError } from './failure.ts'
+import { jobFiles, readJson, writeJson } from './job-files.ts'
+import { type DataContext, listSnapshots } from './restic.ts'
+import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
+import { choosePlaces, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
+import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
+import { volumeStorageSchema } from './storage.ts'
+
+const notesSchema = v.object({
+  transfer: v.string(),
+  volumes: v.record(v.string(), volumeStorageSchema),
+  previous: v.optional(v.string()),
+  empty: v.array(v.string()),
+  paths: v.optional(v.array(v.string())),
+})
+
+type Notes = Omit<v.InferOutput<typeof notesSchema>, 'paths'> & { paths?: readonly string[] | undefined }
+
+/** Carries out a task. The units are down during `final` and `install`, so those call restic only for the data itself. */
+export async function runTask(context: DataContext, task: DataTask): Promise<DataTaskResult> {
+  const path = jobFiles(context.job).notes
+  const stored = v.safeParse(notesSchema, readJson(path))
+  const isOurs = stored.success && stored.output.transfer === task.id
+  const notes: Notes = isOurs ? stored.output : { transfer: task.id, volumes: {}, empty: [] }
+  const result = await carryOut(context, task, notes)
+  writeJson(path, notes)
+  return result
+}
+
+async function carryOut(context: DataContext, task: DataTask, notes: Notes): Promise<DataTaskResult> {
+  switch (task.action) {
+    case 'live': {
+      const earlier = await listSnapshots(context)
+      notes.previous = earlier.find(isComplete)?.id
+      const { places, skipped } = await choosePlaces(context, notes)
+      const snapshot = await savePartial(context, places, parentFor('partial', earlier)?.id)
+      return { snapshot, skipped: skipped.map(({ name }) => name) }
+    }
+    case 'final': {
+      const { places, skipped } = await choosePlaces(context, notes)
+      await markChanged(context, places, task.snapshot.atMs)
+      const pass = { kind: 'stopped', parent: task.snapshot.id } as const
+      const snapshot = await withoutRejected(context, () => savePass(context, places, pass))
+      return { snapshot, skipped: skipped.map(({ name }) => name) }
+    }
+    case 'check':
+      await checkRestore(context, chooseSnapshot(context, await listSnapshots(context), task.snapshot.id), notes)
+      return { snapshot: task.snapshot }
+    case 'stage': {
+      const stored = chooseSnapshot(context, (await listSnapshots(context)).filter(isComplete), task.wanted)
+      const snapshot = await checkRestore(context, stored, notes)
+      return { snapshot, skipped: await stageSnapshot(context, task.id, snapshot.id, notes) }
+    }
+    case 'install':
+      return { snapshot: task.snapshot, ...(await installSnapshot(context, task.id, task.snapshot.id, notes)) }
+  }
+}
+
+/** The snapshot whose ID begins with `wanted`, or the newest. */
+function chooseSnapshot({ set, hostName }: DataContext, snapshots: readonly StoredSnapshot[], wanted?: string) {
+  const [found, second] = snapshots.filter(({ id }) => id.startsWith(wanted ?? ''))
+  if (found !== undefined && (wanted === undefined || second === undefined)) return found
+  const what = found === undefined ? 'no snapshot' : 'several snapshots'
+  const which = wanted === undefined ? '' : ` whose ID begins with ${wanted.slice(0, 16)}`
+  const newest = snapshots.slice(0, 5).map(({ id, time }) => `${id.slice(0, 8)} (${time.slice(0, 16)})`)
+  const text = `the repository, as ${hostName} sees it, has ${what} of ${set.unit}${which}`
+  const hint =
+    newest.length > 0
+      ? `name one of: ${newest.join(', ')}`
+      : `check RESTIC_REPOSITORY, and that the application and its data had the same names at the backup`
+  throw new DataFailureError({ kind: 'no-snapshot', text, hint })
+}
