@@ -11,6 +11,7 @@ const instance = wireObject({
   addresses: stringArray,
   ports: v.array(wireObject({ name: v.string(), protocol: v.picklist(['tcp', 'udp']), port: v.number() })),
   status: v.picklist(['ready', 'draining', 'unready']),
+  isSilent: withWireName('silent', v.optional(v.boolean()), 'Its machine is lost, and nothing replaces it'),
   isServing: withWireName('serving', v.boolean(), 'In the answers for the name: ready, or draining while none is'),
 })
 

@@ -147,6 +147,35 @@ it('an instance leaves when the loss of its machine is confirmed, but not while 
   expect(answers(world, 'edge')).toEqual([addressOf(0), addressOf(1)])
 }, 300_000)
 
+it('a sticky unit keeps its name without its fleetd, also under a new leader, and StartAfter= follows', async () => {
+  await using world = await createWorld({ machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }, {}] })
+  const on = (index: number) => `MachineID=${world.machine(index).id}`
+  await world.clock.advance(10_000)
+  await start(world, 'db.service', 'Port=5432', 'Sticky=yes', on(3))
+  const isKept = async (ms: number) => {
+    for (let at = 0; at < ms; at += 100) {
+      await world.clock.advance(100)
+      expect(answers(world, 'db', 2)).toEqual([addressOf(3)])
+    }
+  }
+  await world.machine(3).kill()
+  await isKept(15_000)
+  const leader = await world.leader()
+  await leader.stop()
+  await isKept(15_000)
+  await leader.start()
+  await start(world, 'app.service', 'StartAfter=db.service', on(2))
+  expect(world.runsOn('app.service')).toEqual([2])
+  await world.machine(3).start()
+  await isKept(5000)
+
+  await world.machine(3).kill()
+  await isKept(15_000)
+  await world.client.forgetMachine(world.machine(3).id)
+  await world.clock.advance(1000)
+  expect(answers(world, 'db', 2)).toEqual([])
+})
+
 it('a global unit is labelled by host names, which no other machine can take over', async () => {
   const machines = [{ hostName: 'Node1.example.org' }, { hostName: 'node2' }, { hostName: 'node1', publicIp: '' }]
   await using world = await createWorld({ machines })

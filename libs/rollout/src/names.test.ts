@@ -29,6 +29,7 @@ const unit = (
     const status = reports[id]
     return status === undefined || status === 'absent' ? status : { status, ports: { http: 20_000, other: 22 } }
   },
+  holdOn: () => undefined,
   ...more,
 })
 const ready = (name: string, machine = 'a', more: Partial<NamedUnit> = {}) =>
@@ -85,6 +86,38 @@ describe('a ready instance', () => {
         { addresses: [], status: 'unready' },
       ]),
   )
+})
+
+describe('an instance whose machine is lost', () => {
+  const stored = plan([ready('db@1.service'), ready('db@2.service', 'b')])
+  const after = (hold: ReturnType<NamedUnit['holdOn']>, machines: readonly string[], other: Reports[string]) => {
+    const units = [
+      unit('db@1.service', machines, {}, { holdOn: () => hold }),
+      unit('db@2.service', ['b'], { b: other }),
+    ]
+    const first = plan(units, stored, { a: { status: 'lost' } })
+    // A new leader has yet to confirm the loss.
+    expect(plan(units, first, { a: { status: 'missing' } })).toEqual(first)
+    const { machine, status, isSilent } = first?.instances.find(({ label }) => label === '1') ?? {}
+    return machine && `${machine} ${isSilent ? 'silent' : status}`
+  }
+
+  it.each([
+    ['stays if it is sticky', 'sticky', ['a'], 'ready', 'a silent'],
+    ['stays if it is the last', 'unreplaced', [], 'unready', 'a silent'],
+    ['is not yet silent while the engine may move it', 'movable', [], 'unready', 'a ready'],
+    ['leaves if another is ready', 'unreplaced', [], 'ready', undefined],
+    ['leaves when it is placed elsewhere', 'sticky', ['c'], 'unready', 'c unready'],
+    ['leaves when nothing holds it', undefined, ['a'], 'unready', 'a unready'],
+  ] as const)('%s', (_, hold, machines, other, expected) => expect(after(hold, machines, other)).toBe(expected))
+
+  it.each([
+    [['a'], ['a a ready']],
+    [['a', 'b'], ['b b ready']],
+  ])('stays, of a global unit, only as the last: on %j', (ids, expected) => {
+    const units = [global(ids.slice(1), { holdOn: () => 'unreplaced' })]
+    expect(summary(plan(units, plan([global(ids)]), { a: { status: 'lost' } }))).toEqual(expected)
+  })
 })
 
 describe('an instance of a global unit', () => {

@@ -1,6 +1,7 @@
 /**
  * Plans the instances of DNS names. Every group with `Port=` has a name. An instance leaves it only on evidence, so
- * planning reads the stored instances too: without data, they stay as they are.
+ * planning reads the stored instances too: without data, they stay as they are. The loss of a machine is weak evidence,
+ * because its units outlive its fleetd. So it removes an instance only if clients have another one to go to.
  */
 import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
@@ -26,6 +27,8 @@ const nameInstanceSchema = v.object({
   ports: v.array(portSchema),
   /** `draining`: it was ready, and still serves while it is being stopped. */
   status: v.picklist(['ready', 'draining', 'unready']),
+  /** Its machine is lost, and nothing replaces it. `status` is the last that was known. */
+  isSilent: v.optional(v.literal(true)),
 })
 
 /** One unit on one machine behind a DNS name, with its addresses and ports. */
@@ -61,6 +64,14 @@ export type NamedUnit = {
   readonly portsOn: (machine: string) => readonly UnitPort[]
   /** `undefined`: no data. `absent`: the machine has had the time to report the unit, and has not. */
   readonly reportOn: (machine: string) => InstanceReport | 'absent' | undefined
+  /**
+   * Why the unit keeps its place in the name on a machine that is not up. `undefined`: it does not, as after a stop.
+   *
+   * - `sticky`: it can run nowhere else, so it always stays.
+   * - `unreplaced`: no other machine has taken it. It stays while the name has no other instance.
+   * - `movable`: the same, but the engine may be about to place it elsewhere.
+   */
+  readonly holdOn: (machine: string) => 'sticky' | 'unreplaced' | 'movable' | undefined
 }
 
 /** What `planName` needs to know about a machine. */
@@ -145,9 +156,11 @@ export function planName(
   )
   const conflicts = claimants.filter((each) => !own.includes(each)).map(({ group }) => group)
   const before = groupBy(stored?.instances ?? [], ({ unit }) => unit)
-  const candidates = own
-    .flatMap(({ instances }) => instances.toSorted((one, other) => compareNames(one.name, other.name)))
-    .flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
+  const sorted = own.flatMap(({ instances }) => instances.toSorted((one, other) => compareNames(one.name, other.name)))
+  const candidatesIn = (units: readonly NamedUnit[]) =>
+    units.flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
+  const usual = candidatesIn(sorted.map(heldOnlyIfSticky))
+  const candidates = usual.some(({ instance }) => instance.status !== 'unready') ? usual : candidatesIn(sorted)
   return {
     groups: own.map(({ group }) => group),
     application,
@@ -155,6 +168,11 @@ export function planName(
     instances: assignLabels(candidates),
   }
 }
+
+const heldOnlyIfSticky = (unit: NamedUnit): NamedUnit => ({
+  ...unit,
+  holdOn: (machine) => (unit.holdOn(machine) === 'sticky' ? 'sticky' : undefined),
+})
 
 /** Shorter names first, so that `web@2` comes before `web@10`. */
 const compareNames = (one: string, other: string): number => one.length - other.length || (one < other ? -1 : 1)
@@ -193,9 +211,11 @@ function candidatesOf(
   if (kind === 'scheduled') {
     const label = toDnsLabel(suffix) || '1'
     const [placed] = machines.map((id) => on(id, label))
-    // A unit that moves serves on its old machine until it has stopped there.
+    // A unit that moves serves on its old machine until it has stopped there, and so may one that has no new machine.
+    const mayServeOn = (id: string): boolean =>
+      machineOf(id).status === 'up' || (machines.length === 0 && unit.holdOn(id) !== undefined)
     const left = before
-      .filter(({ machine }) => !machines.includes(machine) && machineOf(machine).status === 'up')
+      .filter(({ machine }) => !machines.includes(machine) && mayServeOn(machine))
       .map(({ machine }) => on(machine, label))
       .find(({ status }) => status !== 'unready')
     const instance = placed?.status === 'ready' ? placed : (left ?? placed)
@@ -207,7 +227,7 @@ function candidatesOf(
     const label = suffix === '' ? host : toDnsLabel(`${suffix}-${host}`)
     const [instance, report] = [on(id, label), unit.reportOn(id)]
     const hasLeft = report === 'absent' || (report !== undefined && !placed.has(id) && instance.status === 'unready')
-    if (status === 'lost' || hasLeft) return []
+    if ((status === 'lost' && instance.status === 'unready') || hasLeft) return []
     return {
       instance,
       had: stored.get(id)?.label,
@@ -222,7 +242,8 @@ function observeInstance(
   { id, label, machine }: { readonly id: string; readonly label: string; readonly machine: NameMachine },
   before: NameInstance | undefined,
 ): NameInstance {
-  const report = machine.status === 'lost' ? 'absent' : unit.reportOn(id)
+  const hold = machine.status === 'lost' ? unit.holdOn(id) : undefined
+  const report = machine.status === 'lost' && hold === undefined ? 'absent' : unit.reportOn(id)
   const published =
     machine.address !== undefined && ipAddressScope(machine.address) !== undefined ? [machine.address] : []
   const addresses = machine.status === 'up' ? published : (before?.addresses ?? published)
@@ -230,7 +251,9 @@ function observeInstance(
   if (report === undefined || report === 'absent') {
     // A drain ends by itself, so it does not outlast its reports.
     const status = report === undefined && before?.status === 'ready' ? 'ready' : 'unready'
-    return { ...instance, ports: before?.ports ?? portsOf(unit.portsOn(id), {}), status }
+    const isSilent = status === 'ready' && (before?.isSilent || hold === 'sticky' || hold === 'unreplaced')
+    const ports = before?.ports ?? portsOf(unit.portsOn(id), {})
+    return { ...instance, ports, status, isSilent: isSilent || undefined }
   }
   const declared = unit.portsOn(id)
   // During an update, the process still has the ports of the previous text.

@@ -30,14 +30,14 @@ const list = defineFleetCommand({
     const rows = names.flatMap(({ name, groups, instances }) =>
       instances.length === 0
         ? [[name, '-', groups.join(','), '-', '-', '-', 'no-instances']]
-        : instances.map(({ label, unit, machineId, addresses, ports, status }) => [
+        : instances.map(({ label, unit, machineId, addresses, ports, status, isSilent }) => [
             name,
             label,
             unit,
             machineLabel(machineId, machines),
             addresses.join(',') || '-',
             ports.map((port) => `${port.name}:${port.port}${port.protocol === 'udp' ? '/udp' : ''}`).join(',') || '-',
-            status,
+            isSilent ? 'silent' : status,
           ]),
     )
     const heading = ['NAME', 'INSTANCE', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE']

@@ -95,9 +95,11 @@ function endpointsOf({ addresses, ports }: Instance): string {
   return addresses.map((address) => `${address.includes(':') ? `[${address}]` : address}${numbers}`).join(', ')
 }
 
-const instanceStatus = ({ status, isServing }: Instance): Status =>
-  status === 'ready'
-    ? { tone: 'ok', word: 'Ready' }
-    : status === 'unready'
-      ? { tone: 'waiting', word: 'Not ready' }
-      : { tone: 'progress', word: isServing ? 'Draining, still listed' : 'Draining' }
+const instanceStatus = ({ status, isServing, isSilent }: Instance): Status =>
+  isSilent
+    ? { tone: 'waiting', word: 'Silent, still listed' }
+    : status === 'ready'
+      ? { tone: 'ok', word: 'Ready' }
+      : status === 'unready'
+        ? { tone: 'waiting', word: 'Not ready' }
+        : { tone: 'progress', word: isServing ? 'Draining, still listed' : 'Draining' }

@@ -8,6 +8,7 @@ import { createFleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { encodeJobObject, encodeMachine, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
+import { createNameTable } from '../registry/name-store.ts'
 import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createAgent } from './agent.ts'
 import { createMemoryCheckpointStorage, openCheckpointer } from './checkpoint.ts'
@@ -73,6 +74,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const retries: number[] = []
   const units = { ...real, ...change(real) }
   const agent = createAgent({
+    names: { table: createNameTable(keyspace) },
     secretSets: createSecretSets({
       storage: undefined,
       openGrant: async () => undefined,

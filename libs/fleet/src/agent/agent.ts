@@ -9,6 +9,7 @@
 
 import { createTrigger } from '@cluster/prelude/internal'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
+import type { NameMirror } from '../name-mirror.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -39,6 +40,7 @@ import { createUnitUpdates } from './updates.ts'
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStepEnded'> &
   Pick<FileSetsOptions, 'fileSetStorage' | 'readBlob'> & {
     readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+    readonly names: Pick<NameMirror, 'table'>
     readonly secretSets: SecretSets
     readonly policy: Policy
     readonly registrationStatus: () => RegistrationStatus
@@ -161,6 +163,7 @@ export function createAgent(options: AgentOptions) {
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
       view,
+      names: options.names.table,
       ownId,
       claimOf: claims.of,
       mayWait: mayAwaitFollower,

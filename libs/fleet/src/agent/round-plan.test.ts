@@ -18,6 +18,7 @@ const plan = (keys: Keys, input: Partial<AgentRoundInput>) =>
     isReloading: () => false,
     runtimes: new Map(),
     view: viewOf({ ...unitKeys(db, service), ...unitKeys(app, `[Unit]\nWants=${db}\n${service}`), ...keys }),
+    names: new Map(),
     ownId: 'm1',
     claimOf: () => ({ kind: 'taken' }),
     mayWait: () => false,

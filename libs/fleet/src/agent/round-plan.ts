@@ -10,7 +10,8 @@ import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
-import { readyInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
+import type { NameTable } from '../registry/name-store.ts'
+import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
 import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
@@ -47,6 +48,7 @@ export type AgentRoundInput = {
   readonly isReloading: (unit: string) => boolean
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
   readonly view: ClusterView
+  readonly names: Pick<NameTable, 'get'>
   readonly ownId: string
   readonly claimOf: AtMostOneClaims['of']
   /** Whether the unit's start may still wait for a dependency that is about to be scheduled here. */
@@ -216,7 +218,7 @@ const startAfterReasonKind = 'start-after'
 /** Starts that would run a unit whose files are not here yet, or whose `StartAfter=` names a group without a ready instance. */
 function* startsWithUnreadyUnits(
   steps: readonly AgentStep[],
-  { wanted, fetching, runtimes, view, ownId }: AgentRoundInput,
+  { wanted, fetching, runtimes, view, names, ownId }: AgentRoundInput,
 ): Iterable<readonly [string, UnitFailureReason]> {
   const starts = steps.filter(({ kind, unit }) => kind === 'restart' || (kind === 'start' && !isUp(runtimes, unit)))
   if (starts.length === 0) return
@@ -228,7 +230,8 @@ function* startsWithUnreadyUnits(
       const isCurrent = invocationId === state.report?.invocation && activeState === state.activeState
       if (state.machine !== ownId || isCurrent) return true
     }
-    return false
+    // A machine that is back may have rebooted, so only its states count.
+    return silentInstancesOf(names, name).some(({ machine }) => !view.machines.has(machine))
   }
   for (const { unit } of starts) {
     const along = started(unit)

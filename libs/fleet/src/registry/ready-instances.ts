@@ -1,10 +1,12 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
 import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import type { NameInstance } from '@cluster/rollout'
+import { groupOf, nameOfUnit } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 import type { UnitState } from './codec.ts'
+import type { NameTable } from './name-store.ts'
 
 const startAfterByUnit = new WeakMap<RegistryUnit, readonly string[]>()
 
@@ -32,3 +34,9 @@ export function* readyInstancesOf(
     }
   }
 }
+
+/** The instances of a unit or template that its DNS name keeps while their machines are silent. They count as ready. */
+export const silentInstancesOf = (names: Pick<NameTable, 'get'>, name: string): readonly NameInstance[] =>
+  names
+    .get(nameOfUnit(name))
+    ?.instances.filter(({ unit, isSilent }) => isSilent && [unit, groupOf(unit)].includes(name)) ?? []

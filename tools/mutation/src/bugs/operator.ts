@@ -48,6 +48,15 @@ export const operatorBugs: readonly PlantedBug[] = [
     test: ['tools/simulate/test/operator.test.ts', 'a database waits for its machine'],
   },
   {
+    name: 'silent-database-leaves-name',
+    about: 'a database that still runs leaves its name when its fleetd is away',
+    file: 'libs/rollout/src/names.ts',
+    find: "machine.status === 'lost' ? unit.holdOn(id) : undefined",
+    replace: 'undefined',
+    promise: ['docs/names.md', 'A name keeps an instance that nothing can replace'],
+    test: ['tools/simulate/test/operator.test.ts', 'agreement.name-without-fleetd'],
+  },
+  {
     name: 'withdrawn-unit-starts',
     about: 'an agent starts a unit that has moved away during the daemon-reload',
     file: 'libs/fleet/src/agent/execute.ts',

@@ -12,5 +12,4 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',
   'work/job-updated': 'an update or a rollback does not let a running oneshot end',
   'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',
-  'agreement/name-without-fleetd': 'a running database leaves its name when only its fleetd is away',
 }

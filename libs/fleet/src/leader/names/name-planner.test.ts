@@ -1,8 +1,9 @@
 import type { NameRecord } from '@cluster/rollout'
-import { runSync } from '@cluster/scheduler/internal'
+import { replacedMachineId, runSync } from '@cluster/scheduler/internal'
 import { expect, it } from 'vitest'
 import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
 import { machineKeys, stateKeys } from '../../../test/view-keys.ts'
+import { machineRecordCodec } from '../../registry/codec.ts'
 import { createNamePlanner } from './name-planner.ts'
 
 const unit = 'web.service'
@@ -48,6 +49,30 @@ it('an instance leaves when its loss is confirmed, although no key changes', () 
   expect(plan(0)).toMatchObject([{ status: 'ready' }])
   expect(awaitsLoss()).toBe(true)
   expect(plan(1, { isLost: true })).toMatchObject([{ status: 'unready' }])
+})
+
+const record = (more = {}) => machineRecordCodec.encode({ publicIp: '10.0.0.1', metadata: {}, version: '', ...more })
+const lost = { 'machines/m1/object': undefined, 'machines/m1/record': record() }
+const withKeys = (...lines: readonly string[]) => unitKeys(unit, `[X-Fleet]\nPort=80\n${lines.join('\n')}\n`)
+const follower = { ...withKeys('MachineOf=data.service'), ...unitKeys('data.service', '[X-Fleet]\nSticky=yes\n') }
+
+it.each<[string, Keys, string]>([
+  ['is sticky', withKeys('Sticky=yes'), 'silent silent'],
+  ['follows a sticky unit', follower, 'silent silent'],
+  ['is global', withKeys('Global=true'), 'silent silent'],
+  ['fits nowhere else', { [`job/${unit}/target`]: undefined }, 'ready silent'],
+  ['was stopped', { [`job/${unit}/target-state`]: 'loaded' }, 'unready unready'],
+  ['is fenced', withKeys('AtMostOne=true'), 'unready unready'],
+  ['is on a forgotten machine', { 'machines/m1/record': undefined }, 'unready unready'],
+  ['is on a machine that was shut down', { 'machines/m1/record': record({ isShutDown: true }) }, 'unready unready'],
+  ['is on a replaced machine', { [`homes/${unit}`]: replacedMachineId('m1') }, 'unready unready'],
+])('the last instance on a lost machine, at once and after 30 s, if it %s', (_, keys, expected) => {
+  const { plan, wake } = beginTerm({ ...lost, ...keys })
+  const statusAt = (nowMs: number) => {
+    wake('web')
+    return plan(nowMs, { isLost: true })?.map(({ status, isSilent }) => (isSilent ? 'silent' : status))
+  }
+  expect(`${statusAt(0)} ${statusAt(30_000)}`).toBe(expected)
 })
 
 it('an instance gets the new address of its machine', () => {

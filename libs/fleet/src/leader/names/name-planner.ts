@@ -13,8 +13,9 @@ import {
   planName,
 } from '@cluster/rollout'
 import { declaredPorts, hasName, hostLabel, nameOfUnit } from '@cluster/rollout/internal'
-import { hasRequiredLabels, matchesMetadata } from '@cluster/scheduler/internal'
+import { hasRequiredLabels, matchesMetadata, replacedMachineId } from '@cluster/scheduler/internal'
 import type { UnitPort } from '@cluster/unit-file'
+import { readAtMostOne } from '@cluster/unit-file/internal'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
@@ -122,6 +123,13 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
           const isTakenOff = kind === 'global' ? !mayRunOn(id) : stored?.machine !== id
           return isTakenOff || isOverdue(unit, id) ? 'absent' : undefined
         },
+        holdOn(id) {
+          // A machine that has lost the store stops its units with `AtMostOne=true`.
+          if (stored?.targetState !== 'launched' || readAtMostOne(unit, stored.options) || !mayStillRun(view, id))
+            return undefined
+          if (kind === 'global') return 'unreplaced'
+          return staysWithData(view, unit) ? 'sticky' : isOverdue(unit, id) ? 'unreplaced' : 'movable'
+        },
       }
     }
 
@@ -132,9 +140,8 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
         !isOverdue(unit, id) && machines.has(id) && statusOf(view.states.get(unit)?.get(id)) !== 'unready'
       if (!instances.some(({ machine, status }) => status !== 'unready' && stillServes(machine))) return []
       const reportOn = (id: string) => (stillServes(id) ? ({ status: 'stopping' } as const) : 'absent')
-      return [
-        { name: unit, application: before?.application, kind: 'removed', machines: [], portsOn: () => [], reportOn },
-      ]
+      const nowhere = { machines: [], portsOn: () => [], holdOn: () => undefined }
+      return [{ name: unit, application: before?.application, kind: 'removed', ...nowhere, reportOn }]
     }
     const removed = groupBy(before?.instances.filter(({ unit }) => !named.has(unit)) ?? [], ({ unit }) => unit)
     const units = [...Array.from(unitsByName.get(name), toNamedUnit), ...[...removed].flatMap(toLeavingUnit)]
@@ -158,7 +165,7 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
           key.kind === 'certified-address'
         ) {
           changedMachines.add(key.machine)
-        } else if (key.kind === 'certification-required') {
+        } else if (key.kind === 'certification-required' || key.kind === 'home') {
           for (const name of machinesRead.keys()) due.add(name)
         } else if (key.kind === 'unit-state' || key.kind === 'owner' || key.kind === 'machine-text') {
           // While a plan is being made, the unit may be about to enter the index.
@@ -195,6 +202,23 @@ export function createNamePlanner(first: ClusterView, storedNames: readonly stri
       return plans
     },
   }
+}
+
+/** Whether a machine that is not registered may still run its units: it was not shut down, forgotten, revoked or replaced. */
+function mayStillRun({ records }: ClusterView, id: string): boolean {
+  const record = records.machineRecord.get(id)
+  return record !== undefined && !record.isShutDown && ![...records.home.values()].includes(replacedMachineId(id))
+}
+
+/** Whether a unit is sticky, or follows a sticky one by `MachineOf=`, as a container follows its volume. */
+function staysWithData({ units }: ClusterView, unit: string): boolean {
+  const reached = new Set([unit])
+  for (const name of reached) {
+    const { settings, requirements } = units.get(name) ?? {}
+    if (settings?.sticky) return true
+    for (const peer of requirements?.machineOf ?? []) reached.add(peer)
+  }
+  return false
 }
 
 function statusOf(state: UnitState | undefined): InstanceReport['status'] {
