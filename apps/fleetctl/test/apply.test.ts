@@ -185,12 +185,30 @@ describe('apply', () => {
     expect([(await type(world, 'apply --yes shop/')).exit, (await type(world, 'status')).exit]).toEqual([0, 0])
   })
 
-  it('halts when a sticky unit fails, and prints the rollback that helps', async () => {
+  it('halts when a sticky unit fails, and takes it back only by name', async () => {
     const world = await deployed({ 'shop/db.service': db() })
     world.files.set('shop/db.service', db('dies'))
     const { exit, stderr } = await type(world, 'apply --yes shop/')
     expect([exit, stderr]).toEqual([1, expect.stringContaining('the update is halted')])
-    expect([(await typeRemedy(world, stderr)).exit, running(world)]).toEqual([0, ['db db']])
+    expect(stderr).toMatch(/fleetctl apply --retry shop\/\n$/)
+    expect(await type(world, 'rollback --yes shop/')).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('data'),
+    })
+    const downgrade = /.*--downgrade.*/.exec(stderr)?.[0] ?? ''
+    expect([(await typeRemedy(world, downgrade)).exit, running(world)]).toEqual([0, ['db db']])
+  })
+
+  it('names the database that has kept a failed revision, and the advised rollback leaves it there', async () => {
+    const world = await deployed({ 'shop/db.service': db(), 'shop/web@.service': web('web', 'StartAfter=db.service') })
+    world.files.set('shop/db.service', db('newer')).set('shop/web@.service', web('dies', 'StartAfter=db.service'))
+    await type(world, 'apply --yes shop/')
+    const { stdout: status } = await type(world, 'status')
+    expect(status).toContain('db.service: not rolled back')
+    const { exit, stdout } = await typeRemedy(world, /.*stay with.*/.exec(status)?.[0] ?? '')
+    expect([exit, running(world)]).toEqual([0, ['db newer', 'web@1 web', 'web@2 web']])
+    expect((await typeRemedy(world, stdout)).stdout).toContain('DOWNGRADE')
+    expect(running(world)).toContain('db db')
   })
 
   it('holds nothing: after Ctrl-C the update goes on, and the next apply takes over', async () => {

@@ -90,6 +90,10 @@ export const commitRequest = wireObject({
 
 export const rollbackRequest = wireObject({
   to: optionalCount,
+  downgrade: withOpenApiDescription(
+    'The units and templates with data that go back too, such as db.service; the others keep their version',
+    v.optional(limitedArray(limitedString(), 1000)),
+  ),
   isForced: option,
   isDryRun,
   basedOn: withOpenApiDescription(
@@ -138,6 +142,7 @@ export const plan = wireObject({
       secrets: v.optional(v.array(v.object({ name: text, before: optionalCount, after: count }))),
       interrupts: optionalTexts,
       others: optionalTexts,
+      rollback: v.optional(v.picklist(['kept', 'downgraded'])),
     }),
   ),
   sources: sourceChanges,
@@ -193,6 +198,11 @@ export const status = wireObject({
   wanted: withOpenApiDescription('The target revision', count),
   good: withOpenApiDescription('The last successful revision, to which a failed update returns', optionalCount),
   rollbackFailure: failure,
+  kept: withOpenApiDescription('After a rollback: the groups that still have a failed revision', optionalTexts),
+  downgrades: withOpenApiDescription(
+    'After a failure: the groups with data that go back to the good revision only if a rollback names them',
+    optionalTexts,
+  ),
   isStuck: withOpenApiDescription('An update waits, and no instance has come up within ReadyTimeoutSec=', flag),
   groups: v.array(
     wireObject({

@@ -10,6 +10,7 @@ import {
   proposeApply,
   proposeRollback,
   proposeScale,
+  proposeSecretChange,
   type StoredApplication,
 } from './commit.ts'
 import { type PlanCluster, planProposal } from './plan.ts'
@@ -227,6 +228,67 @@ describe('a rollback', () => {
     const shop = createShop()
     shop.deploy(content(web(1)))
     for (const to of [undefined, 7]) expect(proposeRollback(shop.stored(), shop.units, to).ok).toBe(false)
+  })
+})
+
+describe('a rollback of units with data', () => {
+  const withData = (name: string, version: number, ...fleet: string[]) =>
+    group(name, textOf(`db${version}\nStateDirectory=shop`, ...fleet), name.includes('@') ? { replicas: 2 } : {})
+  const db = (version: number, ...fleet: string[]) => withData('db.service', version, ...fleet)
+  function deployed(...revisions: RevisionGroup[][]) {
+    const shop = createShop()
+    for (const groups of revisions) shop.deploy(content(...groups))
+    const back = (...downgrade: string[]) => proposeRollback(shop.stored(), shop.units, 1, new Map(), downgrade)
+    return { ...shop, back }
+  }
+
+  it.each([
+    ['keeps the version', db(2), [], db(2)],
+    ['downgrades one that is named', db(2), ['db.service'], db(1)],
+    ['downgrades one with AutoRollback=yes', db(2, 'AutoRollback=yes'), [], db(1)],
+    ['takes back a change that leaves the program alone', db(1, 'Port=1'), [], db(1)],
+  ])('%s', (_, later, downgrade, expected) =>
+    expect(deployed([db(1), web(1)], [later, web(2)]).back(...downgrade)).toMatchObject({
+      value: { revision: content(expected, web(1)) },
+    }),
+  )
+
+  it.each([
+    ['differs in nothing else', [[db(2), web(1)]], 'db.service'],
+    ['has the earlier name of the unit', [[withData('pg.service', 2), web(2)]], 'pg.service'],
+    ['has a unit that was upgraded and removed', [[db(2), web(1)], [web(2)]], 'db.service'],
+  ])('is refused until the unit is named, if the revision %s', (_, later, name) => {
+    const { back } = deployed([db(1), web(1)], ...later)
+    expect(back()).toMatchObject({ error: { kind: 'needs-downgrade', hint: expect.stringContaining(name) } })
+    expect(back(name)).toMatchObject({ value: { revision: content(db(1), web(1)) } })
+  })
+
+  it('refuses a name that the application has never had', () =>
+    expect(deployed([db(1)], [db(2)]).back('bd.service')).toMatchObject({ error: { kind: 'not-possible' } }))
+
+  it('keeps the units that a kept one needs', () => {
+    const later = db(2, 'MachineOf=mail.service')
+    expect(deployed([db(1), web(1)], [later, mail, web(2)]).back()).toMatchObject({
+      value: { revision: content(later, mail, web(1)), cause: { kept: ['db.service'] } },
+    })
+  })
+
+  it('does not upgrade an instance that the update has not reached', () => {
+    const [old, now] = [withData('db@.service', 1), withData('db@.service', 2)]
+    const shop = deployed([old])
+    shop.commit(shop.propose(content(now)).proposal)
+    shop.units.set('db@1.service', { options: readOptionsOrEmpty(now.text) })
+    expect(changesOf(shop.planOf(shop.rollback(1)))).toEqual({ 'db@1': 'none', 'db@2': 'none' })
+  })
+
+  it('is not made by a new secret, also if a later failure has not reached the unit', () => {
+    const reader = web(1, 2, 'Secret=password@1')
+    const shop = deployed([db(1), reader])
+    shop.fail(content(db(2), web(2)))
+    shop.units.set('db.service', { options: readOptionsOrEmpty(db(2).text) })
+    shop.fail(content(db(3), web(3)))
+    const secrets = new Map([['password', { version: 2, only: [] }]])
+    expect(proposeSecretChange(shop.stored(), shop.units, 'password', secrets)?.revision.groups[0]).toEqual(db(2))
   })
 })
 

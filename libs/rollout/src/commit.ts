@@ -4,15 +4,15 @@
  */
 
 import { err, ok, type Result } from '@cluster/prelude'
-import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { classifyUnitChange } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import type { Application, RevisionRecord } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'
 import { describeInstanceFailure } from './facts/failure.ts'
+import { findDataTakeovers, keptAfterFailure, keptForData, type UnitTexts, withKeptGroups } from './kept-groups.ts'
 import { homeUnitOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
-import { groupInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
+import { tiedGroups, wantedRecord } from './revision-instances.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
 
@@ -34,6 +34,7 @@ export type Refusal = {
     | 'no-machine'
     | 'missing-secret'
     | 'needs-prune'
+    | 'needs-downgrade'
     | 'conflict'
     | 'not-possible'
   readonly text: string
@@ -55,9 +56,6 @@ export type Proposal = {
   /** The cause of a new revision. Absent: `revision` is the wanted one already, and no new one is made. */
   readonly cause?: RevisionCause | undefined
 }
-
-/** The units that the cluster has, by name. */
-type UnitTexts = ReadonlyMap<string, { readonly options: readonly UnitOption[] }>
 
 /** The options of `proposeApply`, named after the flags of `fleetctl apply`. All default to false. */
 export type ApplyOptions = {
@@ -133,20 +131,47 @@ export const rollbackTarget = (
     ? good
     : history.slice(0, -1).findLast(({ outcome, failure }) => outcome === 'done' && failure === undefined)?.number
 
-/** The proposal of `rollback`: the texts and files of revision `to`, with today's counts and secrets. */
+/**
+ * The proposal of `rollback`: the texts and files of revision `to`, with today's counts and secrets. A group with data and
+ * without `AutoRollback=yes` keeps the program that it has, unless `downgrade` has its name, such as `db.service`.
+ */
 export function proposeRollback(
   stored: StoredApplication,
   units: UnitTexts,
   to?: number,
   secrets: SecretVersions = new Map(),
+  downgrade: readonly string[] = [],
 ): Result<Proposal, Refusal> {
   const { name, application, revisions } = stored
   const number = to ?? rollbackTarget(application?.revisions ?? [], application?.good)
-  const old = revisions.get(number ?? 0)
-  if (number === undefined || old === undefined) {
+  const target = revisions.get(number ?? 0)
+  if (number === undefined || target === undefined) {
     const text = to === undefined ? `${name} has no earlier successful revision` : `${name} has no revision ${to}`
     return notPossible(text, `choose one for --to: fleetctl history ${name}/`)
   }
+  const known = new Set([...revisions.values()].flatMap(({ groups }) => groups.map((group) => group.name)))
+  const unknown = downgrade.find((group) => !known.has(group))
+  if (unknown !== undefined)
+    return notPossible(`${unknown} is no unit or template of ${name}`, `see its units: fleetctl status ${name}/`)
+  const isNamed = (group: string): boolean => downgrade.includes(group)
+  const needsDowngrade = (text: string, groups: readonly string[]) => {
+    const hint = `if the earlier version can read the data: ${downgradeCommand(name, number, [...downgrade, ...groups])}`
+    return err<Refusal>({ kind: 'needs-downgrade', text, hint })
+  }
+  const takeovers = findDataTakeovers(stored, units, number)
+  const refused = takeovers.filter(({ group, writer }) => !isNamed(group) && !isNamed(writer))
+  if (refused.length > 0) {
+    const starts = refused.map(({ group, writer }) => `${group} on the data of a later ${writer}`).join(', and ')
+    return needsDowngrade(
+      `revision ${number} would start ${starts}`,
+      refused.map(({ writer }) => writer),
+    )
+  }
+  const ahead = keptForData(stored, units, target)
+  const staying = ahead.filter(({ group }) => !isNamed(group.name))
+  const old = withKeptGroups(target, staying)
+  const kept = staying.map(({ group }) => group.name)
+  const downgraded = [...ahead.map(({ group }) => group.name).filter(isNamed), ...takeovers.map(({ group }) => group)]
   const today = new Map(wantedRevision(stored)?.groups.map((group) => [group.name, group.replicas]))
   const replicasToday = (group: string) =>
     [group, ...tiedGroups(old, group)].flatMap((each) => today.get(each) ?? [])[0]
@@ -157,11 +182,22 @@ export function proposeRollback(
   const scale = keptCounts(application, old, scalable)
   const generations = restartGenerations(stored, units)
   const revision = withGenerations(bindSecrets({ ...old, groups }, name, secrets), (group) => generations.get(group))
+  if (kept.length > 0 && isSameContent(wantedRevision(stored), revision))
+    return needsDowngrade(`revision ${number} differs only in units with data: ${kept.join(', ')}`, kept)
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
   if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale })
-  return ok({ revision, scale, cause: { kind: 'rollback', to: number } })
+  const listed = (groups: string[]) => (groups.length === 0 ? undefined : groups)
+  return ok({
+    revision,
+    scale,
+    cause: { kind: 'rollback', to: number, kept: listed(kept), downgraded: listed(downgraded) },
+  })
 }
+
+/** The command that rolls an application back together with these groups, which have data. */
+export const downgradeCommand = (application: string, to: number, groups: readonly string[]): string =>
+  `fleetctl rollback --to ${to} --downgrade ${[...new Set(groups)].join()} ${application}/`
 
 /** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names `secret`. */
 export function proposeSecretChange(
@@ -173,7 +209,8 @@ export function proposeSecretChange(
   const { name, application } = stored
   const wanted = wantedRevision(stored)
   if (application === undefined || application.state === 'destroying' || wanted === undefined) return undefined
-  const present = withKeptGroups(stored, wanted, units)
+  // A new secret must not downgrade or remove a group that a rollback has left alone.
+  const present = withKeptGroups(wanted, keptAfterFailure(stored, units))
   const named = revisionSecrets(present).filter((each) => each.name === secret)
   if (named.length === 0) return undefined
   const { scale } = application
@@ -181,21 +218,6 @@ export function proposeSecretChange(
   const generations = restartGenerations(stored, units)
   const revision = withGenerations(bindSecrets(present, name, secrets), (group) => generations.get(group))
   return { revision, scale, cause: { kind: 'secret', name: secret } }
-}
-
-/** A rollback leaves some groups with the failed text, such as a database. A new secret must not downgrade or remove them. */
-function withKeptGroups({ application, revisions }: StoredApplication, wanted: Revision, units: UnitTexts): Revision {
-  const newest = revisions.get(newestNumber(application))
-  if (newest === undefined || newest === wanted) return wanted
-  const kept = newest.groups.filter((group) =>
-    groupInstances(group, application?.scale ?? {}).some(({ name, text }) => {
-      const [found, options] = [units.get(name), readOptionsOrEmpty(text)]
-      const stays = application?.state === 'rolled-back' || !readFleetSettings(name, options).autoRollback
-      return stays && found !== undefined && classifyUnitChange(found.options, options) === 'none'
-    }),
-  )
-  const byName = new Map([...wanted.groups, ...kept].map((group) => [group.name, group]))
-  return { ...wanted, groups: [...byName.values()].sort((one, other) => (one.name < other.name ? -1 : 1)) }
 }
 
 /** Refuses each secret that a revision names and that has no value. */

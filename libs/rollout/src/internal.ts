@@ -10,6 +10,7 @@ export { isResolvedByApply } from './build/lint-units.ts'
 export { errorAt, warningAt } from './build/problem.ts'
 export { readUnitSources } from './build/read-units.ts'
 export {
+  downgradeCommand,
   historyLength,
   missingSecretRefusals,
   newestNumber,
@@ -48,6 +49,7 @@ export {
   withFailedTransfer,
 } from './data/plan-backup.ts'
 export { factKey, type Stored } from './facts/fact.ts'
+export { findDowngrades, keptAfterFailure } from './kept-groups.ts'
 export {
   declaredPorts,
   findNameConflict,

@@ -84,6 +84,8 @@ export type GroupPlan = {
   readonly interrupts?: readonly string[] | undefined
   /** Instances of this template that were started by hand, and that stay as they are. */
   readonly others?: readonly string[] | undefined
+  /** In a rollback, for a group with data whose earlier version differs: whether it gets that version. */
+  readonly rollback?: 'kept' | 'downgraded' | undefined
 }
 
 type SecretChange = { readonly name: string; readonly before?: number | undefined; readonly after: number }
@@ -136,6 +138,7 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
       scaled: count === undefined ? undefined : { count, isReset: proposal.scale[group.name] === undefined },
       secrets: changedSecrets(group.name, wanted, proposal.revision),
       others: others.length === 0 ? undefined : others,
+      rollback: rollbackOf(group.name, proposal),
     }
   })
   const removed = [...unlisted.keys()]
@@ -161,6 +164,11 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
       ),
     ],
   }
+}
+
+function rollbackOf(group: string, { cause }: Proposal): GroupPlan['rollback'] {
+  if (cause?.kind !== 'rollback') return undefined
+  return cause.kept?.includes(group) ? 'kept' : cause.downgraded?.includes(group) ? 'downgraded' : undefined
 }
 
 /** Adds the restarts that systemd propagates, on one machine, to the units that require a restarted one. */

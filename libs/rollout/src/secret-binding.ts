@@ -40,11 +40,11 @@ export const secretSetOf = (application: string, secrets: readonly SecretReferen
 export const bindSecrets = (revision: Revision, application: string, versions: SecretVersions): Revision =>
   rewriteTexts(revision, (options) => {
     const secrets = namesOf(options).map((name) => ({ name, version: versions.get(name)?.version }))
-    if (secrets.length === 0) return unbound(options)
+    if (secrets.length === 0) return withoutSecretBinding(options)
     const set = secretSetOf(application, secrets)
     const only = [...new Set(secrets.flatMap(({ name }) => versions.get(name)?.only ?? []))].sort()
     const directory = `${secretSetsDirectory}/${set}`
-    const others = unbound(options).filter((option) => !isSetting(option, 'Secret'))
+    const others = withoutSecretBinding(options).filter((option) => !isSetting(option, 'Secret'))
     return [
       ...others.map((option) => ({ ...option, value: option.value.replaceAll(secretsPlaceholder, directory) })),
       ...secrets.map((secret) => setting('Secret', renderReference(secret))),
@@ -53,7 +53,8 @@ export const bindSecrets = (revision: Revision, application: string, versions: S
     ]
   })
 
-function unbound(options: readonly UnitOption[]): readonly UnitOption[] {
+/** The options without the lines and paths that depend on the versions of secrets, except `Secret=` itself. */
+export function withoutSecretBinding(options: readonly UnitOption[]): readonly UnitOption[] {
   const set = options.findLast((option) => isSetting(option, 'SecretSet'))?.value
   const restore = (value: string) => value.replaceAll(`${secretSetsDirectory}/${set}`, () => secretsPlaceholder)
   return options

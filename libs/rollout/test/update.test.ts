@@ -272,6 +272,17 @@ describe('a failed update', () => {
     expect([cluster.apply(db('bad'), site('v1')), cluster.application().state]).toEqual([['start db bad'], 'halted'])
   })
 
+  it('does not give the good text to an instance with data that returns after a scale', () => {
+    const db = (version: string) => group('db@', version, 'AutoRollback=no', 'Sticky=yes')
+    const cluster = clusterWith(db('v1'), web('v1', 'StartAfter=db@.service'))
+    cluster.apply(db('v2'), web('bad', 'StartAfter=db@.service'))
+    cluster.pass(200)
+    cluster.change({ scale: { 'db@.service': 2 } })
+    cluster.pass(30)
+    cluster.change({ scale: {} })
+    expect([cluster.pass(30), cluster.application().state]).toEqual([['start db@3 v2'], 'rolled-back'])
+  })
+
   it('of a hook touches no later group, and the rollback does not run the hook', () => {
     const cluster = clusterWith(job('v1'), web('v1', 'StartAfter=migrate.service'))
     expect(cluster.apply(job('dies'), web('v2', 'StartAfter=migrate.service'))).toEqual(['start migrate dies'])

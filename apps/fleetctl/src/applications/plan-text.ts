@@ -89,7 +89,7 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
 }
 
 function notesOf(
-  { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, source }: Group,
+  { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, source, rollback }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Instance[]): string => {
@@ -106,6 +106,8 @@ function notesOf(
     data && (data.length === 0 ? sticky : `${sticky} (${joinTruncated(data, 3)})`),
     backup &&
       `backed up (${backup.schedule}), with its companions; they ${backup.mode === 'stop' ? 'pause for a moment each time' : 'keep running'}`,
+    rollback === 'kept' && 'not rolled back, because it has data (see --downgrade)',
+    rollback === 'downgraded' && 'DOWNGRADE: the earlier version starts on the data of the later one',
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,

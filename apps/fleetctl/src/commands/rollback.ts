@@ -1,6 +1,6 @@
 /** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
-import { confirm, confirmationFlags, integerFlag } from '@cluster/cli'
-import { readKnownMachinesOrNone, requireApplicationName } from '@cluster/fleet-ops/internal'
+import { confirm, confirmationFlags, integerFlag, repeatedFlag } from '@cluster/cli'
+import { parseName, readKnownMachinesOrNone, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,
@@ -15,15 +15,18 @@ import { printUsage } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
 export const command = defineFleetCommand({
-  usage: '[--to REVISION] APPLICATION/',
+  usage: '[--to REVISION] [--downgrade UNIT] APPLICATION/',
   description:
     'Creates a revision with the units and files of an earlier one. Secrets and instance counts stay as they\n' +
-    'are. Instances are updated as by "apply", without a pause for a canary. Data is not rolled back.',
+    'are. Instances are updated as by "apply", without a pause for a canary. Data is not rolled back, so a unit\n' +
+    'with data keeps its version, unless you name it with --downgrade or it has AutoRollback=yes.',
   examples: [
     { line: 'fleetctl rollback shop/', about: 'To the previous successful revision' },
     { line: 'fleetctl rollback --to 5 shop/', about: 'To a revision from "fleetctl history shop/"' },
+    { line: 'fleetctl rollback --downgrade db shop/', about: 'Also the database, if its data allows that' },
   ],
   flags: {
+    downgrade: repeatedFlag({ placeholder: 'UNIT', help: 'Also take back this unit or template, which has data' }),
     force: forceFlag,
     to: integerFlag({ placeholder: 'REVISION', help: 'Go back to this revision' }),
     ...confirmationFlags,
@@ -37,8 +40,9 @@ export const command = defineFleetCommand({
       return printUsage(context, 'Name one application', 'rollback --to 5 shop/')
     const name = await requireApplicationName(context, arg)
     const machines = await readKnownMachinesOrNone(context)
+    const downgrade = flags.downgrade.flatMap((units) => units.split(',')).map((unit) => parseName(unit).name)
     const rollBack = (options: { readonly isDryRun: true } | { readonly basedOn: number }) => {
-      const request = { ...options, to: flags.to || undefined, isForced: flags.force }
+      const request = { ...options, to: flags.to || undefined, downgrade, isForced: flags.force }
       return askToChange(context, name, fleet.rollBackApplication(name, request, signal), flags)
     }
     const expected = await rollBack({ isDryRun: true })

@@ -159,7 +159,7 @@ function remarksOn(
     case 'rollback': {
       const newest = details.applications.find(({ name }) => name === action.application)?.newest.number
       const to = action.to === undefined ? 'the last good revision' : `revision ${action.to}`
-      const text = `This makes a new revision after ${newest}. Instances whose unit file or other files differ restart within their budgets. Data is not rolled back.`
+      const text = `This makes a new revision after ${newest}. Instances whose unit file or other files differ restart within their budgets. Data is not rolled back, so units with data keep their version; to change that, use fleetctl rollback --downgrade.`
       return { headline: `Instances restart with the unit files of ${to}`, notes: [note(text)] }
     }
     case 'scale':

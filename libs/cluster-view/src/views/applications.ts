@@ -61,7 +61,7 @@ export const applicationView = computedView((cluster, { name }: { readonly name:
 })
 
 function describe(application: ApplicationStatus, cluster: Cluster) {
-  const { name, state, newest, rollbackFailure, groups } = application
+  const { name, state, newest, rollbackFailure, groups, kept } = application
   const summary = summarize(application, cluster)
   const isQuiet = ({ size, ready, steps, waitsFor }: Group): boolean => ready === size && steps === 0 && !waitsFor
   const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
@@ -73,7 +73,7 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   return {
     ...summary,
     headline: `${name} ${predicateOf(application)}`,
-    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.`,
+    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.${kept ? ` Not rolled back: ${kept.map(shortUnitName).join(', ')}.` : ''}`,
     failures: failures.flatMap(([title, failure]) =>
       failure === undefined
         ? []

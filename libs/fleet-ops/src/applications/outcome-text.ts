@@ -1,5 +1,6 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
+import { downgradeCommand } from '@cluster/rollout/internal'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
@@ -13,15 +14,30 @@ export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure'
   return [heading, ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((line) => `  ${line}`)])]
 }
 
-/** The command that ends a halted update. Without a good revision there is nothing to roll back to. */
-export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): Remedy => {
+/** The groups that a failed update or a rollback has left with a newer version, and how to take them back. */
+export function renderKeptGroups({ name, state, newest, good = 0, kept = [], downgrades = [] }: ApplicationStatus) {
+  const { cause } = newest
+  const [to, withData = []] =
+    state === 'done' && !newest.failure && cause.kind === 'rollback' ? [cause.to, cause.kept] : [good, downgrades]
+  const lines =
+    kept.length === 0 ? [] : [`${joinTruncated(kept, 10)}: not rolled back, and still with a failed revision`]
+  if (withData.length === 0) return lines
+  return [
+    ...lines,
+    `${joinTruncated(withData, 10)}: has data, so a rollback does not downgrade it unasked`,
+    `if the version of revision ${to} can read that data: ${downgradeCommand(name, to, withData)}`,
+  ]
+}
+
+/** The command that ends a halted update. It is no rollback without a good revision, or if that needs a downgrade. */
+export const haltedRemedy = ({ name, newest, good, rollbackFailure, downgrades }: ApplicationStatus): Remedy => {
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
   if (newest.cause.kind === 'secret')
     return {
       text: 'set the earlier value again, or a correct one',
       command: `fleetctl secret set --yes ${name}/${newest.cause.name} < FILE`,
     }
-  return good === undefined || rollbackFailure !== undefined
+  return good === undefined || rollbackFailure !== undefined || downgrades !== undefined
     ? { text: 'correct the cause, then apply it again; if no file changes', command: `fleetctl apply --retry ${name}/` }
     : { text: `apply a corrected version, or go back to revision ${good}`, command: `fleetctl rollback ${name}/` }
 }
@@ -46,9 +62,10 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
           ? [
               'it has failed after its update:',
               ...renderUpdateFailure(newest.failure),
+              ...renderKeptGroups(status),
               describeRemedy(haltedRemedy(status)),
             ]
-          : []),
+          : renderKeptGroups(status)),
       ]
     case 'paused':
       return [
@@ -56,20 +73,13 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         `to continue: fleetctl promote ${name}/`,
         ...(good === undefined ? [] : [`to go back: fleetctl rollback ${name}/`]),
       ]
-    case 'rolled-back': {
-      const kept = [
-        ...new Set(
-          instancesOf(status).flatMap((instance) => (instance.revision === newest.number ? [instance.unit] : [])),
-        ),
-      ]
-      const remedy = `${joinTruncated(kept, 10)}: not rolled back (AutoRollback=no); to do that: fleetctl rollback ${name}/`
+    case 'rolled-back':
       return [
         `${revision} failed, and was rolled back to revision ${good}`,
         ...renderUpdateFailure(newest.failure),
         ...(newest.cause.kind === 'secret' ? [`the new value of the secret ${newest.cause.name} is discarded`] : []),
-        ...(kept.length === 0 ? [] : [remedy]),
+        ...renderKeptGroups(status),
       ]
-    }
     case 'halted': {
       const again =
         rollbackFailure === undefined ? [] : ['the rollback failed too:', ...renderUpdateFailure(rollbackFailure)]
@@ -77,6 +87,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         `${revision} failed, and the update is halted`,
         ...renderUpdateFailure(newest.failure),
         ...again,
+        ...renderKeptGroups(status),
         describeRemedy(haltedRemedy(status)),
       ]
     }

@@ -1,7 +1,7 @@
 /** Gives each finding its kind, its message and its remedy. Pure. */
 import { addressLabel, newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
-import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
+import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
 import {
   type ApplicationFinding,
@@ -218,7 +218,10 @@ export const applicationProblem = renderedBy(({ code, application }: Application
   const { name, newest, wanted, good, groups, rollbackFailure } = application
   const text = (summary: string, remedy: Remedy, reasons: readonly string[]) =>
     subjectText('application', `application ${name}:`, summary, remedy, ...reasons)
-  const failures = [newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1))
+  const failures = [
+    ...[newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1)),
+    ...renderKeptGroups(application),
+  ]
   if (code === 'halted')
     return text(`the update to revision ${newest.number} is halted`, haltedRemedy(application), failures)
   if (code === 'failed-later')

@@ -110,8 +110,8 @@ export const commitApplication: RouteHandler<'commitApplication'> = async (conte
 }
 
 export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
-  const { to, ...options } = call.input
-  const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets))
+  const { to, downgrade, ...options } = call.input
+  const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets, downgrade))
   const committed = await commitCommand(context, call, { propose, action: 'submit', ...options })
   if (committed.ok && options.isDryRun) return toReply(committed.value)
   return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error

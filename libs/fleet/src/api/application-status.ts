@@ -12,7 +12,15 @@ import {
   type RevisionRecord,
   type StoredApplication,
 } from '@cluster/rollout'
-import { changedSources, groupOf, revisionInstances, wantedRecord, wantedRevision } from '@cluster/rollout/internal'
+import {
+  changedSources,
+  findDowngrades,
+  groupOf,
+  keptAfterFailure,
+  revisionInstances,
+  wantedRecord,
+  wantedRevision,
+} from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
@@ -35,13 +43,16 @@ export async function describeApplications(
 ) {
   const listed: ApplicationStatus[] = []
   for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
-    const numbers = [wantedRecord(application)?.number]
+    const numbers = hasFailed(application) ? undefined : [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
     await nextTurn()
     listed.push(await runYielding(describeApplication(stored, application, view, nowMs()), signal))
   }
   return listed
 }
+
+const hasFailed = ({ state, revisions }: Application): boolean =>
+  state === 'halted' || state === 'rolled-back' || (state === 'done' && revisions.at(-1)?.failure !== undefined)
 
 export const withoutInstances = (status: ApplicationStatus): ApplicationStatus => ({
   ...status,
@@ -155,7 +166,16 @@ export function* describeApplication(
     yield
   }
   const status = { name: stored.name, state, newest, wanted, good, rollbackFailure: toFailure(rollbackFailure), groups }
-  return { ...status, isStuck: isStuck(status, view, nowMs) || undefined }
+  const left = hasFailed(application) ? groupsLeftAhead(stored, view) : {}
+  return { ...status, ...left, isStuck: isStuck(status, view, nowMs) || undefined }
+}
+
+function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {
+  const listed = (groups: readonly string[]) => (groups.length === 0 ? undefined : groups)
+  return {
+    kept: listed(keptAfterFailure(stored, units).map(({ group }) => group.name)),
+    downgrades: listed(findDowngrades(stored, units, stored.application?.good ?? 0)),
+  }
 }
 
 /** A step, a start and a fetch end by their own deadlines. An update without any of them waits for an operator. */

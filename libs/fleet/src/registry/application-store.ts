@@ -23,7 +23,7 @@ export function createApplicationStore(kv: Kv, keyspace: Keyspace, blobs: BlobSt
   async function withRevisions(
     name: string,
     application: Application | undefined,
-    { numbers, signal }: { numbers?: readonly (number | undefined)[]; signal?: AbortSignal | undefined },
+    { numbers, signal }: { numbers?: readonly (number | undefined)[] | undefined; signal?: AbortSignal | undefined },
   ): Promise<StoredApplication> {
     const records = (application?.revisions ?? []).filter(({ number }) => numbers?.includes(number) ?? true)
     const revisions = new Map<number, Revision>()

@@ -4,10 +4,12 @@ import { fact, factUnion, type MachineNamer, unknownFactText } from './fact.ts'
 import { describeInstanceFailure, instanceFailureSchema } from './failure.ts'
 
 const flag = v.optional(v.literal(true))
+const names = v.optional(v.pipe(v.array(v.string()), v.readonly()))
 
 export const revisionCauseSchema = factUnion(
   fact(['apply'], { isRestart: flag, isRetry: flag }),
-  fact(['rollback'], { to: v.number() }),
+  // Of the groups with data that differ from revision `to`, `kept` stay as they are, and `downgraded` were named.
+  fact(['rollback'], { to: v.number(), kept: names, downgraded: names }),
   fact(['secret'], { name: v.string() }),
 )
 
@@ -20,7 +22,7 @@ export function describeRevisionCause(cause: RevisionCause): string {
     case 'apply':
       return `apply${cause.isRestart ? ' --restart' : ''}${cause.isRetry ? ' --retry' : ''}`
     case 'rollback':
-      return `rollback to ${cause.to}`
+      return `rollback to ${cause.to}${cause.kept === undefined ? '' : `, except ${cause.kept.join(', ')}`}`
     case 'secret':
       return `secret ${cause.name}`
     case 'unknown':

@@ -10,7 +10,7 @@ import {
   type UnitOption,
   type UnitTextChange,
 } from '@cluster/unit-file'
-import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'
+import { classifyUnitChange, findLocalData, readRequirements } from '@cluster/unit-file/internal'
 import type { UnitText } from './observation.ts'
 
 type Options = readonly UnitOption[]
@@ -28,6 +28,12 @@ export function parseUnitText(source: string): UnitText {
 /** The settings of a text. Specifiers are not expanded, so this is not for settings that name units. */
 export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings =>
   getOrCreate(settings, options, () => readFleetSettings('', options))
+
+/** Whether a unit has data that an earlier version must not get unasked. `AutoRollback=yes` gives that consent. */
+export function guardsData(text: Pick<UnitText, 'options'>): boolean {
+  const { autoRollback, sticky } = settingsOf(text)
+  return !autoRollback && (sticky === true || findLocalData(text.options).length > 0)
+}
 
 /** Whether an instance needs a step to get from one text to the other. An unknown text counts as different. */
 export function needsStep(before: UnitText | undefined, after: UnitText): boolean {

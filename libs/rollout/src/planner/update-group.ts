@@ -12,7 +12,7 @@ import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
-import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import { guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
 type GroupTurn = {
   /** A group that must be updated before this one begins. */
@@ -102,6 +102,12 @@ export function companionSpec(group: GroupProgress, blockedBy: string | undefine
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
 function specOfNewUnits({ goal, good, failed, canaryRoom, instances }: GroupProgress, isOpen: boolean) {
   if (isOpen && canaryRoom === Number.POSITIVE_INFINITY) return goal
+  // An instance that returns after `scale` finds its data, which a newer version may have converted.
+  const newest = failed ?? goal
+  if (good !== undefined && newest !== undefined && guardsData(newest.text) && needsStep(good.text, newest.text)) {
+    const isAhead = ({ unit }: Instance) => needsStep(unit, good.instances.get(unit.name) ?? good.text)
+    if (instances.length === 0 || instances.some(isAhead)) return failed
+  }
   // A group that the failed update has not reached stays absent.
   return good ?? (instances.length > 0 ? failed : undefined)
 }

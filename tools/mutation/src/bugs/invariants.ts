@@ -120,6 +120,18 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/rollout/src/names.test.ts'],
   },
   {
+    name: 'secret-downgrades',
+    about: 'a new secret gives a database the text of the good revision, after a rollback has left it alone',
+    promise: [
+      'ARCHITECTURE.md',
+      'A rollback, a new secret or `scale` starts an earlier version of a unit on its data.',
+    ],
+    file: 'libs/rollout/src/commit.ts',
+    find: 'withKeptGroups(wanted, keptAfterFailure(stored, units))',
+    replace: 'wanted',
+    test: ['libs/rollout/src/commit.test.ts', 'is not made by a new secret'],
+  },
+  {
     name: 'placement-unconditional',
     about: "an engine overwrites another engine's placement",
     promise: ['ARCHITECTURE.md', 'Each of these writes is a compare-and-set'],

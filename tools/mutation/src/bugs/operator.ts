@@ -57,6 +57,15 @@ export const operatorBugs: readonly PlantedBug[] = [
     test: ['tools/simulate/test/operator.test.ts', 'agreement.name-without-fleetd'],
   },
   {
+    name: 'rollback-downgrades',
+    about: 'a rollback starts an earlier version of a database that the operator has not named',
+    file: 'libs/rollout/src/commit.ts',
+    find: 'ahead.filter(({ group }) => !isNamed(group.name))',
+    replace: 'ahead.slice(0, 0)',
+    promise: ['docs/deploying.md', '`rollback` does not downgrade a unit with data unasked'],
+    test: ['tools/simulate/test/operator.test.ts', 'data.downgrade-by-rollback'],
+  },
+  {
     name: 'withdrawn-unit-starts',
     about: 'an agent starts a unit that has moved away during the daemon-reload',
     file: 'libs/fleet/src/agent/execute.ts',

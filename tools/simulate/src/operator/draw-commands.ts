@@ -24,6 +24,7 @@ export function createVocabulary(draw: Draw, folder: Folder, machineCount: numbe
     folder: folder.name,
     deployment: folder.deployment,
     unit,
+    group: (): string => serviceOf(path()),
     hostName,
     file: (): string => instanceOf(path()),
     /** The files to start, and those that their timers start. */
@@ -62,7 +63,11 @@ const anyMachine = ({ machine, hostName, pick }: Vocabulary): string =>
 /** The commands that the operator types. */
 export const drawnCommands: Readonly<Record<string, Drawn>> = {
   apply: [3, (w) => `--yes ${w.maybe(0.7, '--prune')} ${w.maybe(0.7, '--restart', '--retry', '--force')} ${w.folder}`],
-  rollback: [4, (w) => `${force(w)} ${w.maybe(0.3, '--to 1', '--to 2')} ${w.folder}`, 'application'],
+  rollback: [
+    4,
+    (w) => `${force(w)} ${w.maybe(0.3, '--to 1', '--to 2')} ${w.maybe(0.25, `--downgrade ${w.group()}`)} ${w.folder}`,
+    'application',
+  ],
   promote: [2, (w) => w.folder, 'application'],
   scale: [4, (w) => `${force(w)} ${w.template()} ${w.pick(0, 1, 2, 3, 5)}`, 'application'],
   'secret init': [1, () => '', 'application'],

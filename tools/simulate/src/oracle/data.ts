@@ -1,5 +1,5 @@
 /** Checks each start of a database against the process that has last written its data. */
-import { commandsSince, type Observation, type Process, type ProcessEvent } from './observation.ts'
+import { commandsSince, namesUnit, type Observation, type Process, type ProcessEvent } from './observation.ts'
 
 export function createDataCheck() {
   /** Instances that name one directory on different machines each have their own data. */
@@ -57,6 +57,12 @@ function checkConsent(observation: Observation, process: Process, writer: Proces
 function checkFormat(observation: Observation, { unit, flags }: Process, writer: Process): void {
   const [version, written] = [flags.version ?? 0, writer.flags.version ?? 0]
   if (version >= written) return
+  const { startMs } =
+    observation.processes.find((each) => each.data === writer.data && each.flags.version === written) ?? writer
+  const isAsked = commandsSince(observation, startMs, 'rollback').some(
+    (command) => command.argv.includes('--downgrade') && [unit, writer.unit].some((name) => namesUnit(command, name)),
+  )
+  if (isAsked) return
   const rollback = commandsSince(observation, 0, 'rollback').at(-1)
   const cause =
     unit !== writer.unit

@@ -6,8 +6,6 @@
 export const knownFailures: Readonly<Record<string, string>> = {
   'data/renamed-unit': 'a home belongs to the name of a unit, so a renamed plain unit starts without its data',
   'data/two-units-one-directory': 'nothing compares the data of two units, so both run on one directory',
-  'data/downgrade-by-remedy': 'the rollback that `status` advises also takes a database back',
-  'data/downgrade-by-rollback': '`rollback` takes a database back without asking',
   'work/job-moved': 'a drain, a reboot, a move or a label moves a running job like a server',
   'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',
   'work/job-updated': 'an update or a rollback does not let a running oneshot end',

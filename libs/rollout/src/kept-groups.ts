@@ -1,0 +1,168 @@
+/**
+ * The groups that stay ahead when an application goes back to an earlier revision. A newer program may have converted
+ * its data, so no command starts an older one on that data unless the operator names the group.
+ */
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { createsResource } from '@cluster/quadlet/internal'
+import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { dataKey, findDataPlaces, listedUnits, parseFleetName } from '@cluster/unit-file/internal'
+import type { StoredApplication } from './commit.ts'
+import { guardsData, settingsOf } from './planner/unit-text.ts'
+import type { Revision, RevisionGroup } from './revision.ts'
+import { groupInstances, instanceName } from './revision-instances.ts'
+import { withoutSecretBinding } from './secret-binding.ts'
+import { groupOf } from './steps.ts'
+
+type Options = readonly UnitOption[]
+
+/** The units that the cluster has, by name. */
+export type UnitTexts = ReadonlyMap<string, { readonly options: Options; readonly targetState?: string | undefined }>
+
+/** A group as the cluster has it. `from` is the newest revision with that text, unless it has left the history. */
+type KeptGroup = {
+  readonly group: RevisionGroup
+  readonly from: { readonly number: number; readonly revision: Revision } | undefined
+}
+
+/** The groups that the automatic rollback leaves, or has left, with the text of a failed revision. */
+export function keptAfterFailure(stored: StoredApplication, units: UnitTexts): readonly KeptGroup[] {
+  const { state, good = 0 } = stored.application ?? {}
+  const base = stored.revisions.get(good)
+  if (base === undefined || (state !== 'rolling-back' && state !== 'rolled-back')) return []
+  const stays = (has: Options, old: Options | undefined): boolean =>
+    (state === 'rolled-back' || !settingsOf({ options: has }).autoRollback) &&
+    renderOptions(has) !== renderOptions(old ?? [])
+  return findKeptGroups(stored, units, base, stays).filter(({ from }) => from === undefined || from.number > good)
+}
+
+/** The groups with data that would run another program, or with other files, if they got the texts of `base`. */
+export const keptForData = (stored: StoredApplication, units: UnitTexts, base: Revision): readonly KeptGroup[] =>
+  findKeptGroups(stored, units, base, (has, old) => old !== undefined && isDowngrade(has, old))
+
+/**
+ * The groups that revision `to` would start on data that a later revision has given to another program. They cannot be
+ * kept, because that program has another name (`writer`), or has been removed.
+ */
+export function findDataTakeovers(
+  stored: StoredApplication,
+  units: UnitTexts,
+  to: number,
+): readonly { readonly group: string; readonly writer: string }[] {
+  const groups = stored.revisions.get(to)?.groups ?? []
+  const names = new Set(groups.map(({ name }) => name))
+  const byGroup = groupBy(units, ([unit]) => groupOf(unit))
+  const later = newestFirst(stored).flatMap(({ number, revision }) => (number > to ? revision.groups : []))
+  return groups.flatMap((group) => {
+    const present = byGroup.get(group.name) ?? []
+    if (present.some(([, { targetState }]) => targetState !== 'inactive')) return []
+    const places = placesOf(group)
+    const writer = later.find((other) =>
+      other.name === group.name
+        ? present.length === 0
+        : places.length > 0 && !names.has(other.name) && placesOf(other).some((place) => places.includes(place)),
+    )
+    if (writer === undefined || !isDowngrade(optionsOf(writer), optionsOf(group))) return []
+    return { group: group.name, writer: writer.name }
+  })
+}
+
+/** The groups that a rollback to revision `to` takes back only with `--downgrade`. */
+export function findDowngrades(stored: StoredApplication, units: UnitTexts, to: number): readonly string[] {
+  const base = stored.revisions.get(to)
+  const kept = base === undefined ? [] : keptForData(stored, units, base).map(({ group }) => group.name)
+  return [...new Set([...kept, ...findDataTakeovers(stored, units, to).map(({ writer }) => writer)])]
+}
+
+/** `base` with these groups, with their source files, and with the units that they need. */
+export function withKeptGroups(base: Revision, kept: readonly KeptGroup[]): Revision {
+  if (kept.length === 0) return base
+  const groups = new Map(base.groups.map((group) => [group.name, group]))
+  const sources = new Map(base.sources.map((file) => [file.path, file]))
+  const taken = new Map(kept.map((each) => [each.group.name, each]))
+  for (const { group, from } of taken.values()) {
+    groups.set(group.name, group)
+    const source = from?.revision.sources.find(({ path }) => path === group.source)
+    if (source !== undefined) sources.set(source.path, source)
+    const listed = (section: string, ...keys: string[]) =>
+      listedUnits(group.name, optionsOf(group), section, keys).map(groupOf)
+    const needed = [
+      ...listed('Unit', 'Requires', 'Requisite', 'BindsTo'),
+      ...listed('X-Fleet', 'MachineOf', 'StartAfter'),
+    ]
+    const named = new Set([...needed, ...listed('Unit', 'Wants')])
+    for (const other of from?.revision.groups.filter(({ name }) => named.has(name) && !taken.has(name)) ?? []) {
+      // An earlier build would put the earlier program under the same tag.
+      if (createsResource(optionsOf(other)) || (needed.includes(other.name) && !groups.has(other.name)))
+        taken.set(other.name, { group: other, from })
+    }
+  }
+  return { groups: sortedValues(groups), sources: sortedValues(sources) }
+}
+
+/** @param stays whether a unit keeps the text that it has; `old` is its text in `base` */
+function findKeptGroups(
+  stored: StoredApplication,
+  units: UnitTexts,
+  base: Revision,
+  stays: (has: Options, old: Options | undefined) => boolean,
+): readonly KeptGroup[] {
+  const olds = new Map(base.groups.map((group) => [group.name, group]))
+  const versions = groupBy(
+    newestFirst(stored).flatMap((from) => from.revision.groups.map((group) => ({ group, from }))),
+    ({ group }) => group.name,
+  )
+  const own = [...units].filter(([unit]) => versions.has(groupOf(unit)))
+  return [...groupBy(own, ([unit]) => groupOf(unit))].flatMap(([name, all]) => {
+    const old = olds.get(name)
+    // The instances of a template share their options, so each text is examined once.
+    const distinct = new Map(all.map(([unit, { options }]) => [options, unit]))
+    const ahead = [...distinct].filter(([has, unit]) => stays(has, old && optionsOf(old, unit)))
+    const [has] = ahead[0] ?? []
+    if (has === undefined) return []
+    const found = versions
+      .get(name)
+      ?.find(({ group }) => ahead.some(([has, unit]) => renderOptions(has) === renderOptions(optionsOf(group, unit))))
+    if (found !== undefined) return { ...found, group: withLaggingInstances(found.group, stored, units) }
+    if (old === undefined || !guardsData({ options: has })) return []
+    return { group: withLaggingInstances({ ...old, text: renderOptions(has) }, stored, units), from: undefined }
+  })
+}
+
+/** An instance with data that the update has not reached keeps its text too: the way back must not upgrade it. */
+function withLaggingInstances(group: RevisionGroup, stored: StoredApplication, units: UnitTexts): RevisionGroup {
+  const lagging = groupInstances(group, stored.application?.scale ?? {}).flatMap(({ name }) => {
+    const [has, instance] = [units.get(name)?.options, parseFleetName(name)?.instance]
+    return has && instance && isDowngrade(has, optionsOf(group, name)) ? { instance, text: renderOptions(has) } : []
+  })
+  if (lagging.length === 0) return group
+  const instances = new Map([...(group.instances ?? []), ...lagging].map((each) => [each.instance, each]))
+  return { ...group, instances: [...instances.values()] }
+}
+
+/** The cluster cannot read versions, so any other command line, environment or file counts. */
+const isDowngrade = (has: Options, old: Options): boolean =>
+  guardsData({ options: has }) && programOf(has) !== programOf(old)
+
+const programOf = (options: Options): string =>
+  renderOptions(
+    withoutSecretBinding(options).filter(
+      ({ section, name }) => section === 'Service' || name === 'FileSet' || name === 'X-Build',
+    ),
+  )
+
+const parsedTexts = new WeakMap<RevisionGroup, Map<string, Options>>()
+
+/** The text that a group gives to one of its units. */
+function optionsOf(group: RevisionGroup, unit?: string): Options {
+  const text = group.instances?.find(({ instance }) => instanceName(group.name, instance) === unit)?.text ?? group.text
+  const parsed = getOrCreate(parsedTexts, group, () => new Map<string, Options>())
+  return getOrCreate(parsed, text, () => readOptionsOrEmpty(text))
+}
+
+const placesOf = (group: RevisionGroup): readonly string[] => findDataPlaces(group.name, optionsOf(group)).map(dataKey)
+
+const newestFirst = ({ revisions }: StoredApplication) =>
+  Array.from(revisions, ([number, revision]) => ({ number, revision })).sort((one, other) => other.number - one.number)
+
+const sortedValues = <Value>(byName: ReadonlyMap<string, Value>): readonly Value[] =>
+  [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, value]) => value)
