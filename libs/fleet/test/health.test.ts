@@ -28,6 +28,20 @@ async function statesWritten(cluster: TestCluster, work: () => Promise<unknown>)
   return written
 }
 
+it('a check with a URL goes to the instance, with the host name', async () => {
+  const probes: unknown[] = []
+  await using cluster = await startCluster({ size: 1, health: (probe) => void probes.push(probe) })
+  await cluster.put('web.service', web('HealthCheck=http https://shop.example.org/up'))
+  await cluster.clock.advance(1000)
+  expect(probes[0]).toMatchObject({
+    address: '10.0.0.1',
+    port: 20_000,
+    path: '/up',
+    host: 'shop.example.org',
+    isHttps: true,
+  })
+})
+
 it("a unit is ready at the first success, and is probed on its machine's address and port", async () => {
   const probes: unknown[] = []
   await using cluster = await startCluster({ size: 1, health: (probe) => void probes.push(probe) })

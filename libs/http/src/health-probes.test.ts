@@ -1,15 +1,18 @@
 import { getEventListeners, once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
+import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { expect, it, onTestFinished } from 'vitest'
 import { probeHttpServer, probeTcpServer } from './health-probes.ts'
 
 const never = new AbortController().signal
 
 /** A server that answers each request as it is told. `closed` resolves when its first connection has ended. */
-async function serverThat(answer: (socket: Socket, request: string) => void) {
-  const server = createServer((socket) => {
+async function serverThat(answer: (socket: Socket, request: string) => void, tls?: { cert: string; key: string }) {
+  const onConnection = (socket: Socket): void => {
     socket.on('error', () => undefined).once('data', (request) => answer(socket, String(request)))
-  }).listen(0, '127.0.0.1')
+  }
+  const server = (tls ? createTlsServer(tls, onConnection) : createServer(onConnection)).listen(0, '127.0.0.1')
   const closed = new Promise((resolve) => server.once('connection', (socket) => socket.on('close', resolve)))
   await once(server, 'listening')
   onTestFinished(() => void server.close())
@@ -76,4 +79,22 @@ it('a TCP probe passes while the port is open, and both kinds name a closed port
   server.close()
   expect(await probeTcpServer(probe, never)).toBe(`TCP 127.0.0.1:${probe.port}: connection refused`)
   expect(await probeHttpServer(probe, never)).toBe(`GET /healthz: connection refused by 127.0.0.1:${probe.port}`)
+})
+
+it('HTTPS sends the host name in the handshake and the request, and accepts any certificate', async () => {
+  const [authority, key] = [await createAuthority({ subject: 'test' }), await createKey()]
+  const { pem } = await issueCertificate(authority, { profile: 'server', subject: 'other', key, names: ['other'] })
+  const seen: unknown[] = []
+  const answer = (socket: Socket & Partial<TLSSocket>, request: string): void => {
+    seen.push(socket.servername, /^host: (.*)/im.exec(request)?.[1])
+    socket.end('HTTP/1.1 204 X\r\n\r\n')
+  }
+  const { probe } = await serverThat(answer, { cert: pem, key: renderKey(key) })
+  expect(await probeHttpServer({ ...probe, host: 'shop.example.org:8443', isHttps: true }, never)).toBeUndefined()
+  expect(seen).toEqual(['shop.example.org', 'shop.example.org:8443'])
+})
+
+it('HTTPS to a port without TLS says so', async () => {
+  const { probe } = await serverThat((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
+  expect(await probeHttpServer({ ...probe, isHttps: true }, never)).toBe('GET /healthz: the TLS handshake failed')
 })

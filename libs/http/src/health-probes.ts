@@ -1,5 +1,6 @@
 /** Health probes of servers that are not trusted: whatever the server does, a probe costs bounded time and memory. */
 import { request } from 'node:http'
+import { request as httpsRequest } from 'node:https'
 import { systemErrorCode } from './errors.ts'
 import { probeTcpPort } from './tcp-ports.ts'
 
@@ -12,6 +13,7 @@ const bodyMsMax = 200
 const errorTexts: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
   ECONNRESET: 'the connection was closed without an answer',
+  EPROTO: 'the TLS handshake failed',
 }
 
 const describeCode = (code: string): string =>
@@ -26,16 +28,26 @@ export async function probeTcpServer(probe: ServerProbe, signal: AbortSignal): P
   return failure && `TCP ${hostAndPort(probe)}: ${describeCode(failure)}`
 }
 
-/** Sends a GET on a new connection, and follows no redirect. Resolves to why it failed, or to `undefined` for 200 to 399. */
+/**
+ * Sends a GET on a new connection, and follows no redirect. Resolves to why it failed, or to `undefined` for 200 to 399.
+ * `host` is the `Host` header, from which Node takes the server name for TLS. As in Kubernetes, the certificate is not
+ * verified: the probe goes to a known address, and sends nothing secret.
+ */
 export function probeHttpServer(
-  probe: ServerProbe & { readonly path: string },
+  probe: ServerProbe & {
+    readonly path: string
+    readonly host?: string | undefined
+    readonly isHttps?: true | undefined
+  },
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { address: host, port, path, timeoutMs } = probe
+  const { address, port, path, host, isHttps, timeoutMs } = probe
+  const headers = { 'user-agent': 'fleetd-health-check', ...(host === undefined ? {} : { host }) }
+  const options = { host: address, port, path, agent: false, headers }
   return new Promise((resolve) => {
     let status: number | undefined
     let failure: string | undefined
-    const outgoing = request({ host, port, path, agent: false, headers: { 'user-agent': 'fleetd-health-check' } })
+    const outgoing = isHttps ? httpsRequest({ ...options, rejectUnauthorized: false }) : request(options)
     const end = (why?: string): void => {
       failure ??= why
       outgoing.destroy()

@@ -4,7 +4,16 @@ import type { UnitManager } from './unit-manager.ts'
 
 /** One attempt of a health check. It fails if it takes longer than `timeoutMs`. */
 export type HealthProbe = { readonly unit: string; readonly timeoutMs: number } & (
-  | { readonly kind: 'http'; readonly address: string; readonly port: number; readonly path: string }
+  | {
+      readonly kind: 'http'
+      readonly address: string
+      readonly port: number
+      readonly path: string
+      /** The `Host` header, and the server name for TLS. Default: the address and the port. */
+      readonly host?: string | undefined
+      /** The certificate is not verified. */
+      readonly isHttps?: true | undefined
+    }
   | { readonly kind: 'tcp'; readonly address: string; readonly port: number }
   /** `command` is for `/bin/sh`, and runs with the unit's user, environment and sandbox. */
   | { readonly kind: 'exec'; readonly command: string }

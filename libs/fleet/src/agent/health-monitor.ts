@@ -60,7 +60,9 @@ export function createHealthMonitor(context: AgentContext, onChange: () => void)
     // Not loopback: clients use the machine's address, and docker accepts on loopback even if nothing listens behind it.
     const target = { ...limit, address: machine().publicIp || '127.0.0.1', port }
     const request: HealthProbe =
-      check.kind === 'http' ? { ...target, kind: 'http', path: check.path } : { ...target, kind: 'tcp' }
+      check.kind === 'http'
+        ? { ...target, kind: 'http', path: check.path, host: check.host, isHttps: check.isHttps }
+        : { ...target, kind: 'tcp' }
     return prober(request, stop.signal)
   }
 

@@ -80,7 +80,8 @@ const generated = 'remove the line: fleetctl apply writes it'
 const remedies: Readonly<Record<FleetSettingKey, string>> = {
   Replicas: count,
   Port: 'write [NAME:]NUMBER[/udp] or [NAME:]auto, such as 8080 or http:auto; a name has up to 15 of a-z, 0-9 and -',
-  HealthCheck: 'write "http /PATH", "tcp", "exec COMMAND" or "none"; the name of a Port= may follow http and tcp',
+  HealthCheck:
+    'write "http /PATH", "http http://HOST/PATH", the same with https, "tcp", "exec COMMAND" or "none"; the name of a Port= may follow the first word',
   HealthIntervalSec: positiveDuration,
   DrainSec: duration,
   File: 'write a relative path inside the directory of the application, without ".."',

@@ -25,9 +25,17 @@ export const isInAutomaticPortRange = (port: number): boolean =>
 /** The environment variable that holds the number of a named port. `PORT` holds that of the first one too. */
 export const portVariable = (name: string): string => `PORT_${name.toUpperCase().replaceAll('-', '_')}`
 
+/** The request of an HTTP check. `host` is its `Host` header; the connection goes to the instance all the same. */
+type HttpCheck = {
+  readonly kind: 'http'
+  readonly path: string
+  readonly host?: string | undefined
+  readonly isHttps?: true | undefined
+}
+
 /** How the agent tests whether a unit serves. `port` is the name of one of the unit's ports. */
 export type HealthCheck = { readonly intervalMs: number } & (
-  | { readonly kind: 'http'; readonly port: string; readonly path: string }
+  | (HttpCheck & { readonly port: string })
   | { readonly kind: 'tcp'; readonly port: string }
   | { readonly kind: 'exec'; readonly command: string }
 )
@@ -221,7 +229,8 @@ function completeHealthCheck(
 ): HealthCheck | undefined {
   if (check.kind === 'none') return undefined
   if (check.kind === 'exec') return { ...check, intervalMs: intervalMs ?? 10_000 }
-  const port = ports.find(({ name, protocol }) => protocol === 'tcp' && name === (check.port ?? name))?.name
+  const names = ports.flatMap(({ name, protocol }) => (protocol === 'tcp' && name === (check.port ?? name) ? name : []))
+  const port = check.kind === 'http' && check.isHttps && names.includes('https') ? 'https' : names[0]
   return port === undefined ? undefined : { ...check, port, intervalMs: intervalMs ?? 2000 }
 }
 
@@ -270,17 +279,21 @@ function parsePort(text: string): UnitPort | undefined {
 type WrittenHealthCheck =
   | { readonly kind: 'none' }
   | { readonly kind: 'exec'; readonly command: string }
-  | { readonly kind: 'http'; readonly port?: string | undefined; readonly path: string }
+  | (HttpCheck & { readonly port?: string | undefined })
   | { readonly kind: 'tcp'; readonly port?: string | undefined }
 
-/** Parses `http [NAME] PATH`, `tcp [NAME]`, `exec COMMAND` and `none`. */
+/** Parses `http [NAME] PATH|URL`, the same with `https`, `tcp [NAME]`, `exec COMMAND` and `none`. */
 function parseHealthCheck(text: string): WrittenHealthCheck | undefined {
   if (text === 'none') return { kind: text }
   const [, command] = /^exec\s+(.+)$/s.exec(text) ?? []
   if (command !== undefined) return { kind: 'exec', command }
-  const [, kind, port, path] = /^(http|tcp)(?:\s+([a-z][a-z\d-]*))?(?:\s+(\/[!-~]*))?$/.exec(text) ?? []
-  if (kind === 'http' && path !== undefined) return { kind, port, path }
-  return kind === 'tcp' && path === undefined ? { kind, port } : undefined
+  const [, kind, port, target] = /^(https?|tcp)(?:\s+([a-z][a-z\d-]*))?(?:\s+([!-~]+))?$/.exec(text) ?? []
+  if (kind === 'tcp') return target === undefined ? { kind, port } : undefined
+  const url = target && /^(?:(https?):\/\/([\w.-]{1,253}(?::\d{1,5})?))?(\/.*)?$/.exec(target)
+  if (!url) return undefined
+  const [, scheme = kind, host, path = '/'] = url
+  if (kind === 'https' && scheme === 'http') return undefined
+  return { kind: 'http', port, path, host, isHttps: scheme === 'https' || undefined }
 }
 
 function parseMaxUnavailable(text: string): MaxUnavailable | undefined {

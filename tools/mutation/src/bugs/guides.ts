@@ -111,6 +111,15 @@ export const guideBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/at-most-one.test.ts', 'the claim is renewed each second'],
   },
   {
+    name: 'check-without-host',
+    about: 'the agent does not pass on the host name of a check',
+    promise: ['docs/writing-units.md', 'Its host name is only sent in the `Host` header'],
+    file: 'libs/fleet/src/agent/health-monitor.ts',
+    find: 'host: check.host',
+    replace: 'host: undefined',
+    test: ['libs/fleet/test/health.test.ts', 'a check with a URL'],
+  },
+  {
     name: 'unready-instance-in-name',
     about: 'an instance whose health check fails stays in its name',
     promise: ['docs/names.md', 'its machine reports it as not ready'],
