@@ -3,7 +3,7 @@
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { UnitFileReader } from '@cluster/fleet-ops'
-import type { Clock } from '@cluster/prelude'
+import type { Clock, Result } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'
@@ -21,6 +21,8 @@ type Host = {
   readonly hasTerminal: () => Promise<boolean>
   /** All bytes of stdin, or more than `bytesMax` of them; `undefined` if stdin is a terminal. */
   readonly readPipedInput: (bytesMax: number, signal: AbortSignal) => Promise<Uint8Array | undefined>
+  /** All bytes of a file or a pipe, or more than `bytesMax` of them. The error is a code such as `ENOENT`. */
+  readonly readFileOrPipe: (path: string, bytesMax: number, signal: AbortSignal) => Promise<Result<Uint8Array, string>>
   /** Reads units of the local systemd by name; without names, all active services. @throws SystemdError */
   readonly readHostUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
   /** Replaces a running unit's own files by fleetd's file, without a restart. @throws SystemdError */

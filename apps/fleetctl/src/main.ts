@@ -44,6 +44,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     readPipedInput: async (...given) => (await import('./prompt.ts')).readPipedInput(...given),
+    readFileOrPipe: async (...given) => (await import('./prompt.ts')).readFileOrPipe(...given),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),
     takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOverHostUnit(...given),
     makeFolderFor: async (path) => (await computer()).createParentDirectory(path),

@@ -166,6 +166,12 @@ export async function runFleetctl(
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
       readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
+      readFileOrPipe: async (path) => {
+        const file = world.files.get(path)
+        return typeof file === 'string'
+          ? { ok: true, value: Buffer.from(file, 'latin1') }
+          : { ok: false, error: 'ENOENT' }
+      },
       readHostUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
       takeOver: async (unit, text) => {
         world.ownUnits.splice(world.ownUnits.indexOf(unit), 1, {

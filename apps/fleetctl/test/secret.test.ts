@@ -552,6 +552,82 @@ it.each([
   ]).toEqual([200, ...(maySet ? [200, 200, 204] : [403, 403, 403]), ...(mayManage ? [204, 200] : [403, 403])])
 })
 
+describe('secrets that belong together', () => {
+  const edge = (program = 'web', ...fleet: string[]): string => unit(program, 'Secret=crt key', ...fleet)
+  const pair = (flag: string): string => `--${flag} crt=new.crt --${flag} key=new.key shop/`
+  async function withPair(...fleet: string[]) {
+    const shop = await open(1)
+    const write = (value: string) => shop.world.files.set('new.crt', `crt ${value}`).set('new.key', `key ${value}`)
+    write('one').set('shop/web.service', edge('web', ...fleet))
+    const key = await shop.must('secret init')
+    await shop.must(`apply --yes ${pair('secret')}`)
+    return { ...shop, write, values: () => shop.values(key) }
+  }
+
+  it('change in one revision, and a failure takes all of them back', async () => {
+    const { write, broken, type, must, running, values } = await withPair()
+    write('two')
+    await must(`secret set --yes ${pair('from-file')}`)
+    expect([running(), await must('history shop/')]).toEqual([
+      ['web web crt@2 key@2'],
+      expect.stringContaining('secret crt, key'),
+    ])
+    write('three')
+    broken.push('key@3')
+    expect((await type(`secret set --yes ${pair('from-file')}`)).exit).toBe(1)
+    expect([running(), await values()]).toEqual([
+      ['web web crt@2 key@2'],
+      { 'shop/crt@2': 'crt two', 'shop/key@2': 'key two' },
+    ])
+  })
+
+  it('change with the directory, once, and are set again by the remedy of a halted update', async () => {
+    const { world, write, broken, type, must, running } = await withPair('AutoRollback=no')
+    write('two').set('shop/web.service', edge('second', 'AutoRollback=no'))
+    for (const _ of [1, 2]) expect(await must(`apply --yes ${pair('secret')}`)).toContain('revision 2 is done')
+    expect(running()).toEqual(['web second crt@2 key@2'])
+    write('three')
+    broken.push('key@3')
+    const { stderr } = await type(`secret set --yes ${pair('from-file')}`)
+    world.files.set('FILE', 'four')
+    await must(remedyIn(stderr))
+    expect(running()).toEqual(['web second crt@4 key@4'])
+  })
+
+  it('go back with the directory in the rollback of an update that has not finished', async () => {
+    const { write, type, must, running, values } = await withPair('AutoRollback=no')
+    write('two').set('shop/web.service', edge('broken', 'AutoRollback=no'))
+    await must(remedyIn((await type(`apply --yes ${pair('secret')}`)).stderr))
+    expect([running(), await values()]).toEqual([
+      ['web web crt@1 key@1'],
+      { 'shop/crt@1': 'crt one', 'shop/key@1': 'key one' },
+    ])
+  })
+
+  it('stay as they are after a bad file, a misspelt name, or staged values that no commit names', async () => {
+    const { cluster, write, type, must, running, values } = await withPair()
+    write('two')
+    const typo = await type('secret set --yes --from-file crt=new.crt --from-file key=hunter2 shop/')
+    expect([typo.exit, typo.stderr]).toEqual([1, expect.not.stringContaining('hunter2')])
+    expect((await type('apply --yes --secret crt=new.crt --secret kye=new.key shop/')).stderr).toContain(
+      'no unit names the secret kye',
+    )
+    expect(Object.keys(await values())).toEqual(['shop/crt@1', 'shop/key@1'])
+    await cluster.client.setSecrets('shop', { secrets: [{ name: 'crt', base64: btoa('x') }], isStaged: true })
+    await must('apply --yes --restart shop/')
+    expect(running()).toEqual(['web web crt@1 key@1'])
+  })
+})
+
+it('secret set warns of the newline after a password, but not after a file or a variable', async () => {
+  const { type, must } = await open(1)
+  await must('secret init')
+  const warned: string[] = []
+  for (const value of ['pw\n', 'cHc=\n', 'pw', 'a\nb\n', 'KEY=value\n'])
+    if ((await type('secret set --yes shop/pw', value)).stderr.includes('newline')) warned.push(value)
+  expect(warned).toEqual(['pw\n', 'cHc=\n'])
+})
+
 describe("the cluster's key", () => {
   type Shop = Awaited<ReturnType<typeof deployed>>
   const state = async ({ cluster }: Pick<Shop, 'cluster'>): Promise<FleetSecrets['key']['state']> =>

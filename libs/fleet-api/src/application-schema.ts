@@ -71,6 +71,15 @@ export const hasBackupPassword = booleanParameter(
   'The caller has a copy of the secret restic.env, without which the backups cannot be read',
 )
 
+// valibot's own message would repeat what was sent, which may be a value.
+const invalidSecretName =
+  'the name of a secret has up to 64 letters, digits and the characters ._-, and begins with a letter or digit'
+
+export const secretName = v.pipe(v.string(invalidSecretName), v.regex(/^[A-Za-z\d][\w.-]{0,63}$/, invalidSecretName))
+
+/** The most secrets that one request may change. */
+export const secretsAtOnceMax = 16
+
 const applyFields = {
   revision,
   isRestart: option,
@@ -80,12 +89,22 @@ const applyFields = {
   isRestore: withOpenApiDescription('The new units with Backup= start with the data of their newest snapshots', option),
 }
 
-export const planRequest = wireObject(applyFields)
+export const planRequest = wireObject({
+  ...applyFields,
+  secrets: withOpenApiDescription(
+    'Plan as if these secrets had new values',
+    v.optional(limitedArray(v.object({ name: secretName }), secretsAtOnceMax)),
+  ),
+})
 
 export const commitRequest = wireObject({
   ...applyFields,
   basedOn: withOpenApiDescription('basedOn of the plan; the commit is refused if there is a newer revision', count),
   mayPrune: option,
+  secrets: withOpenApiDescription(
+    'The versions that POST secrets has staged; they take effect with the revision',
+    v.optional(limitedArray(v.object({ name: secretName, version: count }), secretsAtOnceMax)),
+  ),
 })
 
 export const rollbackRequest = wireObject({

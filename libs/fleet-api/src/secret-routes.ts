@@ -1,7 +1,7 @@
 /** The routes of secrets. No route returns a value, and no message about a request repeats a value or a key. */
 import * as v from 'valibot'
-import { applicationName, hasBackupPassword, plan } from './application-schema.ts'
-import { limitedString } from './request-limits.ts'
+import { applicationName, hasBackupPassword, plan, secretName, secretsAtOnceMax } from './application-schema.ts'
+import { limitedArray, limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import {
   type DecodedValue,
@@ -48,13 +48,25 @@ export type FleetSecrets = DecodedValue<typeof secretList>
 // valibot's own messages would repeat what was sent.
 const invalidSet = 'expect an object with texts under "name" and "base64"'
 const invalidKey = 'expect an object with a text under "key"'
-const invalidName =
-  'the name of a secret has up to 64 letters, digits and the characters ._-, and begins with a letter or digit'
+const invalidList = 'expect an object with a list under "secrets"'
 const invalidOnly = '--only takes up to 16 pairs KEY=VALUE, of letters, digits and the characters ._:/@+-'
 
-const secretName = v.pipe(v.string(invalidName), v.regex(/^[A-Za-z\d][\w.-]{0,63}$/, invalidName))
 const onlyPair = v.pipe(v.string(invalidOnly), v.regex(/^[\w.:@+-]{1,128}=[\w.:/@+-]{1,128}$/, invalidOnly))
 const isForced = v.optional(v.boolean())
+
+const valueFields = {
+  name: secretName,
+  base64: limitedString(100_000, invalidSet),
+  only: withOpenApiDescription(
+    'The metadata, set through the API, that a machine must have, as KEY=VALUE. Absent: as before',
+    v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
+  ),
+}
+const versionFields = {
+  version: v.number(),
+  isChanged: withOpenApiDescription('False if the secret had this value already', v.boolean()),
+  only: texts,
+}
 
 const keyReply = wireObject({
   key: withOpenApiDescription('age identities, one on each line: the key, and then the earlier ones', text),
@@ -72,24 +84,34 @@ export const secretRoutes = {
     name: applicationName,
     isIdempotent: true,
     timeoutMs,
+    body: wireObject({ ...valueFields, isForced, isDryRun }, invalidSet),
+    reply: wireObject({
+      ...versionFields,
+      plan: withOpenApiDescription('Absent if no unit names the secret', v.optional(plan)),
+    }),
+  }),
+  /** Like `setSecret`, for values that belong together: all of them take effect, or none. */
+  setSecrets: route('POST', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
+    summary: 'Store up to 16 values, and commit one revision if units name them',
+    name: applicationName,
+    isIdempotent: true,
+    timeoutMs,
     body: wireObject(
       {
-        name: secretName,
-        base64: limitedString(100_000, invalidSet),
-        only: withOpenApiDescription(
-          'The metadata, set through the API, that a machine must have, as KEY=VALUE. Absent: as before',
-          v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
+        secrets: limitedArray(wireObject(valueFields, invalidSet), secretsAtOnceMax, invalidList),
+        isStaged: withOpenApiDescription(
+          'Change nothing yet: the values are deleted unless the commit of a revision names them within ten minutes',
+          v.optional(v.boolean()),
         ),
         isForced,
         isDryRun,
       },
-      invalidSet,
+      invalidList,
     ),
+    bodyBytesMax: 2 * 1024 * 1024,
     reply: wireObject({
-      version: v.number(),
-      isChanged: withOpenApiDescription('False if the secret had this value already', v.boolean()),
-      only: texts,
-      plan: withOpenApiDescription('Absent if no unit names the secret', v.optional(plan)),
+      secrets: v.array(wireObject({ name: text, ...versionFields })),
+      plan: withOpenApiDescription('Absent if no unit names one of them, or if they are staged', v.optional(plan)),
     }),
   }),
   removeSecret: route('DELETE', '/fleet/v1/apps/{name}/secrets', 'submit-some', {

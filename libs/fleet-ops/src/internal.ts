@@ -3,6 +3,7 @@
  * @packageDocumentation
  */
 
+export { toPlanOptions } from './applications/commit-revision.ts'
 export {
   countReady,
   haltedRemedy,

@@ -127,6 +127,7 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/secrets/key', undefined, { key: 'none' }],
   ['POST', '/fleet/v1/secrets/key/rotation'],
   ['PUT', '/fleet/v1/apps/{name}/secrets', 'blog', { name: 'pw', base64: 'eA==' }],
+  ['POST', '/fleet/v1/apps/{name}/secrets', 'blog', { secrets: [{ name: 'pw', base64: 'eA==' }] }],
   ['GET', '/fleet/v1/secrets'],
   ['GET', '/fleet/v1/secrets/grants'],
   ['DELETE', '/fleet/v1/apps/{name}/secrets', 'blog'],

@@ -288,7 +288,7 @@ describe('a rollback of units with data', () => {
     shop.units.set('db.service', { options: readOptionsOrEmpty(db(2).text) })
     shop.fail(content(db(3), web(3)))
     const secrets = new Map([['password', { version: 2, only: [] }]])
-    expect(proposeSecretChange(shop.stored(), shop.units, 'password', secrets)?.revision.groups[0]).toEqual(db(2))
+    expect(proposeSecretChange(shop.stored(), shop.units, ['password'], secrets)?.revision.groups[0]).toEqual(db(2))
   })
 })
 

@@ -199,11 +199,11 @@ export function proposeRollback(
 export const downgradeCommand = (application: string, to: number, groups: readonly string[]): string =>
   `fleetctl rollback --to ${to} --downgrade ${[...new Set(groups)].join()} ${application}/`
 
-/** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names `secret`. */
+/** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names one of `names`. */
 export function proposeSecretChange(
   stored: StoredApplication,
   units: UnitTexts,
-  secret: string,
+  names: readonly string[],
   secrets: SecretVersions,
 ): Proposal | undefined {
   const { name, application } = stored
@@ -211,13 +211,41 @@ export function proposeSecretChange(
   if (application === undefined || application.state === 'destroying' || wanted === undefined) return undefined
   // A new secret must not downgrade or remove a group that a rollback has left alone.
   const present = withKeptGroups(wanted, keptAfterFailure(stored, units))
-  const named = revisionSecrets(present).filter((each) => each.name === secret)
+  const named = revisionSecrets(present).filter((each) => names.includes(each.name))
   if (named.length === 0) return undefined
   const { scale } = application
-  if (named.every(({ version }) => version === secrets.get(secret)?.version)) return { revision: wanted, scale }
+  const [first, ...others] = names.filter((secret) =>
+    named.some((each) => each.name === secret && each.version !== secrets.get(secret)?.version),
+  )
+  if (first === undefined) return { revision: wanted, scale }
   const generations = restartGenerations(stored, units)
   const revision = withGenerations(bindSecrets(present, name, secrets), (group) => generations.get(group))
-  return { revision, scale, cause: { kind: 'secret', name: secret } }
+  return { revision, scale, cause: { kind: 'secret', name: first, others: others.length === 0 ? undefined : others } }
+}
+
+/** Completes the result of `proposeApply` for a command that brings values for these secrets, which it has bound. */
+export function withGivenSecrets(
+  stored: StoredApplication,
+  { proposal, refusals }: ReturnType<typeof proposeApply>,
+  names: readonly string[],
+): ReturnType<typeof proposeApply> {
+  const { revision, cause } = proposal
+  const versionIn = (content: Revision | undefined, secret: string) =>
+    revisionSecrets(content).find(({ name }) => name === secret)?.version
+  const unnamed = names
+    .filter((secret) => versionIn(revision, secret) === undefined)
+    .map(
+      (secret): Refusal => ({
+        kind: 'not-possible',
+        text: `no unit names the secret ${secret}`,
+        hint: `correct the name, or add Secret=${secret} to [X-Fleet] of the unit that needs it`,
+      }),
+    )
+  const secrets = names.filter((secret) => versionIn(revision, secret) !== versionIn(wantedRevision(stored), secret))
+  return {
+    proposal: cause?.kind === 'apply' && secrets.length > 0 ? { ...proposal, cause: { ...cause, secrets } } : proposal,
+    refusals: [...refusals, ...unnamed],
+  }
 }
 
 /** Refuses each secret that a revision names and that has no value. */

@@ -18,6 +18,7 @@ export {
   proposeSecretChange,
   rollbackTarget,
   wantedRevision,
+  withGivenSecrets,
 } from './commit.ts'
 export {
   type BackupRecord,
@@ -48,6 +49,7 @@ export {
   transferDeadlineMs,
   withFailedTransfer,
 } from './data/plan-backup.ts'
+export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export { findDowngrades, keptAfterFailure } from './kept-groups.ts'
 export {

@@ -88,16 +88,16 @@ describe('a new value', () => {
 
   it('makes a revision only once', () => {
     const causeOf = (version: number) =>
-      proposeSecretChange(shop('rolling'), new Map(), 'password', password(version))?.cause
+      proposeSecretChange(shop('rolling'), new Map(), ['password'], password(version))?.cause
     expect(causeOf(2)).toEqual({ kind: 'secret', name: 'password' })
     expect(causeOf(1)).toBeUndefined()
   })
 
   it('changes nothing if no unit names the secret', () =>
-    expect(proposeSecretChange(shop('rolling'), new Map(), 'token', password(2))).toBeUndefined())
+    expect(proposeSecretChange(shop('rolling'), new Map(), ['token'], password(2))).toBeUndefined())
 
   it('does not revive an application that is being destroyed', () =>
-    expect(proposeSecretChange(shop('destroying'), new Map(), 'password', password(2))).toBeUndefined())
+    expect(proposeSecretChange(shop('destroying'), new Map(), ['password'], password(2))).toBeUndefined())
 
   it('is kept by a rollback to an earlier revision', () =>
     expect(proposeRollback(shop('rolling'), new Map(), 1, password(2))).toMatchObject({
@@ -112,7 +112,7 @@ describe('a new value', () => {
   ] as const)('while %s with AutoRollback=%s gives a unit with the %s text the %s one', (state, auto, has, gets) => {
     const options = readOptionsOrEmpty(release(has, 1, auto).groups[0]?.text ?? '')
     const units = new Map([['db@eu.service', { options }]])
-    expect(proposeSecretChange(shop(state, auto), units, 'password', password(2))?.revision).toEqual(
+    expect(proposeSecretChange(shop(state, auto), units, ['password'], password(2))?.revision).toEqual(
       release(gets, 2, auto),
     )
   })

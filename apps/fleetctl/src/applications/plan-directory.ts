@@ -9,6 +9,7 @@ import {
   quadletSuffix,
   readKnownMachinesOrNone,
   readRevisionFacts,
+  toPlanOptions,
 } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
@@ -50,7 +51,11 @@ export async function planDirectory(
   const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined)
   if (!read.ok) return err(read.error)
   const { name: application, revision, blobs, directory, locate } = read.value
-  const request = fleet.planApplication(application, { ...options, isNamed: name !== '', revision }, signal)
+  const request = fleet.planApplication(
+    application,
+    { ...toPlanOptions(options), isNamed: name !== '', revision },
+    signal,
+  )
   return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory, locate })
 }
 

@@ -22,6 +22,7 @@ import {
   renderDirectoryPlan,
 } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
+import { parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
@@ -36,6 +37,7 @@ const applyFlags = {
   restart: booleanFlag({ help: 'Restart all instances, also those that have not changed' }),
   restore: booleanFlag({ help: 'Start the new units that have Backup= with the data of their newest snapshots' }),
   retry: booleanFlag({ help: 'Retry content that has failed before' }),
+  secret: secretFileFlag('Give this secret the content of the file, in the same revision; may repeat'),
   ...confirmationFlags,
   ...watchFlags,
 }
@@ -53,6 +55,10 @@ export const command = defineFleetCommand({
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
     { line: 'fleetctl apply --restart shop/', about: 'Restart all instances, a few at a time' },
     { line: 'fleetctl apply --restore shop/', about: 'In a new cluster: create it from its backups' },
+    {
+      line: 'fleetctl apply --secret shop.crt=new.crt --secret shop.key=new.key edge/',
+      about: 'Files and secrets that belong together',
+    },
   ],
   flags: applyFlags,
   errorPrefix: 'Error, nothing was changed: ',
@@ -70,11 +76,22 @@ export async function applyDirectory(
   flags: FlagValues<typeof applyFlags> & { readonly isCreationConfirmed?: boolean },
 ): Promise<number> {
   const isJson = flags.output === 'json'
-  const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry, isRestore: flags.restore }
-  const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch((error: unknown) => {
+  const secretFiles = parseSecretFiles(flags.secret)
+  if (secretFiles === undefined)
+    return printUsage(context, 'Give --secret NAME=FILE, once for each secret', 'apply --secret shop.key=new.key edge/')
+  const printRefused = (error: unknown): never => {
     if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
     throw error
-  })
+  }
+  const secrets = await readSecretFiles(context, secretFiles).catch(printRefused)
+  const options = {
+    isForced: flags.force,
+    isRestart: flags.restart,
+    isRetry: flags.retry,
+    isRestore: flags.restore,
+    secrets,
+  }
+  const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch(printRefused)
   if (!planned.ok) {
     if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
     return printErrorLines(context, 'Nothing done')

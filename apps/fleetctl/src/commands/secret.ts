@@ -8,7 +8,7 @@ import {
   repeatedFlag,
   startProgress,
 } from '@cluster/cli'
-import type { FleetSecrets } from '@cluster/fleet-api'
+import type { FleetClient, FleetSecrets } from '@cluster/fleet-api'
 import { secretBytesMax } from '@cluster/fleet-api/internal'
 import {
   formatUtcMinute,
@@ -30,18 +30,11 @@ import {
   watchFlags,
 } from '../applications/application-command.ts'
 import { renderPlan } from '../applications/plan-text.ts'
+import { checkSecretValue, parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { haveBackupPasswordFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import {
-  printDone,
-  printErrorLines,
-  printList,
-  printStderr,
-  printUsage,
-  refusal,
-  requireSupportedRoute,
-} from '../print/messages.ts'
+import { printDone, printList, printStderr, printUsage, refusal, requireSupportedRoute } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { damagedIndexNote, keyRotationPreview } from '../shared/exposed-secrets.ts'
 
@@ -63,6 +56,31 @@ const withAdvice = <Value>(context: FleetContext, request: Promise<Value>, advic
 function parseSecretArgument(args: readonly string[]) {
   const [, application, name] = /^([^/\s=]+)\/([^/\s=]+)$/.exec(args.length === 1 ? (args[0] ?? '') : '') ?? []
   return application === undefined || name === undefined ? undefined : { application, name }
+}
+
+/** `APPLICATION/NAME`, whose value comes from stdin; or `APPLICATION/`, with the paths of the values by name. */
+function parseSetArguments(args: readonly string[], fromFile: readonly string[]) {
+  const [paths, secret] = [parseSecretFiles(fromFile), parseSecretArgument(args)]
+  if (paths === undefined) return undefined
+  if (paths.size === 0) return secret && { application: secret.application, names: [secret.name], paths }
+  const [, application] = /^([^/\s=]+)\/?$/.exec(args.length === 1 ? (args[0] ?? '') : '') ?? []
+  return application === undefined ? undefined : { application, names: [...paths.keys()], paths }
+}
+
+const toBase64 = (value: Uint8Array = new Uint8Array()): string => Buffer.from(value).toString('base64')
+
+/** One secret takes the route that an older fleetd has too. */
+async function sendSecrets(
+  { fleet, signal }: FleetContext,
+  application: string,
+  secrets: Parameters<FleetClient['setSecrets']>[1]['secrets'],
+  options: { readonly isForced: boolean; readonly isDryRun?: true },
+) {
+  const [first, second] = secrets
+  if (first === undefined || second !== undefined)
+    return await fleet.setSecrets(application, { secrets, ...options }, signal)
+  const { plan, ...set } = await fleet.setSecret(application, { ...first, ...options }, signal)
+  return { plan, secrets: [{ ...set, name: first.name }] }
 }
 
 /** All of stdin, or one line that is typed without echo. It stops reading above the size limit. */
@@ -106,12 +124,13 @@ const init = defineFleetSubcommand('secret', {
 
 const set = defineFleetSubcommand('secret', {
   name: 'set',
-  summary: 'Store a value from stdin, and update the units that name it',
-  usage: '[--only KEY=VALUE] APPLICATION/NAME',
+  summary: 'Store a value from stdin, or several from files, and update their units',
+  usage: '[--only KEY=VALUE] APPLICATION/NAME | --from-file NAME=FILE... APPLICATION/',
   description:
     'Reads up to 64 KiB of any bytes from stdin, a final newline included, or asks at a terminal. The units that name\n' +
     'the secret are updated as by "apply"; if they fail, they get the earlier value back, and the new one is deleted.\n' +
     'The same value again changes nothing. It works before the first "apply", too.\n' +
+    'With --from-file, up to 16 values change in one revision, and a failure takes all of them back.\n' +
     'It asks before it replaces a value. If the new one comes from a pipe or a file, that needs --yes.',
   examples: [
     { line: 'fleetctl secret set shop/db-password', about: 'Asks for the value' },
@@ -119,10 +138,15 @@ const set = defineFleetSubcommand('secret', {
       line: 'fleetctl secret set --yes --only role=db shop/tls.key < tls.key',
       about: 'Only for machines with that label',
     },
+    {
+      line: 'fleetctl secret set --yes --from-file shop.crt=new.crt --from-file shop.key=new.key edge/',
+      about: 'A certificate with its key',
+    },
   ],
   flags: {
     anywhere: booleanFlag({ help: 'Remove the --only restriction of earlier values' }),
     force: forceFlag,
+    fromFile: secretFileFlag('Give this secret the content of the file; may repeat'),
     only: repeatedFlag({
       placeholder: 'KEY=VALUE',
       help: 'Only for machines with this label from "machine label"; also applies to later values',
@@ -132,45 +156,56 @@ const set = defineFleetSubcommand('secret', {
   },
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
-    const secret = parseSecretArgument(args)
-    if (secret === undefined)
+    const target = parseSetArguments(args, flags.fromFile)
+    if (target === undefined)
       return printUsage(
         context,
-        'Name one APPLICATION/NAME. The value comes from stdin, never from an argument',
+        'Name one APPLICATION/NAME, or APPLICATION/ with --from-file NAME=FILE. A value comes from stdin or a file, never from an argument',
         'secret set shop/db-password < FILE',
       )
     if (flags.anywhere && flags.only.length > 0) return printUsage(context, 'Give either --only or --anywhere')
-    const { application, name } = secret
+    const { application, names, paths } = target
     const only = flags.anywhere || flags.only.length > 0 ? flags.only.flatMap((pairs) => pairs.split(',')) : undefined
+    const values = new Map(Object.entries(await readSecretFiles(context, paths)))
+    const send = (options?: { readonly isDryRun: true }) => {
+      const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
+      const request = sendSecrets(context, application, secrets, { ...options, isForced: flags.force })
+      return askToChange(context, application, requireSupportedRoute('keep secrets', request), flags)
+    }
     const ended = await confirm(context, flags, async () => {
-      const dryRun = { name, base64: '', only, isForced: flags.force, isDryRun: true }
       // Not before a question: the value is still unknown then, and the stored one would not be refused.
-      if (flags.dryRun) await askToChange(context, application, fleet.setSecret(application, dryRun, signal), flags)
+      if (flags.dryRun) await send({ isDryRun: true })
       const { secrets } = await ask(context, fleet.listSecrets(signal))
-      const { version, units = [] } =
-        secrets.find((each) => each.application === application && each.name === name) ?? {}
-      const effect =
-        version === undefined
+      const replaced = secrets.filter((each) => each.application === application && names.includes(each.name))
+      const effects = names.map((name) => {
+        const { version, units = [] } = replaced.find((each) => each.name === name) ?? {}
+        return version === undefined
           ? `Creates ${application}/${name}.`
           : `Replaces version ${version} of ${application}/${name}, and updates ${joinTruncated(units, 10) || 'no unit'}.`
-      return { effects: [effect], question: 'Replace it?', isHarmless: version === undefined, json: { application } }
+      })
+      const question = `Replace ${replaced.length > 1 ? 'them' : 'it'}?`
+      return { effects, question, isHarmless: replaced.length === 0, json: { application } }
     })
     if (ended !== undefined) return ended
-    const value = await readInput(context, `Value of ${application}/${name}: `)
-    if (value.length === 0 || value.length > secretBytesMax) {
-      const fault = value.length === 0 ? 'is empty' : `has more than ${secretBytesMax} bytes`
-      return printErrorLines(context, `Nothing done: the value ${fault}`)
+    for (const name of names.filter((name) => !values.has(name))) {
+      const value = await readInput(context, `Value of ${application}/${name}: `)
+      checkSecretValue(context, value, 'the value')
+      values.set(name, value)
     }
-    const body = { name, base64: Buffer.from(value).toString('base64'), only, isForced: flags.force }
-    const request = requireSupportedRoute('keep secrets', fleet.setSecret(application, body, signal))
     const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
-    const { plan, ...result } = await withAdvice(context, askToChange(context, application, request, flags), advice)
-    const isRolling = plan !== undefined && (result.isChanged || plan.revision !== plan.basedOn)
+    const { plan, secrets } = await withAdvice(context, send(), advice)
+    const isRolling =
+      plan !== undefined && (secrets.some(({ isChanged }) => isChanged) || plan.revision !== plan.basedOn)
     if (flags.output === 'text') {
-      const where = result.only.length === 0 ? '' : `, only for machines with ${result.only.join(' and ')}`
-      const state = result.isChanged ? 'is stored' : 'has this value already'
-      const note = result.isChanged && plan === undefined ? '; no unit names it yet' : ''
-      io.stdout.write(`${application}/${name}: version ${result.version} ${state}${where}${note}\n`)
+      for (const { name, version, isChanged, only } of secrets) {
+        const where = only.length === 0 ? '' : `, only for machines with ${only.join(' and ')}`
+        const state = isChanged ? 'is stored' : 'has this value already'
+        const isNamed = plan?.groups.some(
+          (group) => secrets.length === 1 || group.secrets?.some((each) => each.name === name),
+        )
+        const note = isChanged && !isNamed ? '; no unit names it yet' : ''
+        io.stdout.write(`${application}/${name}: version ${version} ${state}${where}${note}\n`)
+      }
       if (isRolling) {
         const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
         io.stdout.write(`${renderPlan(plan, style)}\n`)

@@ -7,7 +7,7 @@ import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
 import { runOperation } from '../wait/poll.ts'
-import { type CommitOptions, commitRevision } from './commit-revision.ts'
+import { type CommitOptions, commitRevision, toPlanOptions } from './commit-revision.ts'
 import { renderApplicationOutcome } from './outcome-text.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 import { watchApplication } from './watch-application.ts'
@@ -29,7 +29,11 @@ export async function commitFiles(
     throw new FleetOpsError('fleet-ops/invalid-unit', lines.join('\n'), { hint: errors[0]?.remedy })
   }
   const named = { ...options, isNamed: true }
-  const plan = await context.fleet.planApplication(name, { ...named, revision: built.value.revision }, context.signal)
+  const plan = await context.fleet.planApplication(
+    name,
+    { ...toPlanOptions(named), revision: built.value.revision },
+    context.signal,
+  )
   if (plan.refusals.length > 0) {
     const lines = plan.refusals.map(({ text, reasons = [] }) => [text, ...reasons].join('\n  '))
     throw new FleetOpsError('fleet-ops/refused', lines.join('\n'), { hint: plan.refusals[0]?.hint })

@@ -8,7 +8,7 @@ import { FleetOpsError } from '../errors.ts'
 /** A revision and the bytes of its files by SHA-256, as `buildRevision` of `@cluster/rollout` returns them. */
 export type RevisionContent = { readonly revision: Revision; readonly blobs: ReadonlyMap<string, Uint8Array> }
 
-/** The options of `commitRevision`, which are those of `fleetctl apply`. All default to false. */
+/** The options of `commitRevision`, which are those of `fleetctl apply`. All flags default to false. */
 export type CommitOptions = ApplyOptions & {
   /** Commit although an instance fits on no machine, and do not wait for instances that are unavailable already. */
   readonly isForced?: boolean | undefined
@@ -16,7 +16,15 @@ export type CommitOptions = ApplyOptions & {
   readonly isRestore?: boolean | undefined
   /** Remove the units that the revision no longer has. */
   readonly mayPrune?: boolean | undefined
+  /** New values of up to 16 secrets, by name; text is encoded as UTF-8. They take effect with the revision, or not at all. */
+  readonly secrets?: Readonly<Record<string, string | Uint8Array>> | undefined
 }
+
+/** The options for `client.planApplication`, which gets the names of the secrets and not their values. */
+export const toPlanOptions = <Options extends CommitOptions>({ secrets = {}, ...options }: Options) => ({
+  ...options,
+  secrets: Object.keys(secrets).map((name) => ({ name })),
+})
 
 const uploadsAtOnce = 4
 
@@ -30,17 +38,32 @@ export async function commitRevision(
   context: OpsContext,
   { application, basedOn, revision: next }: ApplicationPlan,
   { revision, blobs }: RevisionContent,
-  options: CommitOptions,
+  { secrets: values = {}, ...options }: CommitOptions,
 ): Promise<ApplicationPlan> {
   const { fleet, signal } = context
+  const secrets = await stageSecrets(context, application, values)
   // A commit can find that a manifest, and then that a file, has been collected or damaged since the check.
   for (let attempt = 0; attempt < 3; attempt++) {
     if (attempt > 0 || next !== basedOn) await uploadMissingBlobs(context, blobs)
-    const committed = await fleet.commitApplication(application, { ...options, revision, basedOn }, signal)
+    const committed = await fleet.commitApplication(application, { ...options, revision, basedOn, secrets }, signal)
     if (committed !== 'missing-blobs') return committed
   }
   const hint = 'give the bytes of every file that the revision names'
   throw new FleetOpsError('fleet-ops/refused', `the cluster lacks files of ${application}`, { hint })
+}
+
+async function stageSecrets(
+  { fleet, signal }: OpsContext,
+  application: string,
+  values: NonNullable<CommitOptions['secrets']>,
+) {
+  const secrets = Object.entries(values).map(([name, value]) => ({
+    name,
+    base64: encodeBase64(typeof value === 'string' ? new TextEncoder().encode(value) : value),
+  }))
+  if (secrets.length === 0) return undefined
+  const staged = await fleet.setSecrets(application, { secrets, isStaged: true }, signal)
+  return staged.secrets.map(({ name, version }) => ({ name, version }))
 }
 
 async function uploadMissingBlobs({ fleet, signal }: OpsContext, blobs: RevisionContent['blobs']): Promise<void> {

@@ -1,6 +1,6 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
-import { downgradeCommand } from '@cluster/rollout/internal'
+import { downgradeCommand, secretsOfCause } from '@cluster/rollout/internal'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
@@ -32,13 +32,23 @@ export function renderKeptGroups({ name, state, newest, good = 0, kept = [], dow
 /** The command that ends a halted update. It is no rollback without a good revision, or if that needs a downgrade. */
 export const haltedRemedy = ({ name, newest, good, rollbackFailure, downgrades }: ApplicationStatus): Remedy => {
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
+  const secrets = secretsOfCause(newest.cause)
+  const withFiles = (flag: string): string => secrets.map((secret) => `${flag} ${secret}=FILE `).join('')
+  if (newest.cause.kind === 'secret' && secrets.length > 1)
+    return {
+      text: 'set the earlier values again, or correct ones',
+      command: `fleetctl secret set --yes ${withFiles('--from-file')}${name}/`,
+    }
   if (newest.cause.kind === 'secret')
     return {
       text: 'set the earlier value again, or a correct one',
       command: `fleetctl secret set --yes ${name}/${newest.cause.name} < FILE`,
     }
   return good === undefined || rollbackFailure !== undefined || downgrades !== undefined
-    ? { text: 'correct the cause, then apply it again; if no file changes', command: `fleetctl apply --retry ${name}/` }
+    ? {
+        text: 'correct the cause, then apply it again; if no file changes',
+        command: `fleetctl apply --retry ${withFiles('--secret')}${name}/`,
+      }
     : { text: `apply a corrected version, or go back to revision ${good}`, command: `fleetctl rollback ${name}/` }
 }
 
@@ -77,7 +87,10 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       return [
         `${revision} failed, and was rolled back to revision ${good}`,
         ...renderUpdateFailure(newest.failure),
-        ...(newest.cause.kind === 'secret' ? [`the new value of the secret ${newest.cause.name} is discarded`] : []),
+        ...secretsOfCause(newest.cause).map(
+          (secret) =>
+            `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' ? ', unless it was its first' : ''}`,
+        ),
         ...renderKeptGroups(status),
       ]
     case 'halted': {

@@ -34,12 +34,14 @@ import {
   sharedResourceRefusals,
   tiedGroups,
   wantedRevision,
+  withGivenSecrets,
 } from '@cluster/rollout/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { effectiveVersions } from '../secrets/versions.ts'
+import type { IndexedSecret } from '../registry/secret-codecs.ts'
+import { effectiveVersions, findVersion, nextVersion, versionsForRollback } from '../secrets/versions.ts'
 import { runYielding } from '../yielding.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
@@ -68,6 +70,10 @@ type Command = {
   ) => Result<Proposed, ErrorReply>
   /** The right that the caller needs for each unit that is affected. `secret`: the route has checked its own right. */
   readonly action: 'run' | 'submit' | 'secret'
+  /** The versions of secrets that `propose` gets. Default: those that hold now. */
+  readonly versionsOf?: (index: readonly IndexedSecret[], stored: ApplicationEntry) => SecretVersions
+  /** The command gives secrets new values, and needs the right for that too. */
+  readonly hasSecrets?: boolean
   /** The content that the command brings, besides that of the stored revisions. */
   readonly content?: Revision
   readonly isForced?: boolean | undefined
@@ -112,43 +118,49 @@ export const commitApplication: RouteHandler<'commitApplication'> = async (conte
 export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
   const { to, downgrade, ...options } = call.input
   const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets, downgrade))
-  const committed = await commitCommand(context, call, { propose, action: 'submit', ...options })
+  const versionsOf: Command['versionsOf'] = (index, stored) => versionsForRollback(index, stored, to)
+  const committed = await commitCommand(context, call, { propose, versionsOf, action: 'submit', ...options })
   if (committed.ok && options.isDryRun) return toReply(committed.value)
   return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
 }
 
-/** The refusal of the revision that this version of a secret would make, if any. Writes nothing. */
+/** No unit has the empty name, so only a role for the application or for everything covers it. */
+export const authorizeSecrets = ({ guard, name }: RouteRequest) =>
+  guard({ action: 'submit', unit: '', application: name })
+
+/** The refusal of the revision that these versions of secrets would make, if any. Writes nothing. */
 export async function checkSecretChange(
   context: ApiContext,
   call: RouteRequest,
-  { name, ...version }: { readonly name: string; readonly version: number; readonly only: readonly string[] },
+  versions: readonly { readonly name: string; readonly version: number; readonly only: readonly string[] }[],
   isForced: boolean | undefined,
 ): Promise<ErrorReply | undefined> {
-  const command = secretCommand(name, isForced)
-  const propose: Command['propose'] = (stored, view, secrets) =>
-    command.propose(stored, view, new Map([...secrets, [name, version]]))
-  const planned = await planCommand(context, call, { ...command, propose })
+  const given = new Map(versions.map((each) => [each.name, each]))
+  const planned = await planCommand(context, call, {
+    ...secretCommand([...given.keys()], isForced),
+    versionsOf: (index, stored) => new Map([...effectiveVersions(index, stored), ...given]),
+  })
   if (!planned.ok) return planned.error === secretNotNamed ? undefined : planned.error
   return planned.value.plan.refusals.length > 0 ? refusalReply(planned.value.plan.refusals) : undefined
 }
 
-/** Gives the units that name a secret the version that holds now. The value is `undefined` if no unit names it. */
+/** Gives the units that name these secrets the versions that hold now. The value is `undefined` if no unit names one. */
 export async function commitSecretChange(
   context: ApiContext,
   call: RouteRequest,
-  name: string,
+  names: readonly string[],
   isForced?: boolean,
 ): Promise<Result<ApplicationPlan | undefined, ErrorReply>> {
-  const committed = await commitCommand(context, call, secretCommand(name, isForced))
+  const committed = await commitCommand(context, call, secretCommand(names, isForced))
   if (committed.ok) return ok(toReply(committed.value))
   return committed.error === secretNotNamed ? ok(undefined) : committed
 }
 
 const secretNotNamed = errorReply(404, 'no unit names the secret')
 
-const secretCommand = (name: string, isForced: boolean | undefined): Command => ({
+const secretCommand = (names: readonly string[], isForced: boolean | undefined): Command => ({
   propose(stored, { units }, secrets) {
-    const proposal = proposeSecretChange(stored, units, name, secrets)
+    const proposal = proposeSecretChange(stored, units, names, secrets)
     return proposal === undefined ? err(secretNotNamed) : ok({ proposal })
   },
   action: 'secret',
@@ -163,11 +175,15 @@ async function withLateSecrets(context: ApiContext, call: RouteRequest, planned:
   const reply = toReply(planned)
   const bound = revisionSecrets(planned.proposal.revision)
   const index = bound.length === 0 ? [] : await context.registry.secrets.readIndex(call.name, call.signal)
-  const late = index.find(({ name, current = 0 }) =>
+  const late = index.filter(({ name, current = 0 }) =>
     bound.some((each) => each.name === name && current > (each.version ?? 0)),
   )
-  if (late === undefined) return reply
-  const committed = await commitSecretChange(context, call, late.name)
+  if (late.length === 0) return reply
+  const committed = await commitSecretChange(
+    context,
+    call,
+    late.map(({ name }) => name),
+  )
   return { ...reply, revision: (committed.ok && committed.value?.revision) || reply.revision }
 }
 
@@ -211,13 +227,42 @@ const nothingToRestore: Refusal = {
   hint: 'for a unit that exists: fleetctl data restore UNIT',
 }
 
-const applyCommand = ({ revision, ...options }: Parameters<typeof planApplication>[1]['input']): Command => ({
-  propose: (stored, { units }, secrets) =>
-    ok(proposeApply(stored, units, bindSecrets(revision, stored.name, secrets), options)),
+/** `version` is a staged one. A plan has none, and stands for any new value. */
+type GivenSecret = { readonly name: string; readonly version?: number }
+type ApplyInput = Omit<Parameters<typeof planApplication>[1]['input'], 'secrets'> & {
+  readonly secrets?: readonly GivenSecret[] | undefined
+}
+
+/** Staged values hold only through the revision that names them, so its commit changes files and secrets at once. */
+const applyCommand = ({ revision, secrets: given = [], ...options }: ApplyInput): Command => ({
+  versionsOf(index, stored) {
+    const versions = new Map<string, { version: number; only: readonly string[] }>(effectiveVersions(index, stored))
+    for (const { name, version } of given) {
+      const planned = { version: nextVersion(index, stored, name), only: versions.get(name)?.only ?? [] }
+      const found = version === undefined ? planned : findVersion(index, name, version)
+      if (found === undefined) versions.delete(name)
+      else versions.set(name, found)
+    }
+    return versions
+  },
+  propose(stored, { units }, secrets) {
+    const names = given.map(({ name }) => name)
+    const lost = names.find((name) => !secrets.has(name))
+    if (lost !== undefined) return err(refusalReply([lostSecret(lost)]))
+    const proposed = proposeApply(stored, units, bindSecrets(revision, stored.name, secrets), options)
+    return ok(withGivenSecrets(stored, proposed, names))
+  },
+  hasSecrets: given.length > 0,
   action: 'submit',
   content: revision,
   isForced: options.isForced,
   isRestore: options.isRestore,
+})
+
+const lostSecret = (name: string): Refusal => ({
+  kind: 'conflict',
+  text: `the staged value of the secret ${name} is no longer stored`,
+  hint: 'run the command again',
 })
 
 const ofExisting =
@@ -231,14 +276,14 @@ const ofExisting =
 async function planCommand(
   context: ApiContext,
   { name, signal }: RouteRequest,
-  { propose, content, isRestore, isForced, group }: Command,
+  { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
   // An application without secrets must not depend on their keys.
   const hasSecrets = [content, ...stored.revisions.values()].some((each) => revisionSecrets(each).length > 0)
   const index = hasSecrets ? await context.registry.secrets.readIndex(name, signal) : []
-  const proposed = propose(stored, view, effectiveVersions(index, stored))
+  const proposed = propose(stored, view, versionsOf(index, stored))
   if (!proposed.ok) return proposed
   const { proposal, refusals = [] } = proposed.value
   // A count from `scale` outlives revisions, so it can take any command over the limits.
@@ -392,8 +437,14 @@ function textsByUnit(
  * Checks the right for every unit that differs from the cluster's, or from the wanted revision's. A command that
  * affects no unit still changes the history or the state, and needs the right for all.
  */
-function authorizePlan(call: RouteRequest, { action, group }: Command, planned: Planned): ErrorReply | undefined {
+function authorizePlan(
+  call: RouteRequest,
+  { action, group, hasSecrets }: Command,
+  planned: Planned,
+): ErrorReply | undefined {
   if (action === 'secret') return undefined
+  const denial = hasSecrets ? authorizeSecrets(call) : undefined
+  if (denial !== undefined) return denial
   const { stored, view, proposal, plan } = planned
   const before = textsByUnit(wantedRevision(stored), stored.application?.scale ?? {})
   const after = textsByUnit(proposal.revision, proposal.scale)

@@ -30,7 +30,7 @@ import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
 import { toScheduling } from './scheduling.ts'
-import { removeSecret, setSecret } from './secret-commands.ts'
+import { removeSecret, setSecret, setSecrets } from './secret-commands.ts'
 import { createSecretKey, recoverSecretKey, rotateSecretKey } from './secret-key.ts'
 import { grantHistory, listSecrets } from './secret-list.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
@@ -67,6 +67,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   listSecrets,
   grantHistory,
   setSecret,
+  setSecrets,
   removeSecret,
   createSecretKey,
   recoverSecretKey,

@@ -1,83 +1,136 @@
 /** The routes that set and remove secrets, an extension of fleet's API. Nothing here may put a value into a message. */
 
 import { secretBytesMax } from '@cluster/fleet-api/internal'
-import { backupSecretName, revisionSecrets } from '@cluster/rollout/internal'
+import { err, ok } from '@cluster/prelude'
+import { assert } from '@cluster/prelude/internal'
+import { backupSecretName } from '@cluster/rollout/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
-import { addVersion, deleteVersions, listVersions } from '../registry/secret-values.ts'
-import { effectiveVersions, secretsInUse } from '../secrets/versions.ts'
-import { backupPasswordRefusal, checkSecretChange, commitSecretChange } from './application-commands.ts'
+import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
+import { effectiveVersions, nextVersion, secretsInUse } from '../secrets/versions.ts'
+import {
+  authorizeSecrets,
+  backupPasswordRefusal,
+  checkSecretChange,
+  commitSecretChange,
+} from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { openClusterKey, secretRefusal } from './secret-key.ts'
 
 const secretsPerApplicationMax = 256
+/** Limit on the staged values that wait for a commit or for their deletion. */
+const pendingPerApplicationMax = 256
 
-/** No unit has the empty name, so only a role for the application or for everything covers it. */
-const authorize = ({ guard, name }: RouteRequest) => guard({ action: 'submit', unit: '', application: name })
+type Request = Parameters<RouteHandler<'setSecrets'>>[1]['input']
 
 const isSameBytes = (one: Uint8Array, other: Uint8Array): boolean =>
   one.length === other.length && one.every((byte, at) => byte === other[at])
 
-/** Stores the value, and then commits a revision. If it is sent again after a crash between the two, it does the second. */
 export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
+  const { isForced, isDryRun, ...secret } = call.input
+  const reply = await changeSecrets(context, call, { secrets: [secret], isForced, isDryRun })
+  if (!reply.ok) return reply.error
+  const [set] = reply.value.secrets
+  assert(set !== undefined, 'the reply has each secret of the request')
+  return { version: set.version, isChanged: set.isChanged, only: set.only, plan: reply.value.plan }
+}
+
+export const setSecrets: RouteHandler<'setSecrets'> = async (context, call) => {
+  const reply = await changeSecrets(context, call, call.input)
+  return reply.ok ? reply.value : reply.error
+}
+
+/** Stores the values, and then commits a revision. If it is sent again after a crash between the two, it does the second. */
+async function changeSecrets(context: ApiContext, call: RouteRequest, request: Request) {
   const { registry } = context
-  const { name: application, input, user, signal } = call
-  const { name, isForced, isDryRun } = input
-  call.noteChange(`secret ${name}`)
-  const denial = authorize(call)
-  if (denial !== undefined) return denial
-  const value = base64.decode(input.base64)
-  if (!value.ok) return errorReply(400, '"base64" is not base64')
-  if ((value.value.length === 0 && !isDryRun) || value.value.length > secretBytesMax)
-    return errorReply(400, `a secret has 1 to ${secretBytesMax} bytes`)
+  const { name: application } = call
+  const { isForced, isDryRun, isStaged } = request
+  const names = request.secrets.map(({ name }) => name)
+  call.noteChange(`secret ${names.join(', ')}`)
+  const prepared = await prepareValues(context, call, request)
+  if (!prepared.ok) return prepared
+  const changed = prepared.value.flatMap(({ sealed, ...value }) => (sealed === undefined ? [] : { ...value, sealed }))
+  const refusal =
+    changed.length === 0 || isStaged ? undefined : await checkSecretChange(context, call, changed, isForced)
+  if (refusal !== undefined) return err(refusal)
+  const isWritten = changed.length > 0 && !isDryRun
+  const added = isWritten ? await (isStaged ? stageVersions : addVersions)(registry.secrets, application, changed) : []
+  if (isWritten) await registry.secrets.announceChange()
+  const secrets = prepared.value.map(({ name, version, only, sealed }) => ({
+    name,
+    version: added.find((each) => each.name === name)?.version ?? version,
+    isChanged: sealed !== undefined,
+    only,
+  }))
+  if (isDryRun) return ok({ secrets, plan: undefined })
+  for (const { name, version } of added)
+    call.noteRequest('application', application, `secret ${isStaged ? 'stage' : 'set'} ${name} (version ${version})`)
+  const committed = isStaged ? ok(undefined) : await commitSecretChange(context, call, names, isForced)
+  const changes = secrets.map(
+    ({ name, version, isChanged }) => `${name}: ${isChanged ? `version ${version}` : 'unchanged'}`,
+  )
+  call.noteChange(`secret ${changes.join(', ')}`)
+  if (committed.ok) return ok({ secrets, plan: committed.value })
+  const stored = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} stored`
+  return err(errorReply(committed.error.status, `${stored}, but no revision was made: ${committed.error.message}`))
+}
+
+/** Checks all values, and encrypts those that are new. The others have no `sealed`, and keep their version. Writes nothing. */
+async function prepareValues(context: ApiContext, call: RouteRequest, { secrets, isDryRun, isStaged }: Request) {
+  const { registry } = context
+  const { name: application, user, signal } = call
+  const denial = authorizeSecrets(call)
+  if (denial !== undefined) return err(denial)
+  if (secrets.length === 0 || new Set(secrets.map(({ name }) => name)).size < secrets.length)
+    return err(errorReply(400, 'name one secret or more, and each only once'))
+  const inputs = []
+  for (const input of secrets) {
+    const value = base64.decode(input.base64)
+    if (!value.ok) return err(errorReply(400, '"base64" is not base64'))
+    if ((value.value.length === 0 && !isDryRun) || value.value.length > secretBytesMax)
+      return err(errorReply(400, `a secret has 1 to ${secretBytesMax} bytes`))
+    inputs.push({ input, value: value.value })
+  }
   const opened = await openClusterKey(context, signal)
-  if (!opened.ok) return opened.error
+  if (!opened.ok) return opened
   const { vault, record } = opened.value
+  const [recipient] = record.recipients
 
   const stored = await registry.applications.read(application, signal)
   if (stored.application?.state === 'destroying')
-    return secretRefusal(`${application} is being destroyed, with its secrets`, 'set the secret when that is done')
+    return err(secretRefusal(`${application} is being destroyed, with its secrets`, 'set the secret when that is done'))
   const index = await registry.secrets.readIndex(application, signal)
   const versions = effectiveVersions(index, stored)
-  const before = versions.get(name)
-  if (before === undefined && versions.size >= secretsPerApplicationMax)
-    return secretRefusal(
-      `${application} has ${versions.size} secrets, which is the limit`,
-      'remove one: fleetctl secret list',
-    )
-  const only = [...new Set(input.only ?? before?.only)].sort()
-  // The values are compared in clear: a stored hash would let a reader of the store guess a password.
-  const old = before && (await vault.openSecret({ application, name, version: before.version }, signal))
-  const isSame = old?.ok === true && isSameBytes(old.value.value, value.value) && old.value.only.join() === only.join()
-
-  // A dry run must not tell whether a guess is the stored value.
-  let version = isSame && !isDryRun ? before?.version : undefined
-  if (version === undefined) {
-    // A damaged index may have been deleted. Machines would keep their old value for a version that is used again.
-    const named = [...stored.revisions.values()].flatMap(revisionSecrets).filter((each) => each.name === name)
-    const lastVersion = index.find((each) => each.name === name)?.lastVersion ?? 0
-    const next = named.reduce((highest, each) => Math.max(highest, each.version ?? 0), lastVersion) + 1
-    const refusal = await checkSecretChange(context, call, { name, version: next, only }, isForced)
-    if (refusal !== undefined) return refusal
-    if (isDryRun) return { version: next, isChanged: true, only }
-    const [recipient] = record.recipients
-    const sealed = await vault.cipher.encrypt(value.value, [recipient])
-    const facts = { atMs: Math.floor(context.nowMs()), user, only, recipient }
-    version = await addVersion(registry.secrets, { application, name, version: next }, sealed, facts)
-    await registry.secrets.announceChange()
-    call.noteRequest('application', application, `secret set ${name} (version ${version})`)
+  const newCount = secrets.filter(({ name }) => !versions.has(name)).length
+  if (newCount > 0 && versions.size + newCount > secretsPerApplicationMax) {
+    const text = `${application} has ${versions.size} secrets, and the limit is ${secretsPerApplicationMax}`
+    return err(secretRefusal(text, 'remove one: fleetctl secret list'))
   }
-  const committed = await commitSecretChange(context, call, name, isForced)
-  call.noteChange(`secret ${name}: ${isSame ? 'unchanged' : `version ${version}`}`)
-  if (committed.ok) return { version, isChanged: !isSame, only, plan: committed.value }
-  return errorReply(committed.error.status, `${name} is stored, but no revision was made: ${committed.error.message}`)
+  if (isStaged && listVersions(index).filter(({ isPending }) => isPending).length >= pendingPerApplicationMax)
+    return err(secretRefusal(`${application} has too many staged values`, 'wait ten minutes, until they are deleted'))
+
+  const values = []
+  for (const { input, value } of inputs) {
+    const { name } = input
+    const before = versions.get(name)
+    const only = [...new Set(input.only ?? before?.only)].sort()
+    const facts = { name, atMs: Math.floor(context.nowMs()), user, only, recipient }
+    // The values are compared in clear: a stored hash would let a reader of the store guess a password.
+    const old = before && (await vault.openSecret({ application, name, version: before.version }, signal))
+    const isSame = old?.ok === true && isSameBytes(old.value.value, value) && old.value.only.join() === only.join()
+    // A dry run must not tell whether a guess is the stored value.
+    const kept = isSame && !isDryRun ? before?.version : undefined
+    const sealed = kept === undefined ? await vault.cipher.encrypt(value, [recipient]) : undefined
+    values.push({ ...facts, version: kept ?? nextVersion(index, stored, name), sealed })
+  }
+  return ok(values)
 }
 
 export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) => {
   const { secrets } = context.registry
   const { name: application, input, signal } = call
   call.noteChange(`secret ${input.secret}`)
-  const denial = authorize(call)
+  const denial = authorizeSecrets(call)
   if (denial !== undefined) return denial
   const versionsIn = (index: Parameters<typeof listVersions>[0]) =>
     listVersions(index).filter(({ name, isPending }) => name === input.secret && !isPending)

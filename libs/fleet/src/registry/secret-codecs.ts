@@ -31,11 +31,11 @@ const secretVersionSchema = v.object({
   only: v.array(v.string()),
   /** The key that the value is encrypted to. */
   recipient,
-  /** The value is being written. */
+  /** The value is being written, or is staged for the commit of a revision. */
   isPending: v.optional(v.literal(true)),
 })
 
-/** One stored value. Only `recipient` ever changes. */
+/** One stored value. Only `recipient` and `isPending` ever change. */
 export type SecretVersion = Stored<typeof secretVersionSchema>
 
 const indexedSecretSchema = v.object({

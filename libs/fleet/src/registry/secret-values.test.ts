@@ -2,12 +2,16 @@ import { createModelKv, fakeAgeKey } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createKeyspace } from './keyspace.ts'
 import { createSecretStore, type SecretStore } from './secret-store.ts'
-import { addVersion, deleteAllVersions, deleteVersions, listVersions } from './secret-values.ts'
+import { addVersions, deleteAllVersions, deleteVersions, listVersions } from './secret-values.ts'
 
 const facts = { atMs: 0, user: 'ann', only: [], recipient: fakeAgeKey('cluster').recipient }
 const openStore = () => createSecretStore(createModelKv(), createKeyspace('/f'))
-const add = (store: SecretStore, name = 'pw') =>
-  addVersion(store, { application: 'shop', name, version: 1 }, 'sealed', facts)
+const add = (store: SecretStore, names = 'pw') =>
+  addVersions(
+    store,
+    'shop',
+    names.split(' ').map((name) => ({ ...facts, name, version: 1, sealed: 'sealed' })),
+  )
 const crash = () => Promise.reject(new Error('crash'))
 
 it('the higher version stays the current one when a slower command finishes after it', async () => {
@@ -21,6 +25,15 @@ it('a value whose write fails leaves the earlier one current', async () => {
   await add(store)
   await expect(add({ ...store, writeValue: crash })).rejects.toThrow('crash')
   expect(await store.readIndex('shop')).toMatchObject([{ current: 1, versions: [{}, { isPending: true }] }])
+})
+
+it('no value becomes current if the write of another one fails', async () => {
+  const store = openStore()
+  await add(store, 'crt key')
+  const writeValue: SecretStore['writeValue'] = (id, sealed) =>
+    id.name === 'key' ? crash() : store.writeValue(id, sealed)
+  await expect(add({ ...store, writeValue }, 'crt key')).rejects.toThrow('crash')
+  expect(await store.readIndex('shop')).toMatchObject([{ current: 1 }, { current: 1 }])
 })
 
 it('deleting a version keeps the same version of another secret', async () => {

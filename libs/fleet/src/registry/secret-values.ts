@@ -1,7 +1,7 @@
 /** Writes and deletes values. The index names a value before it is written and until it is deleted, so a crash leaves no orphan. */
 import { assert } from '@cluster/prelude/internal'
 import type { IndexedSecret, SecretVersion } from './secret-codecs.ts'
-import type { SecretId, SecretStore } from './secret-store.ts'
+import type { SecretStore } from './secret-store.ts'
 
 /** The index with one secret changed, or added. */
 export function withSecret(
@@ -14,31 +14,49 @@ export function withSecret(
   return [...others, change(before)].sort((one, other) => (one.name < other.name ? -1 : 1))
 }
 
-/** Stores a value as the secret's next version, at least `version`, and makes it the current one. Returns that version. */
-export async function addVersion(
+/** An encrypted value. `version` is the lowest that it may get. */
+export type SealedValue = Omit<SecretVersion, 'isPending'> & { readonly name: string; readonly sealed: string }
+
+/**
+ * Stores values of different secrets as their next versions, which stay pending. One write numbers them all, so of two
+ * concurrent calls, one gets the higher version of every secret. Returns them with their versions.
+ */
+export async function stageVersions(
   store: SecretStore,
-  { application, name, version: versionMin }: SecretId,
-  sealed: string,
-  facts: Omit<SecretVersion, 'version' | 'isPending'>,
-): Promise<number> {
-  const reserved = await store.changeIndex(application, (secrets) =>
+  application: string,
+  values: readonly SealedValue[],
+): Promise<readonly SealedValue[]> {
+  const reserve = (secrets: readonly IndexedSecret[], { name, sealed: _, ...facts }: SealedValue) =>
     withSecret(secrets, name, ({ lastVersion, versions, current }) => {
-      const next = Math.max(lastVersion + 1, versionMin)
+      const next = Math.max(lastVersion + 1, facts.version)
       return { name, current, lastVersion: next, versions: [...versions, { ...facts, version: next, isPending: true }] }
-    }),
-  )
-  const version = reserved.find((each) => each.name === name)?.lastVersion
-  assert(version !== undefined, 'the index has the secret')
-  await store.writeValue({ application, name, version }, sealed)
-  await store.changeIndex(application, (secrets) =>
+    })
+  const reserved = await store.changeIndex(application, (secrets) => values.reduce(reserve, secrets))
+  const staged = values.map((value) => {
+    const version = reserved.find(({ name }) => name === value.name)?.lastVersion
+    assert(version !== undefined, 'the index has the secret')
+    return { ...value, version }
+  })
+  for (const { name, version, sealed } of staged) await store.writeValue({ application, name, version }, sealed)
+  return staged
+}
+
+/** Like `stageVersions`, and then makes all of them current with one write. */
+export async function addVersions(
+  store: SecretStore,
+  application: string,
+  values: readonly SealedValue[],
+): Promise<readonly SealedValue[]> {
+  const staged = await stageVersions(store, application, values)
+  const activate = (secrets: readonly IndexedSecret[], { name, sealed: _, ...facts }: SealedValue) =>
     withSecret(secrets, name, (secret) => ({
       ...secret,
       // Of two values that are set at once, the higher version wins.
-      current: Math.max(secret.current ?? 0, version),
-      versions: [...secret.versions.filter((each) => each.version !== version), { ...facts, version }],
-    })),
-  )
-  return version
+      current: Math.max(secret.current ?? 0, facts.version),
+      versions: [...secret.versions.filter(({ version }) => version !== facts.version), facts],
+    }))
+  await store.changeIndex(application, (secrets) => staged.reduce(activate, secrets))
+  return staged
 }
 
 /** Deletes these versions of an application's secrets. */

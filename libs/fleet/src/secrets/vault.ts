@@ -61,7 +61,7 @@ export function createVault({ cipher, machineKey, machine, store, readBackupKeys
     /** The value of a version, and its `--only`. @throws KvError, FleetError `fleet/unreadable-secrets` */
     async openSecret(id: SecretId, signal?: AbortSignal): Promise<Result<OpenedSecret, SecretProblem>> {
       const secret = (await store.readIndex(id.application, signal)).find(({ name }) => name === id.name)
-      const version = secret?.versions.find((each) => each.version === id.version && !each.isPending)
+      const version = secret?.versions.find((each) => each.version === id.version)
       const entry = version && (await store.readValue(id, signal))
       if (version === undefined || entry === undefined) return err('missing')
       // The key is read after the value, so that it is never older than the key that the value is encrypted to.

@@ -7,24 +7,29 @@ const flag = v.optional(v.literal(true))
 const names = v.optional(v.pipe(v.array(v.string()), v.readonly()))
 
 export const revisionCauseSchema = factUnion(
-  fact(['apply'], { isRestart: flag, isRetry: flag }),
+  // `secrets` got their new values together with the files.
+  fact(['apply'], { isRestart: flag, isRetry: flag, secrets: names }),
   // Of the groups with data that differ from revision `to`, `kept` stay as they are, and `downgraded` were named.
   fact(['rollback'], { to: v.number(), kept: names, downgraded: names }),
-  fact(['secret'], { name: v.string() }),
+  fact(['secret'], { name: v.string(), others: names }),
 )
 
 /** The command that has made a revision. */
 export type RevisionCause = v.InferOutput<typeof revisionCauseSchema>
 
+/** The secrets to which a revision's command has given new values. */
+export const secretsOfCause = (cause: RevisionCause): readonly string[] =>
+  cause.kind === 'secret' ? [cause.name, ...(cause.others ?? [])] : cause.kind === 'apply' ? (cause.secrets ?? []) : []
+
 /** The cause of a revision in a few words: "apply --restart", "rollback to 7". */
 export function describeRevisionCause(cause: RevisionCause): string {
   switch (cause.kind) {
     case 'apply':
-      return `apply${cause.isRestart ? ' --restart' : ''}${cause.isRetry ? ' --retry' : ''}`
+      return `apply${cause.isRestart ? ' --restart' : ''}${cause.isRetry ? ' --retry' : ''}${cause.secrets ? ` --secret ${cause.secrets.join(', ')}` : ''}`
     case 'rollback':
       return `rollback to ${cause.to}${cause.kept === undefined ? '' : `, except ${cause.kept.join(', ')}`}`
     case 'secret':
-      return `secret ${cause.name}`
+      return `secret ${secretsOfCause(cause).join(', ')}`
     case 'unknown':
       return unknownFactText
   }

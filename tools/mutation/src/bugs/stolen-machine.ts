@@ -230,8 +230,8 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     about: 'the audit log has the value of a secret',
     promise: ['docs/security.md', '[^secret-traces]'],
     file: 'libs/fleet/src/api/secret-commands.ts',
-    find: '{version}`}`)',
-    replace: '{version}`} ` + input.base64)',
+    find: "{changes.join(', ')}`)",
+    replace: "{changes.join(', ')} ` + request.secrets[0]?.base64)",
     test: ['apps/fleetctl/test/secret.test.ts', 'leaves no trace'],
   },
   {

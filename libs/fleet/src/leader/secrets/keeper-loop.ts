@@ -8,12 +8,11 @@ import type { RegistryChange } from '../../observed-cluster.ts'
 import { runReconcileLoop } from '../../reconcile-loop.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { engineVersion } from '../../registry/codec.ts'
-import type { IndexedSecret } from '../../registry/secret-codecs.ts'
 import type { SecretKeyEntry } from '../../registry/secret-store.ts'
 import { deleteVersions, listVersions, withSecret } from '../../registry/secret-values.ts'
 import { livingKeepers, registerKeeper, removeAbsentKeepers, sealKey, withNewestKey } from '../../secrets/keepers.ts'
 import type { Vault } from '../../secrets/vault.ts'
-import { effectiveVersions, isSettled, secretsInUse } from '../../secrets/versions.ts'
+import { isSettled, secretsInUse, settleIndex } from '../../secrets/versions.ts'
 import type { CandidateContext, LeaderContext, LeaderLoop } from '../context.ts'
 
 type KeeperContext = Pick<CandidateContext, 'registry' | 'events'> & { readonly vault: Vault }
@@ -22,7 +21,7 @@ type KeeperContext = Pick<CandidateContext, 'registry' | 'events'> & { readonly 
 const checkEveryMs = 30_000
 /** How soon the leader looks again at values that wait for the units to leave them. */
 const recheckMs = 2000
-/** A value whose writer has not finished for this long is deleted. */
+/** A value that has been pending for this long is deleted. */
 const pendingMsMax = 10 * 60_000
 
 /** Runs on every machine that may lead, until the signal fires. */
@@ -100,11 +99,7 @@ function createValueCollector({ registry, observed, events, eventWriter, clock }
     // If a rollback fails too, the newest revision is the wanted one again.
     if (inUse === undefined || state === 'rolling-back') return true
     // The index must have the outcome of a rollback before the failed revision leaves the history.
-    const settle = (secrets: readonly IndexedSecret[]) => {
-      const effective = effectiveVersions(secrets, stored)
-      return secrets.map((secret) => ({ ...secret, current: effective.get(secret.name)?.version }))
-    }
-    const secrets = await registry.secrets.changeIndex(application, settle, signal)
+    const secrets = await registry.secrets.changeIndex(application, (index) => settleIndex(index, stored), signal)
     const old = secrets.flatMap((secret) => listVersions([secret]).filter(({ version }) => version !== secret.current))
     const isAbandoned = (id: string): boolean => {
       if (!pendingSinceMs.has(id)) pendingSinceMs.set(id, clock.monotonicMs())

@@ -1,0 +1,52 @@
+/** Reads and checks the values of secrets. No message repeats a value, nor a path: it may be a value that was typed by mistake. */
+import { repeatedFlag } from '@cluster/cli'
+import { secretBytesMax } from '@cluster/fleet-api/internal'
+import type { CommandContext } from '../context.ts'
+import { printStderr, refusal } from '../print/messages.ts'
+
+/** A flag that gives a secret the content of a file. */
+export const secretFileFlag = (help: string) => repeatedFlag({ placeholder: 'NAME=FILE', help })
+
+/** The paths by the names of secrets; `undefined` unless each argument is `NAME=FILE`, with a name of its own. */
+export function parseSecretFiles(args: readonly string[]): ReadonlyMap<string, string> | undefined {
+  const pairs = args.flatMap((arg) => {
+    const [, name, path] = /^([^/\s=]+)=(.+)$/s.exec(arg) ?? []
+    return name === undefined || path === undefined ? [] : [[name, path] as const]
+  })
+  const paths = new Map(pairs)
+  return paths.size === args.length ? paths : undefined
+}
+
+/** The values by name. @throws FleetctlError if one cannot be read, or `checkSecretValue` refuses it */
+export async function readSecretFiles(context: CommandContext, paths: ReadonlyMap<string, string>) {
+  const values: [name: string, value: Uint8Array][] = []
+  for (const [name, path] of paths) {
+    const read = await context.host.readFileOrPipe(path, secretBytesMax, context.signal)
+    if (!read.ok)
+      throw refusal(
+        `Nothing done: the file for ${name} cannot be read (${read.error})`,
+        `Write ${name}=FILE. A value comes from a file, never from an argument.`,
+      )
+    checkSecretValue(context, read.value, `the value of ${name}`)
+    values.push([name, read.value])
+  }
+  return Object.fromEntries(values)
+}
+
+/**
+ * Warns of the newline that `echo` and `base64` add to a password. A line for `EnvironmentFile=` may have one.
+ *
+ * @throws FleetctlError if the value is empty or too long
+ */
+export function checkSecretValue(context: CommandContext, value: Uint8Array, subject: string): void {
+  if (value.length === 0 || value.length > secretBytesMax)
+    throw refusal(
+      `Nothing done: ${subject} ${value.length === 0 ? 'is empty' : `has more than ${secretBytesMax} bytes`}`,
+    )
+  if (!/^(?![A-Za-z_]\w*=[^=\r\n])[^\n\0]*\n$/.test(Buffer.from(value).toString('latin1'))) return
+  printStderr(
+    context,
+    `Warning: ${subject} is one line that ends with a newline, which many programs take as part of a password.`,
+    "  The newline is stored. To leave it out, use printf %s, or add: | tr -d '\\n'",
+  )
+}
