@@ -19,12 +19,16 @@ export function createVocabulary(draw: Draw, folder: Folder, machineCount: numbe
   const isTimed = (file: string): boolean =>
     folder.files.some((each) => each.path !== file && each.path.endsWith(`/${stemOf(file)}.timer`))
   const paths = () => folder.files.map((each) => each.path)
+  const secrets = new Set(folder.files.flatMap(({ settings }) => settings.match(/(?<=Secret=)\w+/g) ?? []))
   return {
     ...draw,
     folder: folder.name,
     deployment: folder.deployment,
     unit,
     group: (): string => serviceOf(path()),
+    /** A file for each secret that the folder names, as arguments of this flag. */
+    secretFiles: (flag: string): string =>
+      Array.from(secrets, (name) => `${flag} ${name}=values/${pick('second', 'third', 'correct', 'wrong')}`).join(' '),
     hostName,
     file: (): string => instanceOf(path()),
     /** The files to start, and those that their timers start. */
@@ -62,7 +66,11 @@ const anyMachine = ({ machine, hostName, pick }: Vocabulary): string =>
 
 /** The commands that the operator types. */
 export const drawnCommands: Readonly<Record<string, Drawn>> = {
-  apply: [3, (w) => `--yes ${w.maybe(0.7, '--prune')} ${w.maybe(0.7, '--restart', '--retry', '--force')} ${w.folder}`],
+  apply: [
+    3,
+    (w) =>
+      `--yes ${w.maybe(0.7, '--prune')} ${w.maybe(0.7, '--restart', '--retry', '--force', w.secretFiles('--secret'))} ${w.folder}`,
+  ],
   rollback: [
     4,
     (w) => `${force(w)} ${w.maybe(0.3, '--to 1', '--to 2')} ${w.maybe(0.25, `--downgrade ${w.group()}`)} ${w.folder}`,
@@ -71,7 +79,12 @@ export const drawnCommands: Readonly<Record<string, Drawn>> = {
   promote: [2, (w) => w.folder, 'application'],
   scale: [4, (w) => `${force(w)} ${w.template()} ${w.pick(0, 1, 2, 3, 5)}`, 'application'],
   'secret init': [1, () => '', 'application'],
-  'secret set': [3, (w) => `${w.folder}password`, 'application'],
+  'secret set': [
+    3,
+    (w) =>
+      w.pick(`${w.folder}password`, `${w.secretFiles('--from-file') || '--from-file user=values/third'} ${w.folder}`),
+    'application',
+  ],
   'secret remove': [1, (w) => `${w.folder}password`, 'application'],
   'secret rotate-key': [1, () => '', 'application'],
   start: [5, (w) => `${w.maybe(0.3, '--replace')} ${unitsOf(w)}`],

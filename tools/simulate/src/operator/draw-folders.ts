@@ -83,7 +83,13 @@ function application(draw: Draw): Folder {
       maybe(0.5, 'ExecReload=/bin/true'),
     ),
     hasDatabase &&
-      file('shop/db.service', 'database', 'StateDirectory=shop Port=5432', databaseSettings(draw), maybe(0.5, secret)),
+      file(
+        'shop/db.service',
+        'database',
+        'StateDirectory=shop Port=5432',
+        databaseSettings(draw),
+        maybe(0.5, secret, secret && 'Secret=user'),
+      ),
     hasMigration &&
       file(
         'shop/migrate.service',

@@ -25,7 +25,7 @@ export function drawScript(seed: number): readonly string[] {
       ...Array.from({ length: pick(1, 1, 2, 3) }, () => drawEdit(draw, folder, folders, version)).flat(),
       ...(folder.deployment === 'apply' && draw.chance(0.2)
         ? [`verify fleetctl diff ${folder.name}`]
-        : disturb(words, deploy(words, '--replace'), faults)),
+        : disturb(words, deploy(words, '--replace', maybe(0.3, words.secretFiles('--secret'))), faults)),
     ]
     const round = weighted([
       [edits, update],
@@ -43,15 +43,20 @@ function setUp({ files, name, deployment }: Folder, words: Vocabulary): readonly
   const hasSecret = files.some(({ settings }) => settings.includes('Secret='))
   return [
     ...files.map(({ path, settings }) => `write ${path} ${settings}`),
-    ...(hasSecret ? ['fleetctl secret init', `echo first | fleetctl secret set ${name}password`] : []),
+    ...(hasSecret
+      ? [
+          'fleetctl secret init',
+          `fleetctl secret set --from-file password=values/first --from-file user=values/first ${name}`,
+        ]
+      : []),
     deployment === 'start-units' && words.timedFiles() !== '' ? `fleetctl load ${words.timedFiles()}` : '',
     `fleetctl ${deploy(words, '')}`,
   ]
 }
 
-const deploy = ({ deployment, folder, launchedFiles }: Vocabulary, startFlag: string): string =>
+const deploy = ({ deployment, folder, launchedFiles }: Vocabulary, startFlag: string, applyFlags = ''): string =>
   deployment === 'apply'
-    ? `apply --yes --prune ${folder}`
+    ? `apply --yes --prune ${applyFlags} ${folder}`
     : `start ${startFlag} ${deployment === 'start-folder' ? folder : launchedFiles()}`
 
 const drawCommand = (words: Vocabulary): string =>

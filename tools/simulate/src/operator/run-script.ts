@@ -67,6 +67,7 @@ function createRun(settings: Settings) {
   const commandClock: Clock = { ...clock, sleep: (ms, signal) => clock.sleep(ms && Math.max(ms, pollMsMin), signal) }
   const beganMs = clock.nowMs()
   const computer = { ...createComputer(), machineId: undefined }
+  for (const value of ['first', 'second', 'third', 'correct', 'wrong']) computer.files.set(`values/${value}`, value)
   const files = new Map<string, Settings>()
   const folders = new Map<string, Set<string>>()
   const [commands, failures, transcript]: [Command[], Failure[], string[]] = [[], [], []]

@@ -129,7 +129,11 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
       if (!explaining.test(line) && !(await isRightlyRefused(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)
-      const { exit } = await operator.type(splitWords(line.replace(' < FILE', '')), 'remedy', 'correct')
+      const { exit } = await operator.type(
+        splitWords(line.replace(' < FILE', '').replaceAll('=FILE', '=values/correct')),
+        'remedy',
+        'correct',
+      )
       if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
     }
   }
