@@ -1,6 +1,6 @@
 import { getEventListeners, once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
+import { createServer as createTlsServer, TLSSocket } from 'node:tls'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { expect, it, onTestFinished } from 'vitest'
 import { probeHttpServer, probeTcpServer } from './health-probes.ts'
@@ -85,8 +85,8 @@ it('HTTPS sends the host name in the handshake and the request, and accepts any 
   const [authority, key] = [await createAuthority({ subject: 'test' }), await createKey()]
   const { pem } = await issueCertificate(authority, { profile: 'server', subject: 'other', key, names: ['other'] })
   const seen: unknown[] = []
-  const answer = (socket: Socket & Partial<TLSSocket>, request: string): void => {
-    seen.push(socket.servername, /^host: (.*)/im.exec(request)?.[1])
+  const answer = (socket: Socket, request: string): void => {
+    seen.push(socket instanceof TLSSocket && socket.servername, /^host: (.*)/im.exec(request)?.[1])
     socket.end('HTTP/1.1 204 X\r\n\r\n')
   }
   const { probe } = await serverThat(answer, { cert: pem, key: renderKey(key) })

@@ -138,15 +138,17 @@ it('a Caddyfile that Caddy refuses is rolled back, and loses no request', async 
     rm -r edge; mv good edge; fleetctl apply --yes edge/`)
 })
 
-it('Caddy takes its certificate from secrets, also in a reload', async () => {
+it('Caddy takes its certificate from secrets, also in a renewal and a reload', async () => {
   const tls = /`(tls .*?)`/.exec(readFileSync(`${programs.examples}/../docs/traffic.md`, 'utf8'))?.[1]
   await sh(`export CACTL_PASSPHRASE=passphrase
     cactl init; cactl new-cert --domain localhost shop; cactl sign shop; cactl chain > ca.crt
     cactl export --insecure shop | tar xf -; mv shop.key.insecure shop.key
-    for file in shop.crt shop.key; do fleetctl secret set --yes edge/$file < $file; done
     echo 'Secret=shop.crt shop.key' >> edge/edge.service
     printf ':443 {\\n%s\\nrespond One\\n}\\n' '${tls}' >> edge/Caddyfile
-    fleetctl apply --yes edge/
+    fleetctl apply --yes --secret shop.crt=shop.crt --secret shop.key=shop.key edge/
+    cactl new-cert --domain localhost new; cactl sign new
+    cactl export --insecure new | tar xf -; mv new.key.insecure new.key
+    fleetctl secret set --yes --from-file shop.crt=new.crt --from-file shop.key=new.key edge/
     sed -i s/One/Two/ edge/Caddyfile; fleetctl apply --yes edge/`)
   expect(await sh('curl --silent --cacert ca.crt https://localhost')).toBe('Two')
 })

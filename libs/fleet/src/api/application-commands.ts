@@ -85,6 +85,7 @@ type Command = {
   /** The command concerns only this group. */
   readonly group?: string
 }
+type BoundVersion = { readonly version: number; readonly only: readonly string[] }
 type Proposed = { readonly proposal: Proposal; readonly refusals?: readonly Refusal[] }
 
 export const planApplication: RouteHandler<'planApplication'> = async (context, call) => {
@@ -132,13 +133,13 @@ export const authorizeSecrets = ({ guard, name }: RouteRequest) =>
 export async function checkSecretChange(
   context: ApiContext,
   call: RouteRequest,
-  versions: readonly { readonly name: string; readonly version: number; readonly only: readonly string[] }[],
+  versions: readonly (BoundVersion & { readonly name: string })[],
   isForced: boolean | undefined,
 ): Promise<ErrorReply | undefined> {
   const given = new Map(versions.map((each) => [each.name, each]))
   const planned = await planCommand(context, call, {
     ...secretCommand([...given.keys()], isForced),
-    versionsOf: (index, stored) => new Map([...effectiveVersions(index, stored), ...given]),
+    versionsOf: (index, stored) => new Map<string, BoundVersion>([...effectiveVersions(index, stored), ...given]),
   })
   if (!planned.ok) return planned.error === secretNotNamed ? undefined : planned.error
   return planned.value.plan.refusals.length > 0 ? refusalReply(planned.value.plan.refusals) : undefined
@@ -236,7 +237,7 @@ type ApplyInput = Omit<Parameters<typeof planApplication>[1]['input'], 'secrets'
 /** Staged values hold only through the revision that names them, so its commit changes files and secrets at once. */
 const applyCommand = ({ revision, secrets: given = [], ...options }: ApplyInput): Command => ({
   versionsOf(index, stored) {
-    const versions = new Map<string, { version: number; only: readonly string[] }>(effectiveVersions(index, stored))
+    const versions = new Map<string, BoundVersion>(effectiveVersions(index, stored))
     for (const { name, version } of given) {
       const planned = { version: nextVersion(index, stored, name), only: versions.get(name)?.only ?? [] }
       const found = version === undefined ? planned : findVersion(index, name, version)

@@ -286,8 +286,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'a new value makes no revision',
     promise: ['docs/secrets.md', 'A new value starts a rolling update'],
     file: 'libs/rollout/src/commit.ts',
-    find: 'version === secrets.get(secret)?.version',
-    replace: 'version !== undefined',
+    find: 'version !== secrets.get(secret)?.version',
+    replace: 'version === undefined',
     test: ['apps/fleetctl/test/secret.test.ts', 'rolls a new value'],
   },
   {
@@ -320,7 +320,7 @@ export const secretBugs: readonly PlantedBug[] = [
   {
     name: 'rollback-to-old-secret',
     about: 'rollback restores old versions of secrets',
-    promise: ['docs/secrets.md', 'but keeps the current secrets'],
+    promise: ['docs/secrets.md', 'but keeps the secrets of finished updates'],
     file: 'libs/rollout/src/commit.ts',
     find: 'bindSecrets({ ...old, groups }, name, secrets)',
     replace: '{ ...bindSecrets(old, name, secrets), groups }',
