@@ -44,7 +44,7 @@ export function readLog(disk: Disk, directory: string): LogScan {
   let problem: LogProblem | undefined
   const memory: SegmentMemory = { bytes: Buffer.alloc(0) }
   for (const [ordinal, file] of files.entries()) {
-    const bytes = loadSegment(disk, file.path, memory)
+    const bytes = loadSegment(disk, file.path, disk.stat(file.path)?.sizeBytes ?? 0, memory)
     const before = segments.at(-1)
     let [records, maxIndex] = [0, 0]
     const walk = walkSegment(bytes, (header, at) => {
@@ -65,7 +65,7 @@ export function readLog(disk: Disk, directory: string): LogScan {
 /** Reads the entries at these positions, in order. Each entry's data is a copy. */
 export function* readEntries(
   disk: Disk,
-  segments: readonly { readonly path: string }[],
+  segments: readonly SegmentScan[],
   positions: readonly number[],
 ): Generator<LogEntry> {
   const memory: SegmentMemory = { bytes: Buffer.alloc(0) }
@@ -74,11 +74,12 @@ export function* readEntries(
   let view = new DataView(bytes.buffer, 0, 0)
   for (const position of positions) {
     const wanted = Math.floor(position / positionUnit)
-    const path = segments[wanted]?.path
-    if (path === undefined) return
+    const segment = segments[wanted]
+    if (segment === undefined) return
     if (wanted !== ordinal) {
       ordinal = wanted
-      bytes = loadSegment(disk, path, memory)
+      // Only complete batches have entries. The rest of the last segment is often most of the file.
+      bytes = loadSegment(disk, segment.path, segment.walk.endOffset, memory)
       view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     }
     const at = position % positionUnit
@@ -93,8 +94,8 @@ const positionUnit = 0x1_0000_0000
 /** A buffer that is reused for each segment. */
 type SegmentMemory = { bytes: Buffer }
 
-function loadSegment(disk: Disk, path: string, memory: SegmentMemory): Buffer {
-  const sizeBytes = disk.stat(path)?.sizeBytes ?? 0
+/** Reads the first `sizeBytes` of a segment. */
+function loadSegment(disk: Disk, path: string, sizeBytes: number, memory: SegmentMemory): Buffer {
   if (memory.bytes.length < sizeBytes) memory.bytes = Buffer.alloc(sizeBytes)
   const bytes = memory.bytes.subarray(0, sizeBytes)
   return withFile(disk, path, 'read', (file) => bytes.subarray(0, readFully(file, bytes, 0)))
