@@ -4,6 +4,7 @@
  * `/job/{unit}/order[-{machine}]`.
  */
 import type { Key } from '@cluster/kv'
+import { getOrCreate } from '@cluster/prelude/internal'
 
 type NamesIn<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? [Name, ...NamesIn<Rest>] : []
 type RequiredNames<Path> = NamesIn<Path extends `${infer Head}[${string}` ? Head : Path>
@@ -24,10 +25,15 @@ const variantsOf = (path: string): readonly [short: string, long: string] => [
   path.replace(/[[\]]/g, ''),
 ]
 
+/** The parts between the placeholders, by template. Each loop of each new leader compiles all templates again. */
+const literalsByTemplate = new Map<string, readonly (readonly string[])[]>()
+
 /** Compiles a template into a function from the placeholders' values to the key. */
 export function compileKeyTemplate(prefix: Key, path: string): (...args: readonly (string | undefined)[]) => Key {
   const root = prefix === '/' && path.startsWith('/') ? '' : prefix
-  const [short = [], long = []] = variantsOf(path).map((variant) => variant.split(/\{\w+\}/))
+  const [short = [], long = []] = getOrCreate(literalsByTemplate, path, () =>
+    variantsOf(path).map((variant) => variant.split(/\{\w+\}/)),
+  )
   return (...args) => {
     const literals = args[long.length - 2] === undefined ? short : long
     let key = `${root}${literals[0]}`
