@@ -1,6 +1,7 @@
 /**
  * Who may import whom. Each package declares its layer once in its package.json (`"nx": { "tags": ["layer:pure"] }`);
  * the rules below are made from those tags, so a new package is under them from its first file.
+ * check-imports.mjs applies them, and also refuses cycles.
  */
 const { readdirSync, readFileSync } = require('node:fs')
 const { join } = require('node:path')
@@ -268,7 +269,6 @@ module.exports = {
         pathNot: '^apps/fleetctl/test/in-process\\.ts$',
       },
     },
-    { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
       name: 'imports-resolve',
       comment: 'an import that cannot be resolved would hide from every other rule',

@@ -20,12 +20,14 @@ export const createNodesV2 = [
 ]
 
 const tsc = 'node node_modules/@typescript/native/bin/tsc'
+const tsup = 'node ../../tools/config/run-tsup.cjs'
 
 export const lintCommands = {
   'lint-style': 'biome check --error-on-warnings .',
-  'lint-layers': 'depcruise --config tools/config/dependency-cruiser.cjs libs apps tools',
+  'lint-layers': 'node tools/config/check-imports.mjs libs apps tools',
   'lint-unused': 'knip --config tools/config/knip.jsonc --no-progress --treat-config-hints-as-errors',
-  'lint-types': `${tsc} -p . && ${tsc} -p apps/console`,
+  // Each further thread of the checker resolves many types again, and the other cores are busy with tests anyway.
+  'lint-types': `${tsc} -p . --singleThreaded && ${tsc} -p apps/console --singleThreaded`,
 }
 
 const buildOf = (...projects) => ({ projects, target: 'build' })
@@ -42,8 +44,8 @@ const packageTests = {
 function packageTargets(root, folder) {
   // Extra CA certificates would add a fifth to each build, because Node loads them at every start.
   const inPackage = (command) => ({ command: `NODE_EXTRA_CA_CERTS= ${command}`, options: { cwd: root } })
-  const libraryBuild = root.startsWith('libs/') && inPackage('tsup --config ../../tools/config/tsup.config.ts')
-  const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage('tsup') : libraryBuild
+  const libraryBuild = root.startsWith('libs/') && inPackage(`${tsup} --config ../../tools/config/tsup.config.ts`)
+  const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage(tsup) : libraryBuild
   return {
     ...(build && { build }),
     typecheck: inPackage('tsc -p .'),

@@ -18,25 +18,24 @@ afterAll(() => copy[Symbol.dispose]())
 type LintResult = { readonly status: number | null; readonly output: string }
 
 const run = (cwd: string, program: string, args: readonly string[]): LintResult => {
-  const { status, stdout, stderr } = spawnSync(
-    process.execPath,
-    [join(projectRoot, 'node_modules', program), ...args],
-    { cwd, encoding: 'utf8' },
-  )
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...args], { cwd, encoding: 'utf8' })
   return { status, output: stripVTControlCharacters(stdout + stderr) }
 }
 
 const layers = (...paths: readonly string[]): LintResult =>
-  run(copy.root, 'dependency-cruiser/bin/dependency-cruise.mjs', [
-    '--config',
-    'tools/config/dependency-cruiser.cjs',
+  run(copy.root, 'tools/config/check-imports.mjs', [
     // The rules look at direct imports, and reading all sources takes a minute.
     '--max-depth=1',
     ...paths,
   ])
 
 const style = (root: string, ...paths: readonly string[]): LintResult =>
-  run(root, '@biomejs/biome/bin/biome', ['lint', '--vcs-enabled=false', '--max-diagnostics=none', ...paths])
+  run(root, join(projectRoot, 'node_modules/@biomejs/biome/bin/biome'), [
+    'lint',
+    '--vcs-enabled=false',
+    '--max-diagnostics=none',
+    ...paths,
+  ])
 
 /** Rule, file to plant, its text. */
 const layerViolations = [
@@ -106,6 +105,15 @@ describe('layers', () => {
         expect(seen.status).not.toBe(0)
       },
     )
+  })
+
+  it('a cycle through several files fails the lint by itself', () => {
+    const files = ['a', 'b', 'c'].map((name) => `libs/kv/src/planted-${name}.ts`)
+    for (const [at, file] of files.entries()) copy.plant(file, `export * from './planted-${'bca'[at]}.ts'\n`)
+    const { status, output } = run(copy.root, 'tools/config/check-imports.mjs', files)
+    for (const file of files) copy.remove(file)
+    expect(output).toContain(`no-cycles: ${[...files, files[0]].join(' → ')}`)
+    expect(status).toBe(1)
   })
 
   it('every rule of the configuration is among those that were broken', async () => {
