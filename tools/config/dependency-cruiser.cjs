@@ -65,6 +65,7 @@ const layerRules = Object.entries(forbiddenLayers).map(([from, to]) => ({
 const fleet = '^libs/fleet/src/'
 /** Pure code of the leader, with which the API answers what the leader would do. */
 const leaderQueries = [
+  'backups/backup-queries',
   'placement/data-records',
   'placement/incremental-plan',
   'placement/placement-queries',

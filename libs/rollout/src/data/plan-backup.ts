@@ -2,7 +2,6 @@
  * The leader's decisions about one backup set: it stores what the agents report, and takes a transfer through its phases.
  * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was.
  */
-import { match } from 'ts-pattern'
 import { factKey } from '../facts/fact.ts'
 import {
   type BackupRecord,
@@ -121,19 +120,14 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
     return nowMs < transferDeadlineMs(record) ? record : withFailedTransfer(record, transfer, pauseLimit, nowMs)
   }
   const { snapshot, skipped, setAside = [] } = result
-  return match(phase)
-    .returnType<BackupRecord>()
-    .with('live', () => enter('check', { snapshot, skipped }))
-    .with('check', () => enter('admission'))
-    .with('stage', () => enter('admission', { snapshot, skipped }))
-    .with('final', () => ({ ...enter('install', { snapshot, skipped }), latest: snapshot }))
-    .with('install', () => {
-      const kept = record.copies.filter((copy) => copy.kind !== 'left-behind' || copy.machine !== to)
-      const replaced: DataCopy = { kind: 'before-restore', machine: to, paths: setAside, atMs: nowMs }
-      const copies = setAside.length === 0 ? kept : [...kept, replaced].slice(-copiesMax)
-      return { ...enter('switch'), copies, latest: record.latest ?? transfer.snapshot }
-    })
-    .otherwise(() => record)
+  if (phase === 'live') return enter('check', { snapshot, skipped })
+  if (phase === 'check') return enter('admission')
+  if (phase === 'stage') return enter('admission', { snapshot, skipped })
+  if (phase === 'final') return { ...enter('install', { snapshot, skipped }), latest: snapshot }
+  const kept = record.copies.filter((copy) => copy.kind !== 'left-behind' || copy.machine !== to)
+  const replaced: DataCopy = { kind: 'before-restore', machine: to, paths: setAside, atMs: nowMs }
+  const copies = setAside.length === 0 ? kept : [...kept, replaced].slice(-copiesMax)
+  return { ...enter('switch'), copies, latest: record.latest ?? transfer.snapshot }
 }
 
 const pauseLimit: DataFailure = {
