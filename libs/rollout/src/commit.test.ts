@@ -273,6 +273,13 @@ describe('a rollback of units with data', () => {
     })
   })
 
+  it('keeps the backup that a kept unit has, and brings back none that it lacks', () => {
+    const backup = group('fleet-backup-db.service', textOf('backup'), { source: 'db.service' })
+    const back = (...revisions: RevisionGroup[][]) => deployed(...revisions).rollback(1).revision
+    expect(back([db(1), web(1)], [db(2), backup, web(2)])).toEqual(content(db(2), backup, web(1)))
+    expect(back([db(1), backup, web(1)], [db(2), web(2)])).toEqual(content(db(2), web(1)))
+  })
+
   it('does not upgrade an instance that the update has not reached', () => {
     const [old, now] = [withData('db@.service', 1), withData('db@.service', 2)]
     const shop = deployed([old])

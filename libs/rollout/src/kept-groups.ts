@@ -7,6 +7,7 @@ import { createsResource } from '@cluster/quadlet/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { dataKey, findDataPlaces, listedUnits, parseFleetName } from '@cluster/unit-file/internal'
 import type { StoredApplication } from './commit.ts'
+import { isBackupUnit } from './data/backup-set.ts'
 import { guardsData, settingsOf } from './planner/unit-text.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, instanceName } from './revision-instances.ts'
@@ -83,6 +84,12 @@ export function withKeptGroups(base: Revision, kept: readonly KeptGroup[]): Revi
     groups.set(group.name, group)
     const source = from?.revision.sources.find(({ path }) => path === group.source)
     if (source !== undefined) sources.set(source.path, source)
+    // The units of its backup follow from its text.
+    const isItsBackup = (other: RevisionGroup) => other.source === group.source && isBackupUnit(other.name)
+    if (from !== undefined && !isBackupUnit(group.name)) {
+      for (const { name } of base.groups.filter(isItsBackup)) if (!taken.has(name)) groups.delete(name)
+      for (const other of from.revision.groups.filter(isItsBackup)) taken.set(other.name, { group: other, from })
+    }
     const listed = (section: string, ...keys: string[]) =>
       listedUnits(group.name, optionsOf(group), section, keys).map(groupOf)
     const needed = [
