@@ -405,6 +405,21 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: 'gone',
     },
   ],
+  job: [
+    {
+      when: 'the run of a oneshot was stopped',
+      async cause(faulty) {
+        const { systemd } = faulty.cluster.machine(1)
+        systemd.slowStart('dump.service')
+        await faulty.put('dump.service', on(1, 'Type=oneshot'))
+        await faulty.cluster.clock.advance(2000)
+        await faulty.fleetctlOn(0, ['stop', '--yes', 'dump.service'])
+        systemd.finishStart('dump.service')
+      },
+      says: /dump.service was interrupted on m2 at .*: it was stopped before its end/,
+      result: 'gone',
+    },
+  ],
   failed: [
     {
       when: 'a unit has crashed',

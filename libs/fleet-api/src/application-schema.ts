@@ -162,6 +162,7 @@ export const plan = wireObject({
       interrupts: optionalTexts,
       others: optionalTexts,
       rollback: v.optional(v.picklist(['kept', 'downgraded'])),
+      jobs: v.optional(v.object({ units: v.array(text), areEnded: v.boolean() })),
     }),
   ),
   sources: sourceChanges,

@@ -51,6 +51,7 @@ export type {
   FleetUnit,
   FleetUnitState,
   FleetUser,
+  JobResult,
   MachinePlacementVerdict,
   MetadataChange,
   OneTimeUnitCommand,

@@ -8,6 +8,7 @@ import {
 } from '@cluster/rollout'
 import { renderBrakeReason, verdictText } from '@cluster/scheduler/internal'
 import type { EventFact, MoveCause } from './event-fact.ts'
+import type { JobResult } from './schema.ts'
 
 /** `link` joins `head` to the name of the event's subject, where both stand in one sentence. */
 type Sentence = readonly [link: string, head: string, detail?: string | undefined]
@@ -44,6 +45,7 @@ const sentences: { readonly [Kind in EventFact['kind']]: (fact: EventFact & { re
   restarted: () => [' was ', 'restarted by systemd'],
   stopped: ({ isShutdown }) => [' ', isShutdown ? 'stopped by the shutdown' : 'stopped'],
   succeeded: () => [' ', 'ended with success'],
+  interrupted: ({ cause }) => [' was ', 'interrupted', describeInterruption(cause)],
   ended: ({ reason }) => [' ', 'ended', reason?.text],
   failed: ({ reason }) => [' ', 'failed', reason?.text],
 
@@ -92,6 +94,15 @@ export const eventSentence = <Kind extends EventFact['kind']>(fact: EventFact & 
   const kind: Kind = fact.kind
   return sentences[kind](fact)
 }
+
+const interruptionTexts = {
+  stopped: 'it was stopped before its end',
+  'machine-lost': 'its machine was lost during the run',
+  rebooted: 'its machine went down during the run',
+}
+
+/** What has cut the run of a oneshot off, as a sentence. */
+export const describeInterruption = (cause: JobResult['cause'] = 'stopped'): string => interruptionTexts[cause]
 
 const reboot = (detail: string): Sentence => [': ', 'reboot', detail]
 

@@ -9,7 +9,7 @@ import {
   stepWaitSchema,
 } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
-import { unitReason, verdict } from './schema.ts'
+import { interruptionCause, unitReason, verdict } from './schema.ts'
 import type { DecodedValue } from './wire.ts'
 
 const text = v.string()
@@ -45,6 +45,7 @@ export const eventFactSchema = factUnion(
     objections: v.optional(v.array(v.object({ machine: text, count, verdict }))),
   }),
   fact(['step-waits'], { waitsFor: stepWaitSchema }),
+  fact(['interrupted'], { cause: interruptionCause }),
   fact(['move-dropped'], { to: text }),
   fact(['restored'], { application: text }),
   fact(['revision'], { revision: count, user: text, cause: revisionCauseSchema }),

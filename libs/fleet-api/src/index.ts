@@ -54,6 +54,7 @@ export type {
   FleetUnit,
   FleetUnitState,
   FleetUser,
+  JobResult,
   MachinePlacementVerdict,
   MetadataChange,
   OneTimeUnitCommand,

@@ -20,7 +20,7 @@ export {
   type StoreRequest,
   secretBytesMax,
 } from './defaults.ts'
-export { describeEvent, eventSentence } from './describe-event.ts'
+export { describeEvent, describeInterruption, eventSentence } from './describe-event.ts'
 export { eventFactSchema } from './event-fact.ts'
 export { lastTimeOf } from './event-log-schema.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
@@ -37,10 +37,10 @@ export {
   type RouteResponseBody,
 } from './route.ts'
 export { type RouteName, type Routes, routes } from './routes.ts'
-export { agentUnitReportSchema, toApiUnitExplanation } from './schema.ts'
+export { agentUnitReportSchema, interruptionCause, toApiUnitExplanation } from './schema.ts'
 export { renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
-export { isOneshot, isPlainOneshot } from './unit-status.ts'
+export { isExecuting, isOneshot, isPlainOneshot } from './unit-status.ts'
 export { encodeWarningHeader, errorCodeHeader } from './warning.ts'
 export type { ServerEvent } from './watch-schema.ts'
 export { decode as decodeWire, encode as encodeWire } from './wire.ts'

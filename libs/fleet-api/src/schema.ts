@@ -72,6 +72,20 @@ export const unitOption = wireObject({ name: optionPart, section: optionPart, va
 
 export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
 
+/** `stopped`: by a command, a forced step or a shutdown. `rebooted`: the machine has come back with another boot ID. */
+export const interruptionCause = v.fallback(v.picklist(['stopped', 'machine-lost', 'rebooted']), 'stopped')
+
+const jobResult = wireObject({
+  atMs: withOpenApiDescription('When the leader saw the end, in milliseconds since the Unix epoch', v.number()),
+  cause: withOpenApiDescription('With interrupted: what has cut the run off', v.optional(interruptionCause)),
+  machineId: withWireName('machineID', v.string()),
+  reason: withOpenApiDescription('With failed: why', optionalString),
+  result: v.fallback(v.picklist(['success', 'failed', 'interrupted']), 'failed'),
+})
+
+/** Extension: how a run of a oneshot has ended. */
+export type JobResult = DecodedValue<typeof jobResult>
+
 export const unit = wireObject({
   cameFrom: withOpenApiDescription(
     'Extension: the machine that ran the unit before, and has its older log',
@@ -82,6 +96,10 @@ export const unit = wireObject({
     optionalString,
   ),
   targetState: withWireName('desiredState', optionalString, 'inactive, loaded or launched'),
+  lastRuns: withOpenApiDescription(
+    'Extension: of a oneshot, its last run on any machine; of a global one, each last run that has not succeeded',
+    v.optional(v.array(jobResult)),
+  ),
   machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
@@ -91,7 +109,11 @@ export const unit = wireObject({
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
 export type FleetUnit = DecodedValue<typeof unit>
 
-export const isForced = withWireName('force', optionalBoolean, 'Instances that are unavailable already do not count')
+export const isForced = withWireName(
+  'force',
+  optionalBoolean,
+  'Instances that are unavailable already do not count, and running jobs are ended',
+)
 
 /** Extension: how a running unit gets a new text. */
 export const replacementFields = {
@@ -214,6 +236,10 @@ export const agentUnitReportSchema = wireObject({
   timer: withOpenApiDescription(
     'Of a timer: when it last elapsed and when it will next, in milliseconds since the Unix epoch',
     v.optional(wireObject({ lastTriggerMs: v.optional(v.number()), nextElapseMs: v.optional(v.number()) })),
+  ),
+  wasStopped: withOpenApiDescription(
+    'Of a oneshot: its last run was ended from outside, by a stop or by SIGTERM',
+    v.optional(v.literal(true)),
   ),
 })
 

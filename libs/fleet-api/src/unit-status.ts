@@ -118,12 +118,17 @@ export const isHealthyStatus = ({ kind }: UnitStatus): boolean => healthyKinds.s
 export const isUnitRunning = ({ activeState }: Pick<State, 'activeState'>): boolean =>
   activeState === 'active' || activeState === 'reloading'
 
+/** Whether the unit executes its start commands, and is in no restart loop. For a oneshot, that is its run. */
+export const isExecuting = ({ activeState, subState, report }: State): boolean =>
+  activeState === 'activating' && !subState.includes('auto-restart') && report?.restartLoop === undefined
+
 /** The reasons with which an agent delays a start. Such a unit is waiting, not failed. */
 const delayReasons: readonly UnitFailureKind[] = [
   'still-elsewhere',
   'at-most-one',
   'comes-along',
   'service-runs',
+  'job-runs',
   'start-after',
   'fetching',
   'secret-withheld',
@@ -181,10 +186,10 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
 const isSkipped = (report: State['report']): boolean =>
   report?.reason?.kind === 'condition' || report?.start?.outcome === 'skipped'
 
-const serviceSetting = ({ options }: NonNullable<Unit>, key: string): string =>
+const serviceSetting = ({ options }: Pick<FleetUnit, 'options'>, key: string): string =>
   options.findLast(({ section, name }) => section === 'Service' && name === key)?.value ?? ''
 
-export const isOneshot = (unit: NonNullable<Unit>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
+export const isOneshot = (unit: Pick<FleetUnit, 'options'>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
 
 /** Whether a unit is a job: a oneshot that is inactive after its run. */
 export const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>

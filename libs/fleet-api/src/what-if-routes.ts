@@ -82,6 +82,8 @@ const effect = v.variant('kind', [
   /** Units with `AtMostOne=true` that stop on the remaining machines, because their claims cannot be renewed. */
   v.object({ kind: v.literal('fenced'), units: stringArray }),
   v.object({ kind: v.picklist(['global-starts', 'global-stops']), unit: v.string(), machines: stringArray }),
+  /** A oneshot that is running now, and that the change would stop. Unless `isEnded`, the change waits for the run's end. */
+  v.object({ kind: v.literal('job'), unit: v.string(), machine: v.string(), isEnded: v.boolean() }),
   v.object({ kind: v.literal('leader-lost'), machine: v.string() }),
   /** The leader runs another version than the fleetd that answers, and may decide differently. */
   v.object({ kind: v.literal('other-version'), version: v.string(), leaderVersion: v.string() }),

@@ -44,7 +44,7 @@ const report = {
   own: below(
     'report',
     `fetch.hash hasEnded health.status invocation job.kind job.result outdated machineText restarts start.status
-    start.outcome startedAtMs ${below(reasons, 'kind')}`,
+    start.outcome startedAtMs wasStopped ${below(reasons, 'kind')}`,
   ),
   shown: below(
     'report',

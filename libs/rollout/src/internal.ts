@@ -51,6 +51,7 @@ export {
 } from './data/plan-backup.ts'
 export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
+export { quoteLengthMax } from './facts/failure.ts'
 export { findDowngrades, keptAfterFailure } from './kept-groups.ts'
 export {
   declaredPorts,

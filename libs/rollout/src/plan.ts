@@ -86,6 +86,8 @@ export type GroupPlan = {
   readonly others?: readonly string[] | undefined
   /** In a rollback, for a group with data whose earlier version differs: whether it gets that version. */
   readonly rollback?: 'kept' | 'downgraded' | undefined
+  /** The running oneshots that the change of this group would stop. Unless they `areEnded`, the change waits for them. */
+  readonly jobs?: { readonly units: readonly string[]; readonly areEnded: boolean } | undefined
 }
 
 type SecretChange = { readonly name: string; readonly before?: number | undefined; readonly after: number }

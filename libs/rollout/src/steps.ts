@@ -75,7 +75,7 @@ export const stepRequestSchema = v.object({
   hash: v.optional(v.string()),
   /** `update`, `restart`: the failure in the group that has halted the request. It then causes no further step. */
   failure: v.optional(updateFailureSchema),
-  /** `--force`: instances that are unavailable already do not count against the budget. */
+  /** `--force`: instances that are unavailable already do not count against the budget, and running jobs are ended. */
   isForced: v.optional(v.literal(true)),
   /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
   leavesData: v.optional(v.literal(true)),

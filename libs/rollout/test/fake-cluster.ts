@@ -85,6 +85,7 @@ export function createFakeCluster() {
         [...machineTexts].flatMap(([key, { hash }]) => (key.startsWith(`${unit}/`) ? [[key.slice(-2), hash]] : [])),
       ),
     run: (unit, machine) => (state.isSilent ? undefined : runs.get(`${unit}/${machine}`)),
+    jobRunSinceMs: (unit, machine) => (runs.get(`${unit}/${machine}`)?.isExecuting ? 0 : undefined),
     isLoaded: (unit) => [...runs.keys()].some((key) => key.startsWith(`${unit}/`)),
     steps: (name) => steps.get(name),
     allSteps: () => steps,

@@ -19,6 +19,7 @@ export {
   indexCompanions,
   ownHomeOf,
   replacedMachineId,
+  leavesByStep,
   runsWithBudget,
 } from './rules/constraints.ts'
 export { isNotDrained, withoutDrainedMachines } from './rules/drain.ts'

@@ -46,6 +46,8 @@ export type PlacementSettings = {
   readonly sticky?: boolean | undefined
   /** The text has `MaxUnavailable=`. */
   readonly hasBudget: boolean
+  /** The text has `Type=oneshot`. */
+  readonly isOneshot?: true | undefined
   /** `machine`, or a key of the machines' metadata. */
   readonly spread?: string | undefined
   /** The fixed ports of `Port=`: `80/tcp`. */

@@ -6,14 +6,16 @@ import type { PlacementSettings } from './model.ts'
 /** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
 export const agentKeys = ['Backup', 'DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
 
-/** The placement settings of a unit; `undefined` if it has no key of `fleetSettingKeys`, no data and no published port. */
+/** The placement settings of a unit; `undefined` if it is no oneshot, and has no key of `fleetSettingKeys`, no data and no published port. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
   const hasKeys = options.some(
     ({ section, name: key }) => section === 'X-Fleet' && Object.hasOwn(fleetSettingKeys, key),
   )
   const keepsData = findLocalData(options).length > 0
   const publishedPorts = findPublishedPorts(name, options)
-  if (!hasKeys && !keepsData && publishedPorts.length === 0) return undefined
+  const isOneshot =
+    options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+  if (!hasKeys && !keepsData && !isOneshot && publishedPorts.length === 0) return undefined
   const settings = readFleetSettings(name, options)
   const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } = settings
   const needs = {
@@ -30,6 +32,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     keepsData,
     sticky,
     hasBudget: maxUnavailable !== undefined,
+    ...(isOneshot && { isOneshot }),
     spread,
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,

@@ -41,7 +41,7 @@ it.each(readdirSync(regressionFolder))('the script %s keeps every promise', asyn
 })
 
 it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(7)
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(2)
   expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
 })
 

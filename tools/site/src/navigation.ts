@@ -13,7 +13,18 @@ type Outline = Readonly<Record<string, readonly string[]>>
 
 const guides: Outline = {
   Start: ['tutorial', 'getting-started', 'demonstration', 'when-not'],
-  Applications: ['deploying', 'writing-units', 'containers', 'secrets', 'names', 'traffic', 'resources', 'at-most-one'],
+  Applications: [
+    'deploying',
+    'writing-units',
+    'migrations',
+    'jobs',
+    'containers',
+    'secrets',
+    'names',
+    'traffic',
+    'resources',
+    'at-most-one',
+  ],
   Operations: ['operating', 'console', 'reboots', 'overlay', 'cloud-config', 'choosing-a-store', 'store'],
   Guides: [],
   'Coming from': ['coming-from/'],

@@ -48,7 +48,7 @@ export const watchFlags = {
 }
 
 export const forceFlag = booleanFlag({
-  help: 'Continue even if an instance fits on no machine, or instances are already unavailable',
+  help: 'Continue even if an instance fits on no machine, or instances are already unavailable; ends running jobs',
 })
 
 /** Arguments with which fleetctl lists applications for shell completion. */

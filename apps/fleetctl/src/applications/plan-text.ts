@@ -89,7 +89,7 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
 }
 
 function notesOf(
-  { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, source, rollback }: Group,
+  { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, jobs, source, rollback }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Instance[]): string => {
@@ -112,6 +112,8 @@ function notesOf(
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,
     interrupts && `also restarts, outside the application: ${joinTruncated(interrupts, 4)}`,
+    jobs &&
+      `${jobs.areEnded ? 'interrupts' : 'waits for'} the running job ${joinTruncated(jobs.units, 4)}${jobs.areEnded ? '' : '; --force ends it'}`,
     others && `left alone (started by hand): ${joinTruncated(others, 4)}`,
   ].filter((note) => typeof note === 'string')
 }

@@ -71,7 +71,9 @@ type Drain = {
 
 const drainFlags = {
   all: showAllFlag,
-  force: booleanFlag({ help: 'Do not wait for instances that are unavailable already; still one at a time' }),
+  force: booleanFlag({
+    help: 'Do not wait for running jobs, nor for instances that are unavailable already; still one at a time',
+  }),
   full: fullIdsFlag,
   output: outputFlag,
   timeout: timeoutFlag(300),
@@ -84,6 +86,7 @@ export const command = defineFleetCommand({
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
     'their units, within the budget (MaxUnavailable=) of each group. What fits nowhere else stays until it fits.\n' +
+    'A running job is left to end first.\n' +
     'Global units stay, and so do sticky units, unless --with-data takes them along. "uncordon" ends a drain.\n' +
     'Exits with 0 when no unit is left and each is ready at its new place. The drain continues after Ctrl-C.',
   examples: [
@@ -205,14 +208,14 @@ function report(
   transfers: readonly TransferOutcome[],
 ): number {
   const { io } = context
-  const { isOver, isBlocked, moved, leaving, stopping, staying, sticky, starting, failed, waitsFor } = result
+  const { isOver, isBlocked, moved, leaving, stopping, staying, sticky, starting, failed, jobs, waitsFor } = result
   const withData = findUnitsWithData(snapshot)
   const isEmpty = leaving.length + stopping.length + staying.length === 0
   const list = (units: readonly string[]): string => joinTruncated(units, flags.all ? Infinity : 10)
   if (flags.output === 'json') {
     // Scripts rely on the keys of this JSON output.
     const predicted = whatIfReportToJson(expected, snapshot.machines)
-    const units = { moved, leaving, stopping, staying, sticky, starting, failed: failuresJson(failed), waitsFor }
+    const units = { moved, leaving, stopping, staying, sticky, starting, failed: failuresJson(failed), jobs, waitsFor }
     printJson(io, {
       machines: ids,
       isDone: result.isDone,
@@ -239,7 +242,8 @@ function report(
     }
     printStderr(context, 'The drain continues; run "fleetctl drain" again to wait for it')
     const force = `fleetctl drain --force ${argumentsOf(ids, snapshot)}`
-    if (waitsFor.length > 0 && !flags.force)
+    if (jobs.length > 0 && !flags.force) printStderr(context, `To go on without waiting for ${list(jobs)}: ${force}`)
+    else if (waitsFor.length > 0 && !flags.force)
       printStderr(context, `To continue although other instances are unavailable: ${force}`)
   }
   if (sticky.length > 0) {

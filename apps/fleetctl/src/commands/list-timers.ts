@@ -21,7 +21,7 @@ export const command = defineListCommand({
   usage: '[--machine MACHINE] [--state RESULT] [NAME...]',
   description:
     'Lists the timers that are loaded or started, the next to elapse first. Times are local.\n' +
-    'RESULT is that of the last run on the present machine; "fleetctl events UNIT" has the earlier ones.',
+    'RESULT is that of the last run, on any machine; "fleetctl events UNIT" has the earlier ones.',
   examples: [
     { line: 'fleetctl list-timers', about: 'Did the backup run last night?' },
     { line: 'fleetctl list-timers --state failed', about: 'Only those whose last run has failed' },
@@ -29,7 +29,7 @@ export const command = defineListCommand({
   flags: unitListFlags(
     fields.join(),
     `Columns: ${fields.join(', ')}`,
-    'Show only this result: success, failed, running',
+    'Show only this result: success, failed, interrupted, running',
   ),
   columns,
   run: async (context, invocation) => {
@@ -46,7 +46,7 @@ export const command = defineListCommand({
     const { rows, exitCode } = await filterUnitRows(context, { ...invocation, args }, listTimers(units, states), {
       command: 'list-timers',
       machines,
-      knownStates: ['success', 'failed', 'running'],
+      knownStates: ['success', 'failed', 'interrupted', 'running'],
       statesOf: ({ result }) => (result === undefined ? [] : [result]),
       missing: (unit) => `No timer ${unit.replace(/\.service$/, '')} is loaded`,
     })

@@ -44,7 +44,9 @@ import { transferData } from '../shared/transfers.ts'
 
 const moveFlags = {
   ...confirmationFlags,
-  force: booleanFlag({ help: 'Do not wait for other instances of its group that are unavailable' }),
+  force: booleanFlag({
+    help: 'Do not wait for other instances of its group that are unavailable, nor for a running job',
+  }),
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
   output: textOrJsonFlag,
@@ -110,7 +112,10 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
   const remarks =
     scenario.ok && !stays ? describePrediction(predict(snapshot, { ...scenario.value, isForced: flags.force })) : []
   return {
-    effects: [...[name, ...plan.companions].map((unit) => `${unit} ${effect}`), ...remarks.map(({ text }) => text)],
+    effects: [
+      ...[name, ...plan.companions].map((unit) => `${unit} ${effect}`),
+      ...remarks.map(({ text }) => withMachineLabels(text, snapshot.knownMachines)),
+    ],
     question: `Move ${name}?`,
     isHarmless: stays,
     json: { unit: name, machine: plan.to ?? null },

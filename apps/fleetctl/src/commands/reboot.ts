@@ -50,7 +50,9 @@ const rebootFlags = {
   cancel: booleanFlag({
     help: 'Take the machines out of the queue, and free their slots; one that is shutting down needs --force',
   }),
-  force: booleanFlag({ help: 'Do not count instances that are already down against budgets; still one at a time' }),
+  force: booleanFlag({
+    help: 'End running jobs, and do not count instances that are already down against budgets; still one at a time',
+  }),
   noBlock: noBlockFlag,
   ...tableFlags,
   timeout: timeoutFlag(0),
@@ -194,7 +196,7 @@ async function previewReboots(call: Call, ids: readonly string[], warnings: read
     effects: [
       ...ids.map((id) => `${labelOf(call, id)} is drained, and reboots`),
       ...expected.moves.map(({ unit, from = '' }) => `${unit} moves off ${labelOf(call, from)}`),
-      ...describeReboots(expected).map(({ text }) => text),
+      ...describeReboots(expected).map(({ text }) => withMachineLabels(text, call.machines)),
     ],
     question: `Reboot ${labelsOf(call, ids)}${ids.length === 1 ? '' : ', in turn'}?`,
     json: { machines: ids, warnings, expected },

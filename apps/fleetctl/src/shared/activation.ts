@@ -56,7 +56,7 @@ export const defineLoadOrStartCommand = (
       noBlock: noBlockFlag,
       replace: replaceFlag,
       force: booleanFlag({
-        help: 'With --replace: do not count instances that are unavailable already against MaxUnavailable=',
+        help: 'With --replace: end a running job, and do not count instances that are unavailable already against MaxUnavailable=',
         hidden: verb === 'load',
       }),
       sign: signFlag,

@@ -39,6 +39,7 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   application: ['application', 'failed'],
   unreadable: ['unit', 'failed', 'cannot be used'],
   data: ['unit', 'waiting', 'have left data behind'],
+  job: ['unit', 'failed', 'have not finished their last run'],
   failed: ['unit', 'failed', 'fail'],
   restarting: ['unit', 'failed', 'keep restarting'],
   'not-ready': ['unit', 'waiting', 'are not ready'],
@@ -140,8 +141,8 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
       .flatMap(({ tone, state }) => (tone === 'ok' ? [] : (state?.sinceMs ?? cluster.units.get(unit)?.waitingSinceMs))),
   )
   const hasLog = ['failed', 'restarting', 'not-ready'].includes(first.kind)
-  // Problems with data and with damaged units need commands that no screen offers.
-  const hasOwnRemedy = first.kind === 'unreadable' || first.kind === 'data'
+  // Problems with data, with jobs and with damaged units need commands that no screen offers.
+  const hasOwnRemedy = ['unreadable', 'data', 'job'].includes(first.kind)
   const isBraked = first.code === 'unplaced' && isHeld(cluster, name)
   const isUnplaced = first.code === 'unplaced' && !isBraked
   const unplaced = (lead: string) => (isUnplaced ? { unit: name, lead } : undefined)

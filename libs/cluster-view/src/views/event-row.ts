@@ -39,7 +39,7 @@ const recentMs = 20 * 3_600_000
 
 /** The kinds of events by their tone. Other kinds are `idle`. */
 const tones: readonly (readonly [Tone, readonly EventFact['kind'][]])[] = [
-  ['failed', ['failed', 'ended', 'lost', 'halted', 'rolling-back', 'failed-later']],
+  ['failed', ['failed', 'ended', 'interrupted', 'lost', 'halted', 'rolling-back', 'failed-later']],
   ['waiting', ['waits', 'unplaced', 'step-waits', 'reboot-waits', 'paused', 'brake']],
   ['waiting', ['not-ready', 'restarted', 'rolled-back', 'restored', 'dropped', 'move-dropped']],
   ['progress', ['step', 'draining', 'rolling', 'destroying', 'reboot-leaving', 'reboot-cleared', 'reboot-settling']],

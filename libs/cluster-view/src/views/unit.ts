@@ -230,15 +230,17 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
   const names =
     timerUnit === undefined ? [] : [timerUnit.name, triggeredUnitName(timerUnit.name, timerUnit.options) ?? '']
   const [timer] = listTimers(
-    timerUnit === undefined ? [] : [timerUnit],
+    names.flatMap((name) => units.get(name) ?? []),
     names.flatMap((name) => states.get(name) ?? []),
   )
+  const [stored] = units.get(names[1] ?? unit.name)?.lastRuns ?? []
+  const [lastMs, result] = [timer?.lastMs ?? stored?.atMs, timer?.result ?? stored?.result]
   const partner = names[isTimer ? 1 : 0]
   const facts: readonly (Fact | false)[] = [
     timer?.nextMs !== undefined && { term: 'Next run', text: `in ${formatAge(timer.nextMs - nowMs)}` },
-    timer?.lastMs !== undefined && {
+    lastMs !== undefined && {
       term: 'Last run',
-      text: `${formatAge(nowMs - timer.lastMs)} ago${timer.result === undefined ? '' : `, ${timer.result}`}`,
+      text: `${formatAge(nowMs - lastMs)} ago${result === undefined ? '' : `, ${result}`}`,
     },
     health !== undefined && { term: 'Health check', text: health.status },
     restarts !== undefined && { term: 'Restarts', text: formatCount(restarts) },

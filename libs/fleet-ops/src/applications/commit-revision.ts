@@ -10,7 +10,7 @@ export type RevisionContent = { readonly revision: Revision; readonly blobs: Rea
 
 /** The options of `commitRevision`, which are those of `fleetctl apply`. All flags default to false. */
 export type CommitOptions = ApplyOptions & {
-  /** Commit although an instance fits on no machine, and do not wait for instances that are unavailable already. */
+  /** Commit although an instance fits on no machine, and do not wait for running jobs, nor for instances that are unavailable already. */
   readonly isForced?: boolean | undefined
   /** The new units with `Backup=` start with the data of their newest snapshots. */
   readonly isRestore?: boolean | undefined

@@ -25,7 +25,7 @@ export type DrainOptions = {
   readonly snapshot: ClusterMirror
   /** How long to wait for the units to leave and to start. Absent: no limit. */
   readonly timeoutMs?: number | undefined
-  /** Instances that are unavailable already do not count against a budget. Units still leave one at a time. */
+  /** Instances that are unavailable already do not count against a budget, and the runs of jobs that leave are ended. Units still leave one at a time. */
   readonly isForced?: boolean | undefined
   /** Sticky units with `Backup=` move too, with their data. */
   readonly movesData?: boolean | undefined
@@ -50,7 +50,7 @@ export async function* drain(
     yield { kind: 'cordoned', machineId }
   }
   if (movesData) yield* moveData(context, backupsOn(before, machineIds), options)
-  const check = createDrainCheck(before, machineIds)
+  const check = createDrainCheck(before, machineIds, { isForced: isForced === true })
   const read = async (elapsedMs: number) => check(await refreshMirror(context, before), elapsedMs)
   let latest: DrainResult | undefined
   yield* poll<DrainEvent>(context, {

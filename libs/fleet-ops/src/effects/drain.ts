@@ -1,7 +1,10 @@
 /** Decides how far a drain has come, and whether it is done. */
 
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import { describeWait } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
+import { findRunningJobs } from '../cluster/running-jobs.ts'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { findUnitsStillToMove } from '../predict/predict-moves.ts'
@@ -20,8 +23,13 @@ export type DrainProgress = {
   readonly stopping: readonly string[]
 }
 
-/** `waitsFor`: why the budgets keep units from leaving, one line for each group. */
-export type DrainState = DrainProgress & DrainArrivals & { readonly waitsFor: readonly string[] }
+export type DrainState = DrainProgress &
+  DrainArrivals & {
+    /** The oneshots whose runs the drain waits for: those that leave, and those that were running when it began. */
+    readonly jobs: readonly string[]
+    /** Why budgets and jobs hold the drain up, one line for each group. */
+    readonly waitsFor: readonly string[]
+  }
 
 /** The state of a drain when the wait has ended. Check `isOver`: a timeout is not an error. */
 export type DrainResult = DrainState & {
@@ -36,6 +44,8 @@ export type DrainResult = DrainState & {
   /** The machines are empty and their units run elsewhere, so they may be switched off. */
   readonly isDone: boolean
 }
+
+const runKey = ({ name, machineId, report }: FleetUnitState): string => `${name} ${machineId} ${report?.invocation}`
 
 /** Names of the units that are assigned to any of these machines. */
 const unitsAssignedTo = ({ units }: FleetSnapshot, machines: ReadonlySet<string>): readonly string[] =>
@@ -75,14 +85,18 @@ export function drainProgress(
   }
 }
 
-/** Returns the function that judges a drain in each later mirror. `elapsedMs` is the time since it began. */
-export function createDrainCheck(before: ClusterMirror, machineIds: readonly string[]) {
+/**
+ * Returns the function that judges a drain in each later mirror. `elapsedMs` is the time since it began. Unless the drain
+ * is forced, it also waits for the runs of jobs that stay, because the machine may be switched off next.
+ */
+export function createDrainCheck(before: ClusterMirror, machineIds: readonly string[], { isForced = false } = {}) {
   const machines = new Set(machineIds)
   const unitsBefore = unitsAssignedTo(before, machines)
   // A drain that is repeated must not succeed while the units that its first run has moved do not run.
   const movedBefore = [...before.units.values()].flatMap(({ name, cameFrom = '' }) =>
     machines.has(cameFrom) && before.machines.get(cameFrom)?.cordon === 'draining' ? [name] : [],
   )
+  const runsBefore = new Set(isForced ? [] : findRunningJobs(before).map(runKey))
   const checkArrivals = createArrivalCheck(before, machines)
   return (now: ClusterMirror, elapsedMs: number): DrainResult => {
     const { steps } = now
@@ -98,16 +112,25 @@ export function createDrainCheck(before: ClusterMirror, machineIds: readonly str
     const passing = unitsInMoveSteps(steps).filter((unit) => arrived.includes(unit) && !hasFailed(unit))
     const starting = [...new Set([...arrivals.starting, ...passing])]
     const isIdle = progress.stopping.length + starting.length === 0
-    const isOver = isIdle && progress.leaving.length === 0
+    const running = findRunningJobs(now).filter(({ machineId }) => machines.has(machineId))
+    const leavingJobs = running.filter(({ name }) => progress.leaving.includes(name))
+    const stayingJobs = running.filter((run) => !leavingJobs.includes(run) && runsBefore.has(runKey(run)))
+    const jobs = [...new Set([...leavingJobs, ...stayingJobs].map(({ name }) => name))]
+    const isOver = isIdle && progress.leaving.length + jobs.length === 0
     // A unit's companions are in other groups, so one group that waits for a failed instance is enough.
     const waitsForFailed = progress.leaving.some(
       (unit) => failed.some(({ name }) => groupOf(name) === groupOf(unit)) && stepWaitsOf(steps, [unit]).length > 0,
     )
     const isMoving = unitsInMoveSteps(steps).some((unit) => progress.leaving.includes(unit))
-    const waitsFor = stepWaitsOf(steps, progress.leaving)
+    const waitsFor = [
+      ...stepWaitsOf(steps, progress.leaving),
+      ...stayingJobs.map(
+        ({ name: unit, machineId: machine }) => `${unit}: ${describeWait({ kind: 'job', unit, machine })}`,
+      ),
+    ]
     const isBlocked = isIdle && waitsForFailed && !isMoving
     const isCalledOff = machineIds.some((id) => now.knownMachines.get(id)?.cordon !== 'draining')
     const isDone = isOver && !isCalledOff && progress.staying.length + failed.length === 0
-    return { ...progress, starting, failed, waitsFor, moved, isOver, isBlocked, isCalledOff, isDone }
+    return { ...progress, starting, failed, jobs, waitsFor, moved, isOver, isBlocked, isCalledOff, isDone }
   }
 }

@@ -98,7 +98,10 @@ export function createRolloutCheck(goal: ApplicationGoal) {
       const isProgress = (event: ApplicationEvent) =>
         event.kind === 'instance-removed' ||
         (event.kind === 'instance' && event.instance.isReady && !event.before?.isReady)
-      if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs
+      // Only its own `TimeoutStartSec=` limits a oneshot, which is `running` and not ready during its run.
+      const isJobRunning = ({ unit, status, isReady }: ApplicationInstance) =>
+        awaited.has(unit) && status.kind === 'running' && !isReady
+      if (events.some(isProgress) || isBusy(status) || instancesOf(status).some(isJobRunning)) changedAtMs = elapsedMs
       before = status
       return { events, outcome: outcomeOf(goal, status, awaited, elapsedMs - changedAtMs) }
     },

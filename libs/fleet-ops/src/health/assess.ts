@@ -11,6 +11,7 @@ import { applicationProblems, updateNotes, withoutPlannedOutages } from './appli
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
+import { jobNotes, jobProblems, withoutJobOutages } from './job-checks.ts'
 import { overcommitProblems, rebalanceNotes } from './load-checks.ts'
 import {
   addressMismatchProblems,
@@ -96,6 +97,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   addressMismatchProblems,
   hostNameProblems,
   applicationProblems,
+  jobProblems,
   unitProblems,
 ]
 
@@ -115,7 +117,9 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
   const data = assessData(facts, derived?.snapshot)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
   const reboots = explainByReboots(facts)
-  const unexplained = withoutPlannedOutages(facts, units).filter((unit) => !reboots.explainsUnit(unit))
+  const unexplained = withoutPlannedOutages(facts, withoutJobOutages(facts, units)).filter(
+    (unit) => !reboots.explainsUnit(unit),
+  )
   const { others: unplanned, inProgress } = separateTransitions(facts, unexplained)
   const others = checks
     .flatMap((check) => check(facts, unplanned))
@@ -129,7 +133,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    notes: [...updateNotes(facts), ...reboots.notes, ...rebalanceNotes(facts), ...data.notes],
+    notes: [...updateNotes(facts), ...jobNotes(facts), ...reboots.notes, ...rebalanceNotes(facts), ...data.notes],
     inProgress: [...reboots.inProgress, ...inProgress],
     problems: byUrgency([...data.problems, ...others].filter((problem) => !reboots.explainsProblem(problem))),
   }

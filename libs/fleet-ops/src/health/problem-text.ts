@@ -1,5 +1,5 @@
 /** Gives each finding its kind, its message and its remedy. Pure. */
-import { addressLabel, newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
@@ -8,6 +8,7 @@ import {
   type CertificateFinding,
   type ClusterProblem,
   type Finding,
+  type JobFinding,
   type MachineFinding,
   type ProblemKind,
   type ProblemText,
@@ -232,6 +233,21 @@ export const applicationProblem = renderedBy(({ code, application }: Application
   }
   const waits = groups.flatMap((group) => (group.waitsFor ? `${group.name}: ${group.waitsFor.message}` : []))
   return text(`the update to revision ${wanted} is waiting`, fleetctl(`status ${name}/`), waits)
+})
+
+/** The problem of a oneshot whose last run has not succeeded. */
+export const jobProblem = renderedBy(({ code, about, run, isRunning }: JobFinding) => {
+  const [verb, why] =
+    code === 'interrupted' ? ['was interrupted', describeInterruption(run.cause)] : ['failed', run.reason]
+  const remedy = isRunning
+    ? fleetctl(`status ${shellQuoted(about)}`, 'wait for the run that is under way; see')
+    : fleetctl(`start ${shellQuoted(about)}`, 'this is reported until a run succeeds; to run it now')
+  return subjectText(
+    'job',
+    about,
+    `${verb} on ${run.machineId} at ${formatUtcMinute(run.atMs)}${why ? `: ${why}` : ''}`,
+    remedy,
+  )
 })
 
 /** The problem of a unit on one machine, or on none. */

@@ -1,5 +1,11 @@
 /** The problems that `fleetctl status` and fleetd's metrics report. */
-import type { ApplicationStatus, FleetReboot, UnitFailureReason, UnitStatusKind } from '@cluster/fleet-api/browser'
+import type {
+  ApplicationStatus,
+  FleetReboot,
+  JobResult,
+  UnitFailureReason,
+  UnitStatusKind,
+} from '@cluster/fleet-api/browser'
 import { describeRemedy, type Remedy } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
@@ -24,6 +30,7 @@ export const problemKinds = [
   'application',
   'unreadable',
   'data',
+  'job',
   'failed',
   'restarting',
   'not-ready',
@@ -83,6 +90,9 @@ export type UnitFinding = About<
   { machineId: string | undefined; isGlobal: boolean | undefined; reason?: UnitFailureReason | undefined }
 >
 
+/** The last run of a oneshot has not succeeded. `isRunning`: the next one has begun. */
+export type JobFinding = About<'interrupted' | 'run-failed', { run: JobResult; isRunning: boolean }>
+
 /** What a check has found: a `code` with its fields. */
 export type Finding =
   | StoreFinding
@@ -90,6 +100,7 @@ export type Finding =
   | CertificateFinding
   | ApplicationFinding
   | UnitFinding
+  | JobFinding
   | About<'apart-from-data', { dataOn: readonly string[] }>
 
 /** What follows from a finding. The texts name machines by their full ID, which printers replace by a label. */

@@ -7,7 +7,7 @@ import type { UnitStatusKind } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { fitsBudget, groupOf, instanceName } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
-import { indexCompanions } from '@cluster/scheduler/internal'
+import { indexCompanions, leavesByStep } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { classifyUnits } from '../health/unit-health.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
@@ -31,12 +31,12 @@ function indexGroups(cluster: ClusterMirror) {
   }
 }
 
-/** Those of a unit and its companions that have a budget. If there is one, they all move in a step. */
+/** Those of a unit and its companions that have a budget, or are oneshots. If there is one, they all move in a step. */
 export function budgetedCompanions(cluster: ClusterMirror, unit: string): readonly Unit[] {
   const { planned, companionsOf } = deriveOnce(cluster, indexGroups)
   return companionsOf(unit)
     .flatMap((name) => planned.get(name) ?? [])
-    .filter(({ settings }) => settings?.hasBudget)
+    .filter(leavesByStep)
 }
 
 type Outlook = {

@@ -10,7 +10,7 @@ import {
   type Unit,
   withConstraints,
 } from '@cluster/scheduler'
-import { matchesMetadata } from '@cluster/scheduler/internal'
+import { leavesByStep, matchesMetadata } from '@cluster/scheduler/internal'
 import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import { budgetedCompanions, createBudgetCheck } from './budgets.ts'
@@ -176,12 +176,12 @@ function findOngoingDrains(cluster: ClusterMirror, { changes = [], lost = [], dr
   return deriveOnce(cluster, drainingMachines).filter((id) => !named.has(id))
 }
 
-/** The changes for a drain, with a move step for each unit that has a budget. It moves only with all its companions. */
+/** The changes for a drain, with a move step for each oneshot and each unit with a budget. It moves only with all its companions. */
 function drainChanges(cluster: ClusterMirror, before: readonly ClusterChange[], machineIds: readonly string[]) {
   if (machineIds.length === 0) return []
   const draining = new Set(machineIds)
   const units = unitsAfterChanges(cluster, before).filter(({ machine = '' }) => draining.has(machine))
-  const moves = units.flatMap(({ name, machine: from, settings }) => (settings?.hasBudget ? { unit: name, from } : []))
+  const moves = units.flatMap((unit) => (leavesByStep(unit) ? { unit: unit.name, from: unit.machine } : []))
   const stepping = withConstraints(units, { ...toPlacementFacts(cluster.homes), draining, moves })
   return [...stepping.filter(({ constraints }) => constraints?.isHeld).map(putUnit), ...machineLossChanges(machineIds)]
 }

@@ -4,6 +4,7 @@ import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
+import { findRunningJobs } from '../cluster/running-jobs.ts'
 import { groupPlacementReasons, listPlacementReasons } from '../explain/machine-reasons.ts'
 import { describeLocalData, findUnitsWithData } from '../explain/unit-data.ts'
 import { createUnitSourceLookup } from '../files/unit-source.ts'
@@ -33,6 +34,7 @@ export function predict(cluster: ClusterMirror, scenario: WhatIfScenario): Predi
     effects: [
       ...effects,
       ...(effects.some(isQuorumLost) ? fencingEffects(cluster, scenario) : globalEffects(cluster, scenario)),
+      ...jobEffects(cluster, scenario, [...moves, ...held]),
       ...versionEffects(cluster),
     ],
     ...predictLoads(planner, scenario, predicted),
@@ -108,6 +110,19 @@ function globalEffects(
       return ids.length === 0 ? [] : { kind, unit: unit.name, machines: ids }
     }),
   )
+}
+
+/** The running oneshots that are lost or moved. A drain that is not forced also waits for those that stay. */
+function jobEffects(
+  cluster: ClusterMirror,
+  { lost = [], drained = [], isForced = false }: WhatIfScenario,
+  moves: readonly PredictedMove[],
+): readonly PredictedEffect[] {
+  return deriveOnce(cluster, findRunningJobs).flatMap(({ name: unit, machineId: machine }) => {
+    const isLost = lost.includes(machine)
+    const isHit = isLost || (drained.includes(machine) && !isForced) || moves.some((move) => move.unit === unit)
+    return isHit ? { kind: 'job', unit, machine, isEnded: isLost || isForced } : []
+  })
 }
 
 const versionEffects = ({ version, leaderVersion }: ClusterMirror): readonly PredictedEffect[] =>

@@ -42,6 +42,12 @@ export function describeEffect(effect: PredictedEffect): Remark {
       return info(`The global unit ${effect.unit} would start on ${joinTruncated(effect.machines, namedMax)}.`)
     case 'global-stops':
       return warning(`The global unit ${effect.unit} would stop on ${joinTruncated(effect.machines, namedMax)}.`)
+    case 'job': {
+      const running = `The job ${effect.unit} is running on ${effect.machine}`
+      return effect.isEnded
+        ? warning(`${running}, and would be interrupted.`)
+        : info(`${running}. The change waits for its end.`)
+    }
     case 'leader-lost':
       return info(`${effect.machine} leads the engine; another member takes over first.`)
     case 'other-version':
@@ -58,7 +64,7 @@ export function describePrediction({ effects, moves, held, removed }: Prediction
   const stepped = moves.flatMap(({ unit, dependsOn }) => (dependsOn === 'steps' ? unit : []))
   const notes = [
     stepped.length > 0 &&
-      `${joinTruncated(stepped, namedMax)} may get another machine than shown: a unit with a budget is placed when its turn comes.`,
+      `${joinTruncated(stepped, namedMax)} may get another machine than shown: a job or a unit with a budget is placed when its turn comes.`,
     [...moves, ...held].some(({ dependsOn }) => dependsOn === 'order-of-losses') &&
       'If the engine notices these losses one after another, it may move other units, or choose other machines.',
     removed.length > 0 &&
@@ -79,11 +85,13 @@ const describeBudgets = (held: Prediction['held']): readonly Remark[] =>
 export const describeReboots = ({
   down,
   held,
+  jobs,
   store,
   waitsForStore,
 }: ReturnType<typeof predictReboots>): readonly Remark[] => [
   ...(down.length === 0 ? [] : [warning(`Down while their machine reboots: ${joinTruncated(down, 8)}.`)]),
   ...describeBudgets(held),
+  ...jobs.map(describeEffect),
   ...(waitsForStore ? [warning('The reboot would wait, because a member of the store is down.')] : []),
   ...(store === undefined || waitsForStore ? [] : [describeEffect(store)]),
 ]

@@ -1,12 +1,13 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
 import { canAcknowledge } from '@cluster/fleet-api/internal'
+import { findRunningJobs } from '../cluster/running-jobs.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'
 import { isQuorumLost, storeEffect } from './losses.ts'
 import { predictMoves } from './predict-moves.ts'
 
 /**
- * `down`: the units that cannot leave, and are down while their machine reboots. `store`: the worst effect on it.
+ * `down`: the units that cannot leave, and are down while their machine reboots. `jobs`: those that are running there. `store`: the worst effect on it.
  * `waitsForStore`: the leader gives no slot while a member of the store is down. Only the first `drainsMax` machines are drained, because each costs a pass over all units.
  */
 export function predictReboots(
@@ -23,6 +24,9 @@ export function predictReboots(
     moves: drains.flatMap(({ moves }) => moves),
     held: drains.flatMap(({ held }) => held),
     down: drains.flatMap(({ unplaced }) => unplaced.map(({ unit }) => unit)).sort(compareNames),
+    jobs: findRunningJobs(cluster)
+      .filter(({ machineId }) => machineIds.includes(machineId))
+      .map(({ name: unit, machineId: machine }) => ({ kind: 'job' as const, unit, machine, isEnded: isForced })),
     store,
   }
 }

@@ -13,7 +13,7 @@ export type MoveOptions = {
   readonly to?: string | undefined
   /** Go ahead although the unit's data stays behind. */
   readonly leavesData?: boolean | undefined
-  /** Instances that are unavailable already do not count against the budget. */
+  /** Instances that are unavailable already do not count against the budget, and a running job is ended. */
   readonly isForced?: boolean | undefined
   /** Absent: no limit. */
   readonly timeoutMs?: number | undefined

@@ -22,8 +22,7 @@ export function transferPauseOf(view: ClusterView, unit: string, machine: string
 /** The units that the agent must stop now for a transfer. While a job of a set runs, only its timers and paths are stopped. */
 export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: string): readonly string[] {
   const isJobRunning = (unit: string): boolean =>
-    runtimes.get(unit)?.activeState === 'activating' &&
-    view.units.get(unit)?.options.findLast(({ name }) => name === 'Type')?.value === 'oneshot'
+    runtimes.get(unit)?.activeState === 'activating' && view.units.get(unit)?.settings?.isOneshot === true
   const needsStop = (unit: string): boolean => {
     const { activeState = 'inactive', job } = runtimes.get(unit) ?? {}
     return (

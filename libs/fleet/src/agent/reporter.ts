@@ -150,6 +150,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const findings = {
         reason,
         hasEnded: isOver || undefined,
+        wasStopped: stored?.settings?.isOneshot && runtime?.wasStopped,
         restartLoop,
         lastFailure:
           restartLoop && history?.failedAtRestarts === (runtime?.restarts ?? 0) - 1 ? history.lastFailure : undefined,

@@ -14,7 +14,7 @@ import type { NameTable } from '../registry/name-store.ts'
 import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
-import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
+import { installWantedBy, pulledInUnits, requiredUnits } from './unit-dependencies.ts'
 
 /** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
 type UnitTask =
@@ -89,6 +89,12 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
+  for (const [unit, reason] of pausedTriggers(input)) {
+    const own = steps.filter((step) => step.unit === unit)
+    if (isUp(runtimes, unit) || own.some(isStartOrRestart)) held.set(unit, reason)
+    if (isUp(runtimes, unit) && own.every(({ kind }) => kind !== 'stop'))
+      steps = [...steps, { kind: 'stop', unit, reason: reason.text }]
+  }
   // With the new text on disk, `Restart=` would start it although the agent holds the start back.
   const keepsText = (unit: string): boolean => held.get(unit)?.kind === startAfterReasonKind && isUp(runtimes, unit)
   steps = steps.filter((step) => {
@@ -210,6 +216,18 @@ function* startsWithPausedUnits(
     const here = [...started(unit)].filter((name) => wanted.has(name))
     const reason = here.map((name) => transferPauseOf(view, name, ownId)).find((each) => each !== undefined)
     if (reason !== undefined) yield [unit, reason]
+  }
+}
+
+/** The timers and paths that must start no further run. A job that runs again at once would hold up a drain for ever. */
+function* pausedTriggers({ wanted, view, ownId }: AgentRoundInput): Iterable<readonly [string, UnitFailureReason]> {
+  for (const name of wanted) {
+    const trigger = name.endsWith('.timer') || name.endsWith('.path') ? view.units.get(name) : undefined
+    const job = view.units.get((trigger && triggeredUnitName(name, trigger.options)) ?? '')
+    if (job === undefined || !view.records.jobRuns.get(job.name)?.pausedOn.includes(ownId)) continue
+    // systemd would stop a job that requires its timer.
+    if (trigger?.targetState !== 'launched' || requiredUnits(job.name, job.options).includes(name)) continue
+    yield [name, { kind: 'job-runs', text: `is paused while a change waits for ${job.name} to end`, about: job.name }]
   }
 }
 

@@ -37,6 +37,7 @@ import { forEachYielding, runYielding } from '../yielding.ts'
 import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'
 import { knownMachines } from './inventory.ts'
+import { withRunningJobs } from './plan-jobs.ts'
 
 /** The explanation of a refusal can take a step for each unit of the cluster, so a plan stops after this many. */
 const refusedGroupsMax = 10
@@ -67,7 +68,7 @@ export async function planInCluster(
     homes: view.records.home,
   })
   const isPlanned = ({ name }: GroupPlan) => only === undefined || tiedGroups(proposal.revision, only).includes(name)
-  const plan = { ...whole, groups: whole.groups.filter(isPlanned) }
+  const plan = withRunningJobs({ ...whole, groups: whole.groups.filter(isPlanned) }, view, isForced)
   const affected = new Set(
     plan.groups.flatMap(({ instances }) => instances.filter(isInstanceAffected)).map(({ unit }) => unit),
   )

@@ -178,7 +178,7 @@ function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {
   }
 }
 
-/** A step, a start and a fetch end by their own deadlines. An update without any of them waits for an operator. */
+/** A step, a start, a fetch and a job end by their own deadlines. An update without any of them waits for an operator. */
 function isStuck({ state, newest, groups }: ApplicationStatus, { states }: ClusterView, nowMs: number): boolean {
   if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
     return false
@@ -191,6 +191,8 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
         status.endedBy === undefined &&
         machine !== '') ||
       (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
+    if (waitsFor?.kind === 'job' || (waitsFor?.kind === 'instance' && waitsFor.blocker.state === 'running'))
+      return false
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
     return hasWaited && !instances.some(isBusy)
   })

@@ -83,6 +83,7 @@ function changedBy(meaning: ParsedKey): readonly ChangedEntity[] {
     case 'target':
     case 'heartbeat':
     case 'came-from':
+    case 'job-runs':
       return [{ kind: 'unit', unit: meaning.unit }]
     case 'unit-state':
       return stateAndUnit(meaning.unit, meaning.machine)

@@ -1,4 +1,5 @@
 /** Decides which changes of a running unit the API leaves to the leader, and stores the requests for their steps. */
+import { isExecuting } from '@cluster/fleet-api/internal'
 import type { StepRequest } from '@cluster/rollout'
 import type { UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'
@@ -17,7 +18,8 @@ type Replacement = {
 }
 
 /**
- * Whether a launched unit gets a new text by steps. Without a budget it gets it at once, as in fleet.
+ * Whether a launched unit gets a new text by steps. Without a budget it gets it at once, as in fleet, unless it is a
+ * oneshot that is running.
  * @param stored the view of this unit alone
  */
 export function needsUpdateSteps(
@@ -40,6 +42,7 @@ export function needsUpdateSteps(
   const isIdle =
     states.length > 0 && states.every(({ activeState, report }) => hasEnded(activeState) && !report?.reason)
   if (isIdle || (!global && unit.machine === undefined)) return false
+  if (unit.settings?.isOneshot && states.some(isExecuting)) return true
   return unit.settings?.hasBudget === true || (isRolling && states.length > (global ? 1 : 0))
 }
 

@@ -32,11 +32,13 @@ export function toFleetUnit(view: ClusterView, unit: RegistryUnit, at: 'list' | 
   const targetState = unit.targetState ?? unit.unknownTargetState
   const isGlobal = unit.requirements.global
   const currentState = isGlobal ? (at === 'list' ? 'inactive' : undefined) : stateFor(query, view, unit)
+  const lastRuns = view.records.jobRuns.get(unit.name)?.last.map(({ invocation: _, ...run }) => run) ?? []
   return {
     name: unit.name,
     options: unit.options,
     targetState,
     currentState,
+    ...(lastRuns.length === 0 ? {} : { lastRuns }),
     ...(unit.machine === undefined || isGlobal ? {} : placeOf(unit.machine, unit.cameFrom)),
   } satisfies FleetUnit
 }

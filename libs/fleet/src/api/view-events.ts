@@ -107,6 +107,7 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     const names = new Set([
       ...changedKeys(before?.units, view.units),
       ...changedKeys(before?.states, view.states),
+      ...changedKeys(before?.records.jobRuns, view.records.jobRuns),
       ...touched,
     ])
     for (const name of names) {

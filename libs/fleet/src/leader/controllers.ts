@@ -4,6 +4,7 @@ import { writeBackupRecords } from './backups/backup-writer.ts'
 import { collectBlobs } from './collectors/blob-collector.ts'
 import type { CandidateContext } from './context.ts'
 import { createEventRetention, startEventRecorder } from './events/event-recorder.ts'
+import { recordJobRuns } from './jobs/job-recorder.ts'
 import { createLeaderElection } from './leader-election.ts'
 import { runWhileLeader, type TakeOver } from './leadership.ts'
 import { writeNames } from './names/name-writer.ts'
@@ -45,6 +46,7 @@ function prepareTakeOver(context: CandidateContext): TakeOver {
         recordMachines,
         recordRefusals,
         writeBackupRecords,
+        recordJobRuns,
         writeAssignments,
         writeGrants,
         collectBlobs,

@@ -10,6 +10,7 @@ import { excerpt } from '@cluster/prelude/internal'
 import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
 import { eventLogCodec } from './event-codec.ts'
+import { jobRunsCodec } from './job-runs-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
 import { namePageCodec } from './name-codec.ts'
 import * as placementCodecs from './placement-codecs.ts'
@@ -185,6 +186,14 @@ export const registryKeys = {
       },
     },
     wakes: ['agent', 'assignments', 'rollout'],
+  },
+  /** The runs of a oneshot, which outlive its machine: see `leader/jobs/job-runs.ts`. */
+  jobRuns: {
+    path: '/job/{unit}/runs',
+    codec: jobRunsCodec,
+    writers: ['engine'],
+    wakes: ['agent', 'assignments', 'rollout'],
+    isRecord: true,
   },
   /** The last run of a `Persistent=true` timer: see `agent/timer-stamps.ts`. */
   timerStamp: {

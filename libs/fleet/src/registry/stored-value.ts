@@ -145,6 +145,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,
     hasEnded: report.hasEnded,
+    wasStopped: report.wasStopped,
     reason: reason && sanitizeReason(reason),
     lastFailure: lastFailure && briefReason(sanitizeReason(lastFailure)),
     restartLoop: restartLoop && sanitizeReason(restartLoop),

@@ -13,6 +13,7 @@ const blockerTexts = {
   unready: 'is not ready',
   crashed: 'has crashed, and must stay up before the update goes on',
   overdue: 'is not ready after ReadyTimeoutSec=, and is left running in case it is recovering data',
+  running: 'is still running',
   unplaced: 'has no machine',
   unknown: 'has not reported its state',
   stopped: 'is stopped',
@@ -64,11 +65,12 @@ const stepWaits = [
   fact(['spare-yields', 'companion'], { unit: name }),
   fact(['earlier-group'], { group: name }),
   fact(['step-limit'], { count }),
+  fact(['job'], { unit: name, machine: name }),
 ] as const
 
 export const stepWaitSchema = factUnion(...stepWaits, fact(['machines-missing'], {}))
 
-/** Why the next step of a group has not begun. `budget`: `limit` has no room for `needed` more unavailable instances. */
+/** Why the next step of a group has not begun. `budget`: `limit` has no room for `needed` more unavailable instances. `job`: the step would end the run of this oneshot. */
 export type StepWait = v.InferOutput<typeof stepWaitSchema>
 
 export const waitSchema = factUnion(
@@ -106,6 +108,8 @@ export function describeWait(wait: Wait, nameOf: MachineNamer = String): string 
       return `${wait.group} is updated first`
     case 'step-limit':
       return `${wait.count} steps are under way`
+    case 'job':
+      return `the job ${wait.unit} is running on ${nameOf(wait.machine)}`
     case 'move':
       return `${wait.unit} has yet to move${wait.waitsFor ? `: ${describeWait(wait.waitsFor, nameOf)}` : ''}`
     case 'slots-taken': {

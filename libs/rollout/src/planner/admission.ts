@@ -5,8 +5,9 @@ import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import { asBlocker, type Instance, isDown, observeInstances, restartedWith } from './instances.ts'
 import type { Round } from './round.ts'
+import { findRunningJob } from './running-jobs.ts'
 
-/** A step that an instance should take. `isForced`: instances that are unavailable already do not count. */
+/** A step that an instance should take. `isForced`: instances that are unavailable already do not count, and running jobs are ended. */
 export type Candidate = { readonly instance: Instance; readonly step: Step; readonly isForced?: boolean | undefined }
 
 export type AdmissionInput = {
@@ -89,6 +90,10 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
       const found = objection(name, instances, candidate)
       if (found !== undefined) return found
     }
+    // This check comes last, because the timers of an awaited job are paused. `restart` names what it ends.
+    const mayEndJobs = candidate.isForced || step.cause.kind === 'restart' || instance.machine === undefined
+    const job = mayEndJobs ? undefined : findRunningJob(round, [step.unit, ...interrupts], instance.machine)
+    if (job !== undefined) return job
     for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)
     admitted.push({ instance, step: interrupts.length === 0 ? step : { ...step, interrupts } })
     return undefined
@@ -96,7 +101,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
 
   for (const candidate of candidates.toSorted((one, other) => compareByTurn(one.instance, other.instance))) {
     const refusal = tryToAdmit(candidate)
-    waitsFor ??= refusal
+    if (waitsFor === undefined || (refusal?.kind === 'job' && waitsFor.kind !== 'job')) waitsFor = refusal
   }
   return { admitted, waitsFor }
 }

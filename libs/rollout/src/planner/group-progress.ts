@@ -112,6 +112,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   const starting = wanted.find(
     ({ instance }) =>
       instance.availability === 'unknown' ||
+      (instance.isJobRunning && instance.step !== undefined) ||
       (instance.timer !== undefined && instance.run?.isStopping === true) ||
       (instance.timer?.notPassedSinceMs !== undefined &&
         instance.failing === undefined &&

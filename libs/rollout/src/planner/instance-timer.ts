@@ -8,7 +8,7 @@ export type InstanceTimer = {
   /** The text, machine and order that the times are about. */
   readonly attempt: string
   readonly step: string | undefined
-  /** Since when `ReadyTimeoutSec=` counts. Absent while the instance has passed, is held, fetches or stops its old process. */
+  /** Since when `ReadyTimeoutSec=` counts. Absent while the instance has passed, is held, fetches, runs as a oneshot or stops its old process. */
   readonly notPassedSinceMs: number | undefined
   /** Since when this invocation has been ready with the right text. */
   readonly readySinceMs: number | undefined
@@ -41,6 +41,7 @@ export type TimerInput = {
   /** Whether the run has the right text, and is the result of the instance's step. */
   readonly isCurrent: boolean
   readonly isFetching: boolean
+  readonly isJobRunning: boolean
   readonly minReadyMs: number
   readonly nowMs: number
 }
@@ -65,7 +66,7 @@ export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerI
     attempt,
     step,
     notPassedSinceMs:
-      hasPassed || isFetching || run?.status === 'held' || run?.isHeld || run?.isStopping
+      hasPassed || isFetching || input.isJobRunning || run?.status === 'held' || run?.isHeld || run?.isStopping
         ? undefined
         : (before?.notPassedSinceMs ?? nowMs),
     readySinceMs,

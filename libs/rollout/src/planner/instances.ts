@@ -35,6 +35,8 @@ export type Instance = {
   readonly isCurrent: boolean
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
   readonly isStuck: boolean
+  /** It is a oneshot in its run, which only its own `TimeoutStartSec=` limits. */
+  readonly isJobRunning: boolean
   readonly hasPassed: boolean
   /** It has not passed within `ReadyTimeoutSec=`, but must not be killed for that. It is reported, and is not `failing`. */
   readonly isOverdue: boolean
@@ -113,6 +115,7 @@ function observeInstance(
   const isCurrent =
     run?.hash === hash && run.isOutdated !== true && (step === undefined || isResultOf(step, unit, machine, hash, run))
   const pending = run?.pending?.hash === hash ? run.pending : undefined
+  const isJobRunning = unit.settings?.isOneshot === true && run?.isExecuting === true
   const untimed = untimedAvailability(unit, status, run, isRebooting)
   const timer =
     untimed === undefined
@@ -123,6 +126,7 @@ function observeInstance(
           run,
           isCurrent,
           isFetching: pending !== undefined && pending.problem === undefined,
+          isJobRunning,
           minReadyMs: settings.minReadyMs,
           nowMs,
         })
@@ -152,6 +156,7 @@ function observeInstance(
     isRebooting,
     isCurrent,
     isStuck: pending?.problem !== undefined,
+    isJobRunning,
     hasPassed,
     isOverdue,
     failing,
@@ -245,11 +250,12 @@ export const withProblem = (reason: InstanceFailure, problem: Problem | undefine
 /** Why an instance is not available, or has not passed. */
 export function asBlocker(
   { cluster }: Round,
-  { unit, machine, availability, run, isRebooting, isOverdue }: Instance,
+  { unit, machine, availability, run, isRebooting, isOverdue, isJobRunning }: Instance,
 ): Blocker {
   const isGlobal = unit.requirements.global || undefined
   const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
   if (isRebooting) return { ...instance, state: 'rebooting' }
+  if (isJobRunning) return { ...instance, state: 'running' }
   if (isOverdue && availability === 'unready') return { ...instance, state: 'overdue' }
   if (availability === 'unready' && run?.status === 'held')
     return { ...instance, state: run.isPaused ? 'paused' : 'held' }

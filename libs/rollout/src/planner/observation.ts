@@ -38,6 +38,8 @@ export type Run = {
   readonly isAlive?: boolean | undefined
   /** The previous process has yet to end, here or on the unit's last machine, so the next one has not started. */
   readonly isStopping?: boolean | undefined
+  /** It executes its start commands, and is in no restart loop. For a oneshot, that is its run. */
+  readonly isExecuting?: boolean | undefined
   /** Its status is `restarting`, although it may be `ready` between two crashes. */
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
@@ -89,6 +91,11 @@ export type Observation = {
   readonly machineTexts: (unit: string) => ReadonlyMap<string, string>
   /** What the machine reports about the unit; `undefined` if it reports nothing. */
   readonly run: (unit: string, machine: string) => Run | undefined
+  /**
+   * When the current run of a oneshot has begun, in milliseconds since the Unix epoch; `undefined` if stopping the unit
+   * would cut no run off. A run counts from the moment its timer is due until its result is stored.
+   */
+  readonly jobRunSinceMs: (unit: string, machine: string) => number | undefined
   /** Whether a registered machine reports a state of the unit. */
   readonly isLoaded: (unit: string) => boolean
   /** The stored steps of a group. */

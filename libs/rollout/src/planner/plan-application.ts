@@ -5,6 +5,7 @@
  *                                               rolling, paused, rolling-back → halted
  */
 
+import { groupBy } from '@cluster/prelude/internal'
 import { type Application, type RevisionRecord, type UpdateFailure, withLastRecord } from '../application.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { createPredecessorFinder, homeUnitOf } from '../renames.ts'
@@ -24,6 +25,7 @@ import { planGroup } from './plan-group.ts'
 import { beginProbation, planProbation } from './probation.ts'
 import { planRemoval, setTargetState } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import { deferForJobs } from './running-jobs.ts'
 import { heldCompanions } from './spares.ts'
 import { isJob, needsStep, settingsOf } from './unit-text.ts'
 import { companionSpec, needsStart, prepareGroup, updateGroup } from './update-group.ts'
@@ -108,12 +110,14 @@ export function planApplication(
   const predecessors = findActivePredecessors(round, context.isUpdating ? groups : [], leaving)
   const blockerOf = (group: GroupProgress) => earlierGroupOf(group) ?? predecessors.get(group)?.[0]?.name
   // A predecessor is only unloaded here: a halted update would create a missing one again, beside its successor.
-  const toUnload = [...predecessors]
+  const unloads = [...predecessors]
     .flatMap(([group, units]) => (earlierGroupOf(group) === undefined ? units : []))
-    .find(({ targetState }) => targetState !== 'inactive')
-  if (toUnload !== undefined) return only(setTargetState(toUnload, 'inactive'))
+    .flatMap((unit) => (unit.targetState === 'inactive' ? [] : setTargetState(unit, 'inactive')))
+  const [unload] = deferForJobs(round, unloads, application.isForced).writes
+  if (unload !== undefined) return only(unload)
   // These writes change which instances count, so budgets are spent only after them.
-  const preparations = groups.flatMap((group) => prepareGroup(round, context, group, blockerOf(group)))
+  const prepared = new Map(groups.map((group) => [group, prepareGroup(round, context, group, blockerOf(group))]))
+  const preparations = [...prepared.values()].flatMap(({ writes }) => writes)
   if (preparations.length > 0) return only(...preparations)
 
   const surplusOf = (group: string) => groups.find((each) => each.name === group)?.surplus.map(({ unit }) => unit.name)
@@ -127,15 +131,21 @@ export function planApplication(
       crashWait,
       surplusOf,
       companionSpecOf,
+      jobWait: prepared.get(group)?.wait,
     }),
   )
   const held = heldCompanions(updates)
   const isDue = (write: Write): boolean => write.kind !== 'destroy' || !held.has(write.unit)
+  const due = groupBy(isRemovalDue ? planRemoval(round, name, leaving) : unloads, ({ unit }) => groupOf(unit))
+  const removals = leaving.map((group) => ({
+    group,
+    ...deferForJobs(round, due.get(group) ?? [], application.isForced),
+  }))
   const decision = merge(round, [
     ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
-    ...planPlainly(leaving),
     { writes: [], wakeAtMs: suspect?.untilMs ?? probation.wakeAtMs },
-    only(...(isRemovalDue ? planRemoval(round, name, leaving) : [])),
+    ...removals.map(({ group, wait }) => planGroup(round, group, wait)),
+    only(...removals.flatMap(({ writes }) => writes)),
   ])
   if (decision.writes.length > 0) return decision
 

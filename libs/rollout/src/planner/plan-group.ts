@@ -13,6 +13,7 @@ import { planRecovery } from './recovery.ts'
 import { cannotMove, leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import { deferForJobs, type JobWait } from './running-jobs.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 
 /** What an application adds to the planning of its group. */
@@ -34,10 +35,17 @@ export type GroupDemands = {
   /** Set while only instances that are down may take a step. */
   readonly holdWait?: StepWait | undefined
   readonly waitsFor?: StepWait | undefined
+  /** The job for which a write without a step waits. */
+  readonly jobWait?: JobWait | undefined
+  /** The application's update is forced, so the removal of an instance above the count may end a job. */
+  readonly isForced?: boolean | undefined
 }
 
-/** Plans a group that no application updates: its requests, drains and recoveries. */
-export function planGroup(round: Round, group: string): Decision {
+/**
+ * Plans a group that no application updates: its requests, drains and recoveries.
+ * @param jobWait the job for which the group's removal waits
+ */
+export function planGroup(round: Round, group: string, jobWait?: JobWait): Decision {
   const instances = observeInstances(round, group)
   const { writes, wakeAtMs } = planSteps(round, group, {
     instances,
@@ -47,6 +55,7 @@ export function planGroup(round: Round, group: string): Decision {
     candidates: [],
     isJudged: () => false,
     planSpares: () => ({ spares: [], writes: [] }),
+    jobWait,
   })
   const needsTimers = instances.some(
     ({ unit, step, settings }) => (step ?? round.cluster.request(unit.name)) !== undefined || settings.recover !== 'no',
@@ -86,7 +95,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     ),
     isInstanceInStep: [...going.keys()].some((instance) => !surplus.includes(instance)),
   })
-  const { spares, spareWait, removalWait, writes: spareWrites } = sparesPlan
+  const { spares, spareWait, removalWait } = sparesPlan
+  const { writes: spareWrites, wait: surplusJobWait } = deferForJobs(round, sparesPlan.writes, demands.isForced)
   const busy = new Set([
     ...going.keys(),
     ...asked.filter(({ instance }) => isDown(instance)).map(({ instance }) => instance),
@@ -128,9 +138,11 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
   // A start that the agent holds back has no deadline, also while the old process still serves.
   const isProgressing = [...going.keys()].some(
-    ({ run, isOverdue }) => run !== undefined && run.status !== 'held' && !run.isHeld && !isOverdue,
+    ({ run, isOverdue, isJobRunning }) =>
+      run !== undefined && run.status !== 'held' && !run.isHeld && !isOverdue && !isJobRunning,
   )
   const overdue = [...going.keys()].find(({ isOverdue }) => isOverdue)
+  const jobWait = waitsFor?.kind === 'job' ? waitsFor : (demands.jobWait ?? surplusJobWait)
   const created = spareWrites.flatMap((write) =>
     write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
   )
@@ -138,13 +150,15 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const withCompanions = (unit: string) => [unit, ...(demands.tied ?? []).map((other) => counterpart(unit, other))]
   const after = storedSteps({
     steps,
-    waitsFor: isProgressing
-      ? undefined
-      : (waitsFor ??
-        rolling.waitsFor ??
-        demands.waitsFor ??
-        removalWait ??
-        (overdue && waitForInstance(round, overdue))),
+    waitsFor:
+      jobWait ??
+      (isProgressing
+        ? undefined
+        : (waitsFor ??
+          rolling.waitsFor ??
+          demands.waitsFor ??
+          removalWait ??
+          (overdue && waitForInstance(round, overdue)))),
     spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
     standIns: [...new Set([...standing.map(({ unit }) => unit.name), ...created].flatMap(withCompanions))],
     spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,

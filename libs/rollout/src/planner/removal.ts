@@ -1,16 +1,16 @@
 /** Removes groups of an application, dependants first: a group is unloaded when the later ones are gone, then deleted. */
 import { orderGroups } from './group-order.ts'
 import type { StoredUnit } from './observation.ts'
-import type { Round, Write } from './round.ts'
+import type { Round, UnitWrite } from './round.ts'
 
 /** The next writes towards the removal of these groups. Units that the application does not own stay. */
-export function planRemoval({ cluster }: Round, application: string, groups: readonly string[]): readonly Write[] {
+export function planRemoval({ cluster }: Round, application: string, groups: readonly string[]): readonly UnitWrite[] {
   const owned = new Map(
     groups.map((group) => [group, [...cluster.unitsOf(group)].filter((name) => cluster.owner(name) === application)]),
   )
   const unitsOf = (names: readonly string[]): readonly StoredUnit[] => names.flatMap((name) => cluster.unit(name) ?? [])
   const { later } = orderGroups(unitsOf([...owned.values()].flat()))
-  return [...owned].flatMap(([group, names]): readonly Write[] => {
+  return [...owned].flatMap(([group, names]): readonly UnitWrite[] => {
     if (later.get(group).size > 0) return []
     const active = unitsOf(names).filter(({ targetState }) => targetState !== 'inactive')
     if (active.length > 0) return active.map((unit) => setTargetState(unit, 'inactive'))
@@ -22,7 +22,7 @@ export function planRemoval({ cluster }: Round, application: string, groups: rea
 }
 
 /** The write that changes a unit's target state. */
-export const setTargetState = (unit: StoredUnit, after: 'inactive' | 'loaded' | 'launched'): Write => ({
+export const setTargetState = (unit: StoredUnit, after: 'inactive' | 'loaded' | 'launched'): UnitWrite => ({
   kind: 'target-state',
   unit: unit.name,
   before: unit.targetState ?? unit.unknownTargetState,

@@ -1,5 +1,6 @@
 /** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
 
+import { leavesByStep } from '@cluster/scheduler/internal'
 import { isUpdating } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
@@ -25,11 +26,12 @@ export const restartStep = (
 export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
   !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
 
-/** A move for each instance with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
+/** A move for each oneshot or instance with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
 export function leaveCandidates({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] {
   return instances.flatMap((instance) => {
     const { unit, machine, settings, step } = instance
-    if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
+    if (unit.requirements.global || machine === undefined) return []
+    if (settings.maxUnavailable === undefined && !leavesByStep(unit)) return []
     const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
     if (status === 'lost' || status === 'missing' || step?.kind === 'move') return []
     const cause = status === 'draining' ? { kind: drainCause, machine } : cluster.reasonToLeave(unit.name, machine)

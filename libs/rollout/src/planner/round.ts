@@ -45,6 +45,9 @@ export type Write =
   /** Deletes the unit and its owner. `before` is its hash; `undefined` if only other keys of it are left. */
   | { readonly kind: 'destroy'; readonly unit: string; readonly before: string | undefined }
 
+/** A write that concerns one unit. */
+export type UnitWrite = Extract<Write, { readonly unit: string }>
+
 /** The leader's timers, by group and instance. The planner updates them. Begin with an empty map after an outage. */
 export type Timers = Map<string, ReadonlyMap<string, InstanceTimer>>
 

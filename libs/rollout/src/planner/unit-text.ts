@@ -44,9 +44,13 @@ export function needsStep(before: UnitText | undefined, after: UnitText): boolea
   return change === 'restart' || change === 'reload'
 }
 
-/** Whether the unit is a job such as a migration. A oneshot with `ExecStop=` is not: it keeps something running. */
+/**
+ * Whether the unit is a job such as a migration. A oneshot with `ExecStop=` is not: it keeps something running. The
+ * `ExecStop=` of a Quadlet container is generated, and only removes the container.
+ */
 export const isJob = (text: UnitText): boolean =>
-  serviceValue(text, 'Type') === 'oneshot' && !serviceValue(text, 'ExecStop')
+  serviceValue(text, 'Type') === 'oneshot' &&
+  (!serviceValue(text, 'ExecStop') || text.options.some(({ section }) => section === 'X-Container'))
 
 /** Whether the unit is a service whose process is meant to keep running. */
 export const isServer = (text: UnitText): boolean =>

@@ -11,6 +11,7 @@ import { type GroupDemands, giveText, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
+import { deferForJobs, type JobWait } from './running-jobs.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
 import { guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
@@ -22,20 +23,21 @@ type GroupTurn = {
   /** Set while an instance of any group has crashed with the new text. No serving instance takes a step then. */
   readonly crashWait: StepWait | undefined
   readonly surplusOf: GroupDemands['surplusOf']
+  readonly jobWait: JobWait | undefined
   /** The `companionSpec` of another group. */
   readonly companionSpecOf: (group: string) => GroupSpec | undefined
 }
 
-/** The writes that need no step: new units, texts that interrupt no instance, and target states. */
+/** The writes that need no step: new units, texts that interrupt no instance, and target states. `wait`: a job holds one back. */
 export function prepareGroup(
   round: Round,
   context: ApplicationContext,
   group: GroupProgress,
   blockedBy: string | undefined,
-): readonly Write[] {
+) {
   const isOpen = isGroupOpen(group, blockedBy)
   const changes = isOpen ? [...directWrites(round, context, group), ...planStarts(round, context, group).writes] : []
-  return [...creations(round, context, group, isOpen), ...changes]
+  return deferForJobs(round, [...creations(round, context, group, isOpen), ...changes], context.application.isForced)
 }
 
 const isGroupOpen = ({ goal }: GroupProgress, blockedBy: string | undefined): boolean =>
@@ -46,12 +48,13 @@ export function updateGroup(
   round: Round,
   context: ApplicationContext,
   group: GroupProgress,
-  { blockedBy, isRemovalDue, crashWait, surplusOf, companionSpecOf }: GroupTurn,
+  { blockedBy, isRemovalDue, crashWait, surplusOf, companionSpecOf, jobWait }: GroupTurn,
 ): Decision & SurplusPlan & { readonly started: readonly string[] } {
   const { name, goal, good, instances, surplus, instanceNames, outdated } = group
   const isOpen = isGroupOpen(group, blockedBy)
   const starts = planStarts(round, context, isOpen ? group : undefined)
-  const updates = updateCandidates(context, group, isOpen)
+  // A step would run the text that a deferred write only loads.
+  const updates = jobWait === undefined ? updateCandidates(context, group, isOpen) : []
   const isTryingGoal =
     updates.length > 0 || (goal !== undefined && instances.some(({ step }) => step?.hash === goal.text.hash))
   const spec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
@@ -82,6 +85,8 @@ export function updateGroup(
         ? { kind: 'earlier-group', group: blockedBy }
         : group.waitsFor,
     planSpares: (need) => planSpares(round, input, need),
+    jobWait,
+    isForced: context.application.isForced,
   })
   return {
     writes: [...writes, ...leftovers(round, context, group)],
@@ -204,7 +209,8 @@ function planStarts(round: Round, { application, cause }: ApplicationContext, gr
         instance.step === undefined &&
         !needsStep(instance.hash === text.hash ? text : unit, text),
     )
-    for (const instance of idle) candidates.push({ instance, step: restartStep(round, instance, cause) })
+    for (const instance of idle)
+      candidates.push({ instance, step: restartStep(round, instance, cause), isForced: application.isForced })
     if (idle.length === 0) started.push(name)
   }
   return { writes, candidates, started }

@@ -13,6 +13,7 @@ import {
   waitForInstance,
 } from '../planner/instances.ts'
 import type { Round } from '../planner/round.ts'
+import { findRunningJob } from '../planner/running-jobs.ts'
 import { groupOf } from '../steps.ts'
 import type { RebootSlot } from './reboot.ts'
 
@@ -118,6 +119,9 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       return undefined
     },
 
+    /** The wait for a job that runs on the machine, whether it will leave or stay. */
+    jobWait: (machine: string): Wait | undefined => findRunningJob(round, unitsOn(machine), machine),
+
     /** Why the drain of the machine is not over: a unit has yet to leave it, or to run on its next machine. */
     drainWait(machine: string): Wait | undefined {
       const step = steps.find((each) => each.machine === machine && each.kind !== 'restart')
@@ -129,10 +133,14 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       if (stopping !== undefined) return waitForUnit(stopping.unit.name, 'stopping')
       // The store may be away during the reboot, and a unit that has not started by then could not.
       const starting = instancesOf(unitsFrom(machine), machine).find(
-        ({ machine: place, availability, failing, isOverdue, run }) =>
+        ({ machine: place, availability, failing, isOverdue, isJobRunning, run }) =>
           place !== machine &&
           (availability === 'unknown' ||
-            (availability === 'unready' && failing === undefined && !isOverdue && run?.status !== 'held')),
+            (availability === 'unready' &&
+              failing === undefined &&
+              !isOverdue &&
+              !isJobRunning &&
+              run?.status !== 'held')),
       )
       if (starting !== undefined) return waitForInstance(round, starting)
       return cluster.isAnyMachineMissing() ? { kind: 'machines-missing' } : undefined

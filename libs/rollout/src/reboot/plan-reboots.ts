@@ -165,7 +165,7 @@ const clusterWait = (context: Context): Wait | undefined =>
   brakeWait(context) ??
   (context.rollingApplication ? { kind: 'rollout', application: context.rollingApplication } : undefined)
 
-/** Why the store or a budget does not allow this machine's reboot, beside the slots of other machines. */
+/** Why the store, a budget or a running job does not allow this machine's reboot, beside the slots of other machines. */
 function objection(
   context: Context,
   { machine, request }: Pick<Candidate, 'machine' | 'request'>,
@@ -179,7 +179,8 @@ function objection(
   return (
     storeObjection(storeMembers(), { ...question, holders: slots.map((slot) => slot.machine) }) ??
     // No budget can ever be kept on a single machine.
-    (context.isOnlyMachine(machine) ? undefined : units.budgetObjection({ ...question, slots, stays }))
+    (context.isOnlyMachine(machine) ? undefined : units.budgetObjection({ ...question, slots, stays })) ??
+    (question.isForced ? undefined : units.jobWait(machine))
   )
 }
 

@@ -15,7 +15,7 @@ export type RebootRequest = {
   /** Milliseconds since 1970. It orders the queue, and identifies the request. */
   readonly atMs: number
   readonly user?: string | undefined
-  /** `--force`: instances that are unavailable already do not count against a budget. */
+  /** `--force`: instances that are unavailable already do not count against a budget, and running jobs are ended. */
   readonly isForced?: true | undefined
   /** Present while the machine's `reboot_window` is closed: when it opens, in milliseconds since the Unix epoch. */
   readonly windowOpensAtMs?: number | undefined

@@ -10,7 +10,7 @@ import { type CheckedOptions, checkOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
 import { isConflict, isReplacing } from './conflict.ts'
-import { indexCompanions, runsWithBudget } from './constraints.ts'
+import { indexCompanions, needsPlannedMove } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
 import type { EngineTask } from './reason.ts'
@@ -238,12 +238,12 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
   return [...ofOrphans, ...ofUnits].sort((one, other) => compareUtf8(one.unit, other.unit))
 }
 
-/** A unit with a budget, its own or a companion's, stays until it can move. This checker does not verify that it cannot. */
+/** A oneshot or a unit with a budget stays, with its companions, until it can move. This checker does not verify that it cannot. */
 function mayAwaitMove(unit: Unit, { scheduled }: Place, { rule }: PlanViolation): boolean {
   const hasLostLabel = (rule === 'metadata' || rule === 'label') && !unit.constraints?.requiresNewLabels
   if (!hasLostLabel && rule !== 'replaced') return false
   const tied = indexCompanions(new Map(scheduled.map((each) => [each.name, each])))(unit.name)
-  return scheduled.some((each) => tied.includes(each.name) && runsWithBudget(each))
+  return scheduled.some((each) => tied.includes(each.name) && needsPlannedMove(each))
 }
 
 type Report = (rule: PlanViolation['rule'], message: string, other?: string) => readonly PlanViolation[]

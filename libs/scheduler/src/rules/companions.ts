@@ -1,7 +1,7 @@
 /** The units of a machine that are tied by `MachineOf=`, and so go down together. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
-import { runsWithBudget } from './constraints.ts'
+import { needsPlannedMove } from './constraints.ts'
 
 /** The unit, then its companions on the same machine. */
 export function withCompanions({ units }: ClusterModel, entry: UnitEntry): readonly UnitEntry[] {
@@ -15,6 +15,6 @@ export function withCompanions({ units }: ClusterModel, entry: UnitEntry): reado
   return [...group]
 }
 
-/** Whether a budget applies to the move of a unit: its own, or that of a companion. */
-export const movesWithinBudget = (model: ClusterModel, entry: UnitEntry): boolean =>
-  withCompanions(model, entry).some(({ unit }) => runsWithBudget(unit))
+/** Whether the move of a unit waits for a step, for its own sake or for that of a companion. */
+export const movesByStep = (model: ClusterModel, entry: UnitEntry): boolean =>
+  withCompanions(model, entry).some(({ unit }) => needsPlannedMove(unit))

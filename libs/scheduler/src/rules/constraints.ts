@@ -72,7 +72,7 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
     const home = ownHomeOf(unit, facts)
     if (home !== undefined) homes.set(unit.name, home)
     if (facts.requiresNewLabels?.(unit)) add(unit.name, { requiresNewLabels: true })
-    if (!draining?.has(unit.machine ?? '') || !(unit.settings?.hasBudget || leaving.has(unit.name))) continue
+    if (!draining?.has(unit.machine ?? '') || !(leavesByStep(unit) || leaving.has(unit.name))) continue
     for (const name of groupOf(unit.name)) {
       const companion = units.get(name)
       if (companion !== undefined && companion.machine === unit.machine) held.add(companion)
@@ -125,6 +125,13 @@ export const isAwayFromHome = ({ constraints }: Unit, machine: string): boolean 
 /** Whether a unit is launched and has `MaxUnavailable=`. */
 export const runsWithBudget = ({ settings, targetState }: Unit): boolean =>
   settings?.hasBudget === true && targetState === 'launched'
+
+/** Whether only a step takes a unit off a draining machine: it has a budget, or it is a oneshot, whose run a step lets end. */
+export const leavesByStep = ({ settings }: Pick<Unit, 'settings'>): boolean =>
+  settings?.hasBudget === true || settings?.isOneshot === true
+
+/** Whether a lost label or `Replaces=` moves a unit by a step, instead of evicting it. */
+export const needsPlannedMove = (unit: Unit): boolean => runsWithBudget(unit) || unit.settings?.isOneshot === true
 
 /** Whether a unit cannot run on any other machine, and so wins a conflict on its own. */
 export const isAnchored = ({ constraints, settings }: Unit): boolean =>

@@ -14,7 +14,7 @@ import {
 } from '../indexes/entries.ts'
 import type { Machine, Unit } from '../model.ts'
 import { hasRequiredLabels, missingApiMetadata } from './api-metadata.ts'
-import { movesWithinBudget } from './companions.ts'
+import { movesByStep } from './companions.ts'
 import { isAnchored, isAwayFromHome, runsWithBudget } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
@@ -256,9 +256,9 @@ export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entr
   return undefined
 }
 
-/** A machine's loss of a label evicts no unit with a budget: see planned-moves.ts. `SecretOnly=` does, to protect the secret. */
+/** A machine's loss of a label evicts no oneshot and no unit with a budget: see planned-moves.ts. `SecretOnly=` does, to protect the secret. */
 const callsForPlannedMove = ({ model, entry, unit }: Trial, { kind }: PlacementVerdict): boolean =>
-  (kind === 'metadata' || kind === 'label') && !unit.constraints?.requiresNewLabels && movesWithinBudget(model, entry)
+  (kind === 'metadata' || kind === 'label') && !unit.constraints?.requiresNewLabels && movesByStep(model, entry)
 
 /** The verdict on a machine that lacks the unit's metadata or labels; `undefined` if it has them. */
 export const missingLabel: Rule<PlacementVerdict | undefined> = (model, entry, machine) => {

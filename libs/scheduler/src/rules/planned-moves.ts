@@ -1,5 +1,5 @@
 /**
- * Moves the units with a budget that should leave a live machine, because it has lost a label or `Replaces=` names them.
+ * Moves the oneshots and the units with a budget that should leave a live machine, because it has lost a label or `Replaces=` names them.
  * As in a drain, such a unit leaves with its companions, and only for a machine that fits them all.
  */
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'

@@ -10,7 +10,7 @@ import {
   replacesRelation,
   type UnitEntry,
 } from '../indexes/entries.ts'
-import { movesWithinBudget } from './companions.ts'
+import { movesByStep } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
 import { moveGroup } from './move.ts'
 import { makePlannedMove } from './planned-moves.ts'
@@ -49,7 +49,7 @@ function replacedBy(entry: UnitEntry, { units }: MachineEntry): UnitEntry | unde
 function moveReplaced(draft: DraftPlan, entry: UnitEntry, by: UnitEntry, from: MachineEntry): boolean {
   const { name } = entry.unit
   const verdict = { kind: 'replace', unit: by.unit.name, direction: 'replaced-by' } as const
-  if (movesWithinBudget(draft.model, entry)) return makePlannedMove(draft, entry, from, verdict)
+  if (movesByStep(draft.model, entry)) return makePlannedMove(draft, entry, from, verdict)
   return moveGroup(draft, withFollowers(entry, from), from.machine.id, (member) =>
     member === entry ? unableToRunReason(name, from.machine.id, verdict) : followMachineOfReason(name),
   )

@@ -49,6 +49,7 @@ export const unitFailureKinds = [
   'still-elsewhere',
   'at-most-one',
   'comes-along',
+  'job-runs',
   'start-after',
   'fetching',
   'secret-withheld',

@@ -60,6 +60,7 @@ export function checkWork(observation: Observation, process: Process): void {
     if (move?.argv.includes('--force')) return
     // `start DIR/` applies a directory that the cluster does not have.
     const update = named(0, ...updates).at(-1) ?? named(0, 'start').find(({ argv }) => argv.at(-1)?.endsWith('/'))
+    if (update?.argv.includes('--force')) return
     const byUpdate =
       update === undefined ? 'job-stopped' : isOverdue && update.startMs <= startMs ? 'job-deadline' : 'job-updated'
     observation.report('work', move === undefined ? byUpdate : 'job-moved', detail)

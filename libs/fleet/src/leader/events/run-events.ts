@@ -55,7 +55,8 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
     const isStop = report.hasEnded !== true && (job?.kind === 'stop' || state.report === undefined)
     if (wasRunning || (isNewRun && invocation !== undefined)) {
-      events.push({ fact: { kind: activeState === 'failed' ? 'failed' : isStop ? 'stopped' : 'succeeded' } })
+      const kind = activeState === 'failed' ? 'failed' : isStop ? 'stopped' : 'succeeded'
+      events.push({ fact: { kind: report.wasStopped ? 'stopped' : kind } })
       reported = invocation === undefined ? undefined : { invocation, text: undefined }
     }
   }

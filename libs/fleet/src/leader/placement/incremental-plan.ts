@@ -62,9 +62,10 @@ export function createIncrementalPlan(policy: Policy) {
 
   /** Constraints depend on other units and keys, so they are derived anew, unless no unit can have any. */
   const updateConstraints = (now: ClusterView): void => {
-    const { home, steps, refusals } = now.records
+    const { home, steps, refusals, rebootSlots } = now.records
     const before = constraints
-    if (withKeys.size + home.size + steps.size + refusals.size + before.size === 0) return
+    const drains = now.cordons.size + rebootSlots.size
+    if (drains + withKeys.size + home.size + steps.size + refusals.size + before.size === 0) return
     constraints = deriveConstraints(now.units, placementFactsOf(now))
     for (const name of before.keys()) if (!constraints.has(name)) dirtyUnits.add(name)
     for (const [name, derived] of constraints) if (!isSameJson(before.get(name), derived)) dirtyUnits.add(name)

@@ -3,12 +3,14 @@
 import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
 import { groupOf, unitsThatRestart } from '@cluster/rollout/internal'
 import { isReplacing } from '@cluster/scheduler/internal'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 
 export type GroupIndex = ReturnType<typeof createGroupIndex>
 
-const needsSteps = ({ options }: RegistryUnit): boolean =>
+const needsSteps = ({ options, settings }: RegistryUnit): boolean =>
+  settings?.isOneshot === true ||
   options.some(({ section, name }) => section === 'X-Fleet' && (name === 'MaxUnavailable' || name === 'Recover'))
 
 /** Creates empty indexes. */
@@ -17,6 +19,9 @@ export function createGroupIndex() {
   const stepped = new SetMultimap<string, string>()
   const owned = new SetMultimap<string, string>()
   const dependents = new SetMultimap<string, string>()
+  const timers = new SetMultimap<string, string>()
+  /** The unit that each timer starts. */
+  const timed = new Map<string, string>()
   const replacers = new Map<string, RegistryUnit>()
   const machineTexts = new Map<string, Map<string, string>>()
   const links = new Map<string, { readonly owner: string | undefined; readonly required: readonly string[] }>()
@@ -29,6 +34,12 @@ export function createGroupIndex() {
       units[unit !== undefined || owner !== undefined || isRequested ? 'add' : 'delete'](group, name)
       stepped[isRequested || (unit !== undefined && needsSteps(unit)) ? 'add' : 'delete'](group, name)
       setOrDelete(replacers, name, unit?.requirements.replaces.length ? unit : undefined)
+      if (name.endsWith('.timer')) {
+        const started = unit && triggeredUnitName(name, unit.options)
+        timers.delete(timed.get(name) ?? '', name)
+        if (started !== undefined) timers.add(started, name)
+        setOrDelete(timed, name, started)
+      }
       const before = links.get(name)
       const required = unit === undefined ? [] : unitsThatRestart(name, unit.options)
       for (const other of before?.required ?? []) dependents.delete(other, name)
@@ -49,11 +60,12 @@ export function createGroupIndex() {
     unitsOf: (group: string): ReadonlySet<string> => units.get(group),
     groupsOf: (application: string): ReadonlySet<string> => new Set(Array.from(owned.get(application), groupOf)),
     dependentsOf: (unit: string): ReadonlySet<string> => dependents.get(unit),
+    timersOf: (unit: string): ReadonlySet<string> => timers.get(unit),
     /** The names of the units whose `Replaces=` matches this one. */
     replacersOf: (unit: RegistryUnit): readonly string[] =>
       [...replacers.values()].flatMap((other) => (isReplacing(other, unit) ? other.name : [])),
     machineTextsOf: (unit: string): ReadonlyMap<string, string> => machineTexts.get(unit) ?? noTexts,
-    /** Whether a unit of the group has a budget, `Recover=` or a request. Other groups are never planned. */
+    /** Whether a unit of the group is a oneshot, or has a budget, `Recover=` or a request. Other groups are never planned. */
     mayNeedSteps: (group: string): boolean => stepped.get(group).size > 0,
   }
 }

@@ -19,7 +19,7 @@ import type { ParsedKey } from '../../registry/keyspace.ts'
 import { nextOrderId } from '../../registry/order-id.ts'
 import { canMove, canPlace, companionsOf } from '../placement/placement-queries.ts'
 import type { GroupIndex } from './group-index.ts'
-import { runOnMachine } from './runs.ts'
+import { jobRunSinceMs, runOnMachine } from './runs.ts'
 
 /** `placement` is whatever the scheduler reads. `replacers` are the units with `Replaces=`. */
 export type Topic =
@@ -38,8 +38,7 @@ export function topicsOf(key: ParsedKey): readonly Topic[] {
   if (key.kind === 'reboot-request') return [`machine ${key.machine}`]
   if (key.kind === 'reboot-slots') return ['machines', 'placement']
   if (!('unit' in key)) return 'machine' in key ? [`machine ${key.machine}`, 'machines', 'placement'] : []
-  const isRunState =
-    key.kind === 'unit-state' || key.kind === 'order' || key.kind === 'ended' || key.kind === 'machine-text'
+  const isRunState = ['unit-state', 'order', 'ended', 'machine-text', 'job-runs'].includes(key.kind)
   return isRunState ? [`group ${groupOf(key.unit)}`] : [`group ${groupOf(key.unit)}`, 'placement']
 }
 
@@ -145,6 +144,10 @@ export function createObservation(input: ObservationInput): Observation {
     groupsOf: (application) => of(`application ${application}`, index.groupsOf(application)),
     machineTexts: index.machineTextsOf,
     run: (unit, machine) => runOnMachine(view, unit, machine),
+    jobRunSinceMs(unit, machine) {
+      const timers = Array.from(index.timersOf(unit), (timer) => ofUnit(timer, timer))
+      return of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, timers, wallMs)))
+    },
     isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
     steps: (group) => of(`group ${group}`, records.steps.get(group)),
     allSteps: () => of('steps', records.steps),

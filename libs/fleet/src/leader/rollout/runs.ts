@@ -1,5 +1,6 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
 import { type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
+import { isExecuting } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
@@ -16,6 +17,40 @@ export function runOnMachine({ states, machines }: ClusterView, unit: string, ma
   const state = states.get(unit)?.get(machine)
   return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
 }
+
+/** A timer that elapses within this time may start its job before a stop has reached the agent. */
+const dueWithinMs = 3000
+
+/**
+ * See `Observation.jobRunSinceMs`.
+ * @param timers the names of the timers that start the unit
+ */
+export function jobRunSinceMs(
+  view: ClusterView,
+  unit: string,
+  machine: string,
+  timers: Iterable<string>,
+  wallMs: number,
+) {
+  const run = view.machines.has(machine) ? runOnMachine(view, unit, machine) : undefined
+  if (run === undefined) return undefined
+  const active = view.records.jobRuns.get(unit)?.active.find(({ machineId }) => machineId === machine)
+  // A timer stays `running` while a oneshot with `RemainAfterExit=` is active.
+  const isDue = (timer: string): boolean => {
+    const { subState, report } = view.states.get(timer)?.get(machine) ?? {}
+    const hasElapsed = subState === 'running' && view.states.get(unit)?.get(machine)?.activeState !== 'active'
+    return hasElapsed || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < wallMs + dueWithinMs
+  }
+  return active?.sinceMs ?? (run.isExecuting || [...timers].some(isDue) ? wallMs : undefined)
+}
+
+const holdReasons: readonly (UnitFailureReason['kind'] | undefined)[] = [
+  'start-after',
+  'fetching',
+  'secret-withheld',
+  'paused',
+  'job-runs',
+]
 
 function readRun(state: UnitState): Run {
   const { report = {} } = state
@@ -37,6 +72,7 @@ function readRun(state: UnitState): Run {
     isActivating: state.activeState === 'activating' || undefined,
     isAlive: !hasEnded(state.activeState) || undefined,
     isStopping: isStopping(state) || undefined,
+    isExecuting: isExecuting(state) || undefined,
     isOriginal: state.report === undefined || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
@@ -44,12 +80,8 @@ function readRun(state: UnitState): Run {
     order,
     problem: problemOf(reason) ?? check ?? problemOf(start?.reason ?? restartLoop),
     // Neither a restart nor another machine helps while the leader withholds a secret.
+    isHeld: holdReasons.includes(reason?.kind),
     isPaused: reason?.kind === 'paused' || undefined,
-    isHeld:
-      reason?.kind === 'start-after' ||
-      reason?.kind === 'paused' ||
-      reason?.kind === 'fetching' ||
-      reason?.kind === 'secret-withheld',
     pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
   }
 }

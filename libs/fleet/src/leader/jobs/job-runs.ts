@@ -1,0 +1,124 @@
+/**
+ * Follows the runs of oneshots in the states that agents publish. The leader stores the beginning of a run, so that any
+ * later leader notices a run that never ended, and the result, so that it outlives a move and a reboot. Pure.
+ */
+import { isExecuting, isPlainOneshot } from '@cluster/fleet-api/internal'
+import type { Wait } from '@cluster/rollout'
+import { quoteLengthMax } from '@cluster/rollout/internal'
+import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../../registry/cluster-view.ts'
+import type { UnitState } from '../../registry/codec.ts'
+import type { ActiveRun, EndedRun, JobRuns } from '../../registry/job-runs-codec.ts'
+
+export type JobRunsInput = {
+  readonly view: ClusterView
+  /** Whether the loss of a machine that is not registered is confirmed. */
+  readonly isLost: (machine: string) => boolean
+  readonly wallMs: number
+}
+
+/** `none`: the run has no result, because it was skipped, or the next one began before its end was published. */
+type Outcome = Pick<EndedRun, 'result' | 'cause' | 'reason'> | 'running' | 'none'
+
+/** Limit on each list. Only a global unit has more than one entry. */
+const machinesMax = 50
+const stopped: Outcome = { result: 'interrupted', cause: 'stopped' }
+
+/** The record of a unit after one more view; `undefined` if there is nothing to store. */
+export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefined {
+  const { view, wallMs } = input
+  const [unit, before] = [view.units.get(name), view.records.jobRuns.get(name)]
+  if (view.unreadableUnits.has(name)) return before
+  if (unit?.settings?.isOneshot !== true) return undefined
+  const { global } = unit.requirements
+  const active: ActiveRun[] = []
+  let last = (before?.last ?? []).filter(({ machineId }) => !global || view.records.machineRecord.has(machineId))
+  const record = ({ machineId, invocation }: Pick<ActiveRun, 'machineId' | 'invocation'>, outcome: Outcome): void => {
+    if (typeof outcome === 'string') return
+    last = last.filter((other) => global && other.machineId !== machineId)
+    if (!global || outcome.result !== 'success') last.push({ machineId, invocation, ...outcome, atMs: wallMs })
+  }
+
+  for (const run of before?.active ?? []) {
+    const outcome = outcomeOf(run, unit, input)
+    if (outcome === 'running') active.push(run)
+    record(run, outcome)
+  }
+  for (const state of view.states.get(name)?.values() ?? []) {
+    const { machine: machineId, report: { invocation, order } = {} } = state
+    const machine = view.machines.get(machineId)
+    if (machine === undefined || machine.isStale || !isWantedOn(unit, machineId) || invocation === undefined) continue
+    if (active.some((run) => run.machineId === machineId)) continue
+    const known = last.find((run) => run.machineId === machineId && run.invocation === invocation)
+    // If only its fleetd was away, the run has gone on.
+    const hasSurvived = known?.cause === 'machine-lost'
+    if (isExecuting(state)) {
+      const launchedHash = unit.targetState === 'launched' ? state.hash : undefined
+      active.push({ machineId, bootId: machine.bootId, invocation, launchedHash, order, sinceMs: wallMs })
+      if (hasSurvived) last = last.filter((run) => run !== known)
+      continue
+    }
+    // A oneshot with `RemainAfterExit=` may have been stopped after its run.
+    const isConclusive = !state.report?.wasStopped || isPlainOneshot(unit)
+    if ((known === undefined || hasSurvived) && isConclusive) record({ machineId, invocation }, resultOf(state))
+  }
+
+  const runs = { active: active.slice(0, machinesMax), last: last.slice(0, machinesMax) }
+  const pausedOn = findPauses(name, view).slice(0, machinesMax)
+  return active.length + last.length + pausedOn.length === 0 ? undefined : { ...runs, pausedOn }
+}
+
+const isWantedOn = ({ targetState, machine, requirements }: RegistryUnit, id: string): boolean =>
+  (targetState === 'launched' || targetState === 'loaded') && (requirements.global || machine === id)
+
+function outcomeOf(run: ActiveRun, unit: RegistryUnit, { view, isLost }: JobRunsInput): Outcome {
+  const machine = view.machines.get(run.machineId)
+  if (machine === undefined) return isLost(run.machineId) ? { result: 'interrupted', cause: 'machine-lost' } : 'running'
+  if (machine.bootId !== run.bootId) return { result: 'interrupted', cause: 'rebooted' }
+  const state = view.states.get(unit.name)?.get(run.machineId)
+  // A step waits until the result is stored, so a unit that is taken away before that was cut off.
+  const isTakenAway =
+    !isWantedOn(unit, run.machineId) ||
+    machine.shutdown !== undefined ||
+    (run.launchedHash !== undefined && unit.targetState !== 'launched')
+  if (state === undefined) return isTakenAway ? stopped : 'running'
+  const { invocation, order, isOutdated } = state.report ?? {}
+  const isRestarted = order !== run.order || isOutdated === true || (run.launchedHash ?? state.hash) !== state.hash
+  if (invocation !== run.invocation) {
+    if (isRestarted || isTakenAway) return stopped
+    // While fleetd is away, systemd forgets a run that has succeeded, but not a failure.
+    return invocation === undefined ? resultOf(state) : 'none'
+  }
+  const outcome = resultOf(state)
+  if (typeof outcome === 'string' || state.activeState === 'active') return outcome
+  // A program that handles SIGTERM exits with a status of its own, as if it had not been stopped.
+  return isTakenAway || (isRestarted && outcome.result === 'failed') ? stopped : outcome
+}
+
+function resultOf(state: UnitState): Outcome {
+  const { activeState, report: { reason, restartLoop, wasStopped } = {} } = state
+  if (isExecuting(state) || activeState === 'deactivating') return 'running'
+  if (wasStopped) return stopped
+  if (activeState === 'failed' || activeState === 'activating')
+    return { result: 'failed', reason: (reason ?? restartLoop)?.text.slice(0, quoteLengthMax) }
+  return reason?.kind === 'condition' ? 'none' : { result: 'success' }
+}
+
+/** The jobs for which a step, a removal or a reboot waits. */
+export function awaitedJobs({ records }: ClusterView) {
+  const { slots = [], waits = [] } = records.rebootSlots.get('') ?? {}
+  const all: readonly { readonly waitsFor?: Wait | undefined }[] = [...records.steps.values(), ...slots, ...waits]
+  return all.flatMap(({ waitsFor }) => (waitsFor?.kind === 'job' ? waitsFor : []))
+}
+
+/** A pause begins with the wait for the job. It lasts while other jobs there are awaited, and until the change is made. */
+function findPauses(name: string, view: ClusterView): readonly string[] {
+  const waits = awaitedJobs(view)
+  const isChanging = (id: string): boolean =>
+    waits.some(({ machine }) => machine === id) ||
+    (rebootSlotOf(view, id)?.state ?? 'settling') !== 'settling' ||
+    [...view.records.steps.values()].some(({ steps }) =>
+      steps.some(({ unit, machine, interrupts }) => machine === id && (unit === name || interrupts?.includes(name))),
+    )
+  const kept = view.records.jobRuns.get(name)?.pausedOn.filter(isChanging) ?? []
+  return [...new Set([...kept, ...waits.flatMap(({ unit, machine }) => (unit === name ? machine : []))])]
+}

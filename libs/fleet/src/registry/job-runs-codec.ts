@@ -1,0 +1,49 @@
+/** The value of `job/N/runs`: what the leader remembers about the runs of a oneshot. Not in fleet. */
+import type { JobResult } from '@cluster/fleet-api'
+import { interruptionCause } from '@cluster/fleet-api/internal'
+import * as v from 'valibot'
+import { jsonCodec } from './application-codecs.ts'
+
+/** A run that has begun, and whose end the leader has not seen. */
+export type ActiveRun = {
+  readonly machineId: string
+  readonly bootId?: string | undefined
+  readonly invocation?: string | undefined
+  /** The hash of the text, if the unit is launched. A new text does not restart a unit that is only loaded. */
+  readonly launchedHash?: string | undefined
+  /** The ID of the last order that the agent had taken. */
+  readonly order?: string | undefined
+  /** In milliseconds since the Unix epoch. */
+  readonly sinceMs: number
+}
+
+export type EndedRun = JobResult & { readonly invocation?: string | undefined }
+
+export type JobRuns = {
+  readonly active: readonly ActiveRun[]
+  /** The last run on any machine. For a global unit, the last run on each machine, unless it has succeeded. */
+  readonly last: readonly EndedRun[]
+  /** The machines that keep the unit's timers and paths stopped, because a step or a reboot waits for the end of its run. */
+  readonly pausedOn: readonly string[]
+}
+
+const optionalText = v.optional(v.string())
+const run = { machineId: v.string(), invocation: optionalText }
+
+export const jobRunsCodec = jsonCodec<JobRuns>(
+  v.object({
+    active: v.array(
+      v.object({ ...run, bootId: optionalText, launchedHash: optionalText, order: optionalText, sinceMs: v.number() }),
+    ),
+    last: v.array(
+      v.object({
+        ...run,
+        result: v.picklist(['success', 'failed', 'interrupted']),
+        cause: v.optional(interruptionCause),
+        reason: optionalText,
+        atMs: v.number(),
+      }),
+    ),
+    pausedOn: v.array(v.string()),
+  }),
+)

@@ -1,0 +1,54 @@
+/** A oneshot runs to its end: whatever would stop it, or a unit that it needs, waits unless it is forced. */
+import type { StepWait } from '../facts/wait.ts'
+import type { Round, UnitWrite, Write } from './round.ts'
+import { requirementsOf } from './unit-text.ts'
+
+export type JobWait = Extract<StepWait, { readonly kind: 'job' }>
+
+/**
+ * The wait for the oldest run among these units. The oldest comes first because the timers of an awaited job are paused,
+ * and a frequent job should not be paused for the whole run of a long one.
+ * @param on the machine to look at. Default: all machines of each unit.
+ */
+export function findRunningJob({ cluster }: Round, units: Iterable<string>, on?: string): JobWait | undefined {
+  const runs = [...units].flatMap((name) => {
+    const unit = cluster.unit(name)
+    if (unit?.settings?.isOneshot !== true) return []
+    const machines = on ?? (unit.requirements.global ? cluster.machinesOf(unit) : (unit.machine ?? []))
+    return [machines].flat().flatMap((machine) => {
+      const sinceMs = cluster.jobRunSinceMs(name, machine)
+      return sinceMs === undefined ? [] : { unit: name, machine, sinceMs }
+    })
+  })
+  const [oldest] = runs.sort((one, other) => one.sinceMs - other.sinceMs)
+  return oldest && { kind: 'job', unit: oldest.unit, machine: oldest.machine }
+}
+
+/** Divides writes that need no step into those that may be made now, and the wait of the first that would end a run. */
+export function deferForJobs(round: Round, planned: readonly Write[], isForced: boolean | undefined) {
+  const waits = planned.map((write) => (isForced ? undefined : findRunningJob(round, unitsStoppedBy(round, write))))
+  return { writes: planned.filter((_, at) => waits[at] === undefined), wait: waits.find((wait) => wait !== undefined) }
+}
+
+/** The unit that a write stops, with those that systemd stops with it, and those that lose their machine with it. */
+function unitsStoppedBy(round: Round, write: Write): Iterable<string> {
+  if (!('unit' in write) || !stopsUnit(round, write)) return []
+  const { cluster } = round
+  const losesMachine = write.kind === 'destroy' || (write.kind === 'target-state' && write.after === 'inactive')
+  const companions = losesMachine ? cluster.companionsOf(write.unit) : []
+  const found = new Set([write.unit])
+  for (const name of found) {
+    for (const dependent of cluster.dependentsOf(name)) found.add(dependent)
+    for (const other of companions) if (cluster.unit(other)?.requirements.machineOf.includes(name)) found.add(other)
+  }
+  return found
+}
+
+function stopsUnit({ cluster }: Round, write: UnitWrite): boolean {
+  const unit = cluster.unit(write.unit)
+  if (unit === undefined) return false
+  if (write.kind === 'target-state')
+    return write.after === 'inactive' || (write.after === 'loaded' && write.before === 'launched')
+  if (write.kind !== 'text') return write.kind === 'destroy'
+  return write.skipsRun === true || unit.requirements.global !== requirementsOf(unit.name, write.after).global
+}
