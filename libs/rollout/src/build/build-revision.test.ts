@@ -660,3 +660,15 @@ it('limits imply no needs while a machine publishes no capacity', () => {
   const built = build({ 'a.service': service('', 'MemoryMax=1G') }, { outdatedMachine: 'm1' })
   expect(linesOf(built, 'Memory')).toEqual({ 'a.service': '' })
 })
+
+it.each([
+  ['', 'StateDirectory=db\nType=notify', 'TimeoutStartSec=infinity'],
+  ['', 'StateDirectory=db\nExecStartPost=/bin/wait-for-db', 'TimeoutStartSec=infinity'],
+  ['', 'StateDirectory=db\nType=notify\nTimeoutStartSec=30', 'TimeoutStartSec=30'],
+  ['Recover=restart', 'StateDirectory=db\nType=notify', ''],
+  ['', 'StateDirectory=db', ''],
+  ['', 'Type=notify', ''],
+])("systemd's default deadline does not kill the start of a unit with data: %j, %j", (fleet, lines, expected) => {
+  const [group] = build({ 'db.service': service(fleet, lines) }).revision.groups
+  expect(group?.text.match(/^TimeoutStartSec=.*/gm)?.join() ?? '').toBe(expected)
+})

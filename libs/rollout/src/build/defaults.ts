@@ -9,7 +9,7 @@ import type { PlacedDraft } from './placement.ts'
 export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined): Draft {
   const { name, options, keepsData, isAnchored } = draft
   const { global } = readRequirements(name, options)
-  const { ports, sticky } = readFleetSettings(name, options)
+  const { ports, sticky, recover } = readFleetSettings(name, options)
   // A spare would wait for an instance of another template that nothing creates.
   const needsInstance = options.some(
     ({ name, value }) =>
@@ -26,7 +26,19 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
-  return withMissingKeys(draft, defaults)
+  const isSpared = hasData && recover !== 'restart' && hasDefaultStartTimeout(draft)
+  return withMissingKeys(isSpared ? withLines(draft, 'Service', ['TimeoutStartSec=infinity']) : draft, defaults)
+}
+
+/** Whether systemd waits for the program to become ready, and would kill it for a slow start that the file does not limit. */
+function hasDefaultStartTimeout({ options }: Draft): boolean {
+  const setting = (key: string) => options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
+  // With `--sdnotify=conmon`, a container is ready for systemd as soon as it exists.
+  const reportsReadiness =
+    /^(?:notify|notify-reload|forking|dbus)$/.test(setting('Type') ?? '') &&
+    !setting('ExecStart')?.includes('--sdnotify=conmon')
+  const isAwaited = reportsReadiness || (Boolean(setting('ExecStartPost')) && setting('Type') !== 'oneshot')
+  return isAwaited && (setting('TimeoutStartSec') ?? setting('TimeoutSec')) === undefined
 }
 
 /** Adds the `Memory=` and `CPU=` that the unit's limits imply, unless it has them. Neither restarts a process. */
