@@ -102,10 +102,10 @@ describe('a renamed container', () => {
     expect(world.cluster.runsOn('pg.service')).toEqual(home)
   })
 
-  it('is refused if it is placed by itself', async () => {
-    const { world } = await renamed(`${db}StartAfter=web.service\n`)
-    const { stderr } = await fleetctlIn(world, ['apply', '--yes', '--prune', 'notes/'])
-    expect(stderr).toContain('pg.service could start without the data that db.service has on')
+  it('finds its volume if it is placed by itself', async () => {
+    const { world, home } = await renamed(`${db}StartAfter=web.service\n`)
+    await switchOver(world, 'apply --yes --prune --no-block notes/', 'db.service')
+    expect(world.cluster.runsOn('pg.service')).toEqual(home)
   })
 })
 

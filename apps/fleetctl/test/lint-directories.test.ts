@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { beforeEach, expect, it } from 'vitest'
-import { advance, fleetctlIn, readOnlyEmptyWorld, worldWith } from './world.ts'
+import { advance, first, fleetctlIn, readOnlyEmptyWorld, worldWith } from './world.ts'
 
 type Files = Readonly<Record<string, string>>
 
@@ -199,7 +199,7 @@ it.each(['app/', 'app/web.container'])(
 )
 
 it('start of a directory cites the Quadlet file of a container that fails, and can be repeated', async () => {
-  const world = await worldWith({ 'app/web.container': box('Volume=/srv/absent:/data') })
+  const world = await worldWith({ 'app/web.container': box(`Volume=/srv/absent:/data\n[X-Fleet]\nMachineID=${first}`) })
   const starting = fleetctlIn(world, ['start', 'app/'])
   while (world.cluster.runsOn('web.service').length === 0) await world.cluster.clock.sleep(1000)
   for (const { systemd } of world.cluster.runsOn('web.service').map(world.cluster.machine)) {

@@ -143,6 +143,8 @@ export const plan = wireObject({
           unit: text,
           change: v.picklist(['none', 'add', 'restart', 'reload', 'settings', 'remove']),
           home: optionalText,
+          dataOf: optionalText,
+          leaves: v.optional(v.object({ data: v.array(text), machine: text })),
           restartsWith: optionalText,
           isTakenOver: flag,
           isStopped: flag,

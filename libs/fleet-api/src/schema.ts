@@ -524,6 +524,23 @@ export const homes = wireObject({
     'The machines on which a unit with data and without Sticky= has been, oldest first',
     v.array(wireObject({ unit: v.string(), machineIds: withWireName('machineIDs', stringArray) })),
   ),
+  dataCopies: withOpenApiDescription(
+    'Each volume, state directory and path, with its machine and its last user. isFormer: that unit no longer names it',
+    v.optional(
+      v.array(
+        wireObject({
+          data: v.string(),
+          machineId: withWireName('machineID', v.string()),
+          unit: v.string(),
+          isFormer: v.optional(v.literal(true)),
+        }),
+      ),
+    ),
+  ),
+  unusedHomes: withOpenApiDescription(
+    'The units whose home binds nothing, because their first start failed before the program ran',
+    v.optional(stringArray),
+  ),
 })
 
 /** Extension: the machines on which units have data. */

@@ -130,6 +130,7 @@ const delayReasons: readonly UnitFailureKind[] = [
   'service-runs',
   'job-runs',
   'start-after',
+  'data-in-use',
   'fetching',
   'secret-withheld',
   'paused',

@@ -28,7 +28,7 @@ export {
   checkAccess,
   rolesOffText,
 } from './cluster/check-access.ts'
-export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
+export { isGlobalUnit, toSchedulerUnits } from './cluster/cluster-snapshot.ts'
 export { backupsOn } from './cluster/drain.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'

@@ -117,6 +117,7 @@ it('a running unit that becomes sticky gets the machine that it has, and Sticky=
   expect(await cluster.client.listHomes()).toEqual({
     homes: [{ unit: 'db.service', machineId: machineIdAt(1) }],
     dataLocations: [],
+    dataCopies: [{ data: 'state:db', machineId: machineIdAt(1), unit: 'db.service' }],
   })
   await cluster.client.cordon({ machineId: machineIdAt(1), drain: true })
   await cluster.put('db.service', withData('Sticky=no'))

@@ -12,6 +12,7 @@ export {
 } from './existing-units.ts'
 export { fileWriterWarnings, renderSeedScript } from './files-unit.ts'
 export {
+  createdResourceName,
   createsResource,
   type FolderUnit,
   hasFleetKey,

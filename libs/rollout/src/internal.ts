@@ -73,7 +73,7 @@ export {
 export { activeRecords } from './planner/plan-application.ts'
 export { isSlotOf, rebootQueue, rebootSlotStates, rebootSources } from './reboot/reboot.ts'
 export { currentOrNextWindow } from './reboot/window.ts'
-export { createPredecessorFinder, homeUnitOf, type Predecessor } from './renames.ts'
+export { createPredecessorFinder, homeUnitOf, isHomeUnit } from './renames.ts'
 export { type FileSet, fileSetDirectory, revisionLimits } from './revision.ts'
 export { instanceName, replicaCount, revisionInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
 export { bindSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'

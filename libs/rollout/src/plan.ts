@@ -46,6 +46,10 @@ export type InstancePlan = {
   readonly change: PlannedChange
   /** The machine that has its data: its home, or the machine that becomes its home. Only for a sticky unit. */
   readonly home?: string | undefined
+  /** The unit whose data it takes over. Only the scheduler can tell. */
+  readonly dataOf?: string | undefined
+  /** The data that it no longer names, such as `state:shop`, and the machine on which that stays. */
+  readonly leaves?: { readonly data: readonly string[]; readonly machine: string } | undefined
   /** Its own text needs no restart, but systemd restarts it with this unit. */
   readonly restartsWith?: string | undefined
   /** It was started by hand, and becomes an instance. */

@@ -1,44 +1,52 @@
-/** Keeps a Quadlet container with its data when its file is renamed. Homes are stored by the name of a unit. */
+/** Finds the units that must stop before a renamed one starts. See docs/decisions/042-homes-belong-to-data.md. */
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import { findLocalData, findPublishedPorts, readRequirements } from '@cluster/unit-file/internal'
+import { findDataKeys, findPublishedPorts, readRequirements } from '@cluster/unit-file/internal'
 import type { NamedOptions } from './planner/group-order.ts'
 
-/** The unit that holds the home of a Quadlet directory with data, under a name that no file can change. It runs nothing. */
-export const homeUnitOf = (application: string): string => `${application}-data-home.service`
+const homeUnitSuffix = '-data-home.service'
 
-/** A unit that is removed, and that must stop before another one starts. `data` is a volume or path that both write. */
-export type Predecessor = { readonly unit: string; readonly data?: string }
+/**
+ * The unit that leads a Quadlet directory with data, under a name that no file can change. It runs nothing. It also keeps
+ * the home of data that no unit names, such as the volumes of a Kubernetes YAML.
+ */
+export const homeUnitOf = (application: string): string => `${application}${homeUnitSuffix}`
 
-/** Returns a function that finds the predecessors of a new container or pod among the units that leave. */
+/** Whether a name is one that `homeUnitOf` gives. */
+export const isHomeUnit = (unit: string): boolean => unit.endsWith(homeUnitSuffix)
+
+/**
+ * Returns a function that names the predecessors of a unit among the units that leave: those with its data, and a
+ * container with its port. `running` is the text with which the unit runs already.
+ */
 export function createPredecessorFinder(
   leaving: readonly NamedOptions[],
-): (unit: NamedOptions) => readonly Predecessor[] {
-  const old = leaving.filter(isSingleQuadlet)
-  const byData = new Map(old.flatMap((unit) => dataOf(unit).map((data) => [data, { unit: unit.name, data }])))
-  const byPort = new Map(
-    old.flatMap(({ name, options }) => findPublishedPorts(name, options).map((port) => [port, { unit: name }])),
-  )
-  return (unit) => {
-    if (old.length === 0 || !isSingleQuadlet(unit)) return []
+): (unit: NamedOptions, running?: NamedOptions) => readonly string[] {
+  const old = leaving.map((unit) => ({ name: unit.name, data: stickyDataOf(unit), ports: portsOf(unit) }))
+  const holders = old.filter(({ data, ports }) => data.length + ports.length > 0)
+  return (unit, running) => {
+    if (holders.length === 0) return []
     const { name, options } = unit
+    const { global, machineOf } = readRequirements(name, options)
+    const had = running === undefined ? [] : findDataKeys(name, running.options)
+    const keys = global ? [] : findDataKeys(name, options).filter((key) => !had.includes(key))
     // A unit that follows no other finds its port on another machine, while the old one serves.
-    const ports = readRequirements(name, options).machineOf.length > 0 ? findPublishedPorts(name, options) : []
-    return [
-      ...dataOf(unit).flatMap((data) => byData.get(data) ?? []),
-      ...ports.flatMap((port) => byPort.get(port) ?? []),
-    ]
+    const own = running === undefined && machineOf.length > 0 ? portsOf(unit) : []
+    return holders
+      .filter(
+        ({ data, ports }) =>
+          data.some((each) => keys.some((key) => dataOverlaps(key, each))) || ports.some((port) => own.includes(port)),
+      )
+      .map((holder) => holder.name)
   }
 }
 
-const isSingleQuadlet = ({ name, options }: NamedOptions): boolean =>
+const portsOf = ({ name, options }: NamedOptions): readonly string[] =>
   !name.includes('@') &&
   options.some(({ section }) => /^X-(?:Container|Pod|Kube)$/.test(section)) &&
   !readRequirements(name, options).global
+    ? findPublishedPorts(name, options)
+    : []
 
-/** Leaves out the places that depend on the unit's name, and files of the machine such as /etc/localtime. */
-function dataOf({ name, options }: NamedOptions): readonly string[] {
-  if (readFleetSettings(name, options).sticky !== true) return []
-  return findLocalData(options).flatMap(({ option, source = option.value }) =>
-    /%[nNpP]|^\/etc\//.test(source) ? [] : source,
-  )
-}
+const stickyDataOf = ({ name, options }: NamedOptions): readonly string[] =>
+  readFleetSettings(name, options).sticky === true ? findDataKeys(name, options) : []

@@ -74,6 +74,7 @@ export {
   type PlanViolation,
 } from './rules/check-plan.ts'
 export { type PlacementFacts, withConstraints } from './rules/constraints.ts'
+export type { DataCopy, DataFacts } from './rules/data-homes.ts'
 export type { MissingMetadata } from './rules/metadata.ts'
 export { planMachine } from './rules/plan-machine.ts'
 export { describeTaskReason, type EngineTask, type TaskReason } from './rules/reason.ts'

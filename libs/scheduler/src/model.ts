@@ -43,6 +43,8 @@ export type PlacementSettings = {
   readonly hasKeys: boolean
   /** The text declares data on the machine: see `findLocalData` of @cluster/unit-file. */
   readonly keepsData: boolean
+  /** The names of that data, equal for units that use the same: `state:shop`, `volume:db`. Absent if there are none. */
+  readonly dataKeys?: readonly string[] | undefined
   readonly sticky?: boolean | undefined
   /** The text has `MaxUnavailable=`. */
   readonly hasBudget: boolean

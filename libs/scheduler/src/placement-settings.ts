@@ -1,6 +1,6 @@
 /** Reads what a unit's text says about its placement, beyond the requirements of fleet 1.0. */
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { findLocalData, findPublishedPorts, fleetSettingKeys } from '@cluster/unit-file/internal'
+import { findDataKeys, findLocalData, findPublishedPorts, fleetSettingKeys } from '@cluster/unit-file/internal'
 import type { PlacementSettings } from './model.ts'
 
 /** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
@@ -27,9 +27,11 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     SecretSet: settings.secretSet !== undefined,
     StartAfter: startAfter.length > 0,
   }
+  const dataKeys = keepsData ? findDataKeys(name, options) : []
   return {
     hasKeys,
     keepsData,
+    dataKeys: dataKeys.length === 0 ? undefined : dataKeys,
     sticky,
     hasBudget: maxUnavailable !== undefined,
     ...(isOneshot && { isOneshot }),

@@ -589,6 +589,10 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:latest\n`)],
     good: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:1.27\n`)],
   },
+  UF140: {
+    bad: [file('x@.service', '[Service]\nExecStart=/bin/true\nStateDirectory=x\n[X-Fleet]\nReplicas=2\n')],
+    good: [file('x@.service', '[Service]\nExecStart=/bin/true\nStateDirectory=x-%i\n[X-Fleet]\nReplicas=2\n')],
+  },
   UF139: {
     bad: [file('x.service', '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMemory=512\n')],
     good: [file('x.service', '[Service]\nExecStart=/bin/true\nMemoryMax=1G\n[X-Fleet]\nMemory=512M\n')],

@@ -7,7 +7,15 @@ export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
-export { type DataPlace, dataKey, dataName, findDataPlaces } from './fleet/data-places.ts'
+export {
+  type DataPlace,
+  dataKey,
+  dataName,
+  findDataKeys,
+  findDataPlaces,
+  findSharedInstanceData,
+} from './fleet/data-places.ts'
+export { isFailureBeforeProgram, isMachineLacking } from './fleet/failure-kinds.ts'
 export {
   checkFleetUnitName,
   fleetUnitTypes,

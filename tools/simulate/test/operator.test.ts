@@ -1,4 +1,4 @@
-/** The simulated operator: its first seeds, the scripts of known failures, and scripts that must keep every promise. */
+/** The simulated operator: its first seeds, and scripts that must keep every promise. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
@@ -15,9 +15,7 @@ const bundle = await bundleSimulation(projectRoot, undefined, 'script')
 const runner = openScriptRunner(bundle)
 afterAll(() => runner[Symbol.asyncDispose]())
 
-const knownFolder = `${import.meta.dirname}/known-failures`
 const regressionFolder = `${import.meta.dirname}/regressions`
-const fileOf = (key: string): string => `${key.replace('/', '.')}.txt`
 
 /** Runs a script that must keep every promise. */
 async function expectNoFailure(script: string) {
@@ -31,19 +29,11 @@ it.each(sampleSeeds(80))('seed %i has only known failures', async (seed) => {
   expect(unknown, `npm run simulate -- --operator --seed ${seed}`).toEqual([])
 })
 
-it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (key) => {
-  const { failures } = await runner.run(scriptLines(readFileSync(`${knownFolder}/${fileOf(key)}`, 'utf8')), key)
-  expect(failures.map(failureKey), 'if it is fixed, delete its row, and move its script to regressions/').toContain(key)
-})
-
 it.each(readdirSync(regressionFolder))('the script %s keeps every promise', async (file) => {
   await expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8'))
 })
 
-it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(2)
-  expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
-})
+it('there are no known failures', () => expect(knownFailures, 'fix a new failure').toEqual({}))
 
 it('a seed gives the same run in a new worker as in one that has run others', async () => {
   await using fresh = openScriptRunner(bundle)

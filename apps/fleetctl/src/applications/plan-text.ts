@@ -31,8 +31,13 @@ export function renderGroups(plan: ApplicationPlan, style: TextStyle): string {
   const groups = plan.groups.filter((group) => !isBackupUnit(group.name) || ['-', '~'].includes(markOf(group)))
   const width = Math.max(...groups.map(({ name }) => name.length))
   const colours = { '+': paint.good, '-': paint.bad, '~': paint.bold, '=': paint.dim }
+  const removed = new Set(
+    groups.flatMap(({ instances }) => instances.flatMap(({ unit, change }) => (change === 'remove' ? unit : []))),
+  )
   const lines = groups.flatMap((group) => {
-    const [first = 'unchanged', ...more] = [...actionsOf(group), ...notesOf(group, style)].map(escapeControlCharacters)
+    const [first = 'unchanged', ...more] = [...actionsOf(group), ...notesOf(group, removed, style)].map(
+      escapeControlCharacters,
+    )
     const mark = markOf(group)
     return [
       `  ${colours[mark](`${mark} ${group.name.padEnd(width)}`)}  ${first}`,
@@ -90,6 +95,7 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
 
 function notesOf(
   { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, jobs, source, rollback }: Group,
+  removed: ReadonlySet<string>,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Instance[]): string => {
@@ -99,6 +105,11 @@ function notesOf(
   const staying = homes(instances.filter(({ change }) => change !== 'remove'))
   const left = homes(instances.filter(({ change }) => change === 'remove'))
   const sticky = staying === '' ? 'sticky: stays on the machine that gets it' : `sticky on ${staying}`
+  const predecessors = [...new Set(instances.flatMap(({ dataOf }) => dataOf ?? []))]
+  const order = predecessors.some((unit) => removed.has(unit)) ? ', which stops first' : ''
+  const leaves = instances.flatMap((instance) => instance.leaves ?? [])
+  const unused = joinTruncated([...new Set(leaves.flatMap((each) => each.data))], 3)
+  const unusedOn = joinTruncated([...new Set(leaves.map(({ machine }) => machineLabel(machine, machines)))], 4)
   return [
     ...secrets.map(
       ({ name, before, after }) => `secret ${name}: version ${before === undefined ? '' : `${before} -> `}${after}`,
@@ -108,6 +119,8 @@ function notesOf(
       `backed up (${backup.schedule}), with its companions; they ${backup.mode === 'stop' ? 'pause for a moment each time' : 'keep running'}`,
     rollback === 'kept' && 'not rolled back, because it has data (see --downgrade)',
     rollback === 'downgraded' && 'DOWNGRADE: the earlier version starts on the data of the later one',
+    predecessors.length > 0 && `uses the data of ${joinTruncated(predecessors, 4)}${order}`,
+    unused !== '' && `no longer uses ${unused}, which stays on ${unusedOn}; nothing is copied`,
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
     scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,

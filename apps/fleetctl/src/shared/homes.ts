@@ -6,10 +6,12 @@ import {
   findUnitsWithData,
   leaveDataCommand,
   machineLabel,
+  toSchedulerUnits,
   unprotectedText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { readPlacementSettings } from '@cluster/scheduler/internal'
+import { groupBy } from '@cluster/prelude/internal'
+import { indexCompanions, readPlacementSettings } from '@cluster/scheduler/internal'
 import type { FleetContext } from '../context.ts'
 
 /** The lines that name the units whose home is one of these machines, and the way out. Call it before they are removed. */
@@ -20,13 +22,22 @@ export async function describeHomesOn(
 ): Promise<readonly string[]> {
   const listed = await catchUnsupportedRoute(fleet.listHomes(signal))
   const homes = listed === 'unsupported' ? [] : listed.homes
+  if (!homes.some(({ machineId }) => ids.includes(machineId))) return []
+  const stored = toSchedulerUnits(await fleet.listUnits(signal))
+  const companionsOf = indexCompanions(new Map(stored.map((unit) => [unit.name, unit])))
+  const withData = new Set(stored.flatMap(({ name, settings }) => (settings?.keepsData ? name : [])))
   return ids.flatMap((id) => {
     const units = homes.flatMap(({ unit, machineId }) => (machineId === id ? unit : []))
     if (units.length === 0) return []
+    // One move takes all companions along. It names the unit that the operator knows for its data.
+    const groups = groupBy(units, (unit) => companionsOf(unit)[0])
+    const toMove = [...groups.values()].flatMap(
+      (group) => group.find((unit) => withData.has(unit)) ?? group.slice(0, 1),
+    )
     return [
       `${machineLabel(id, machines)} has the data of ${units.join(', ')}. A sticky unit waits until you give it a new home.`,
       'Add the machine on which you have restored its data, or let it start without:',
-      ...units.map((unit) => `  ${leaveDataCommand(unit)}`),
+      ...toMove.map((unit) => `  ${leaveDataCommand(unit)}`),
     ]
   })
 }

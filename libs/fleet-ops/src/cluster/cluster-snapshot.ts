@@ -73,10 +73,12 @@ const convertOnce = (unit: FleetUnit) =>
   getOrCreate(converted, unit, () => ({ ...plannedUnit(unit), options: unit.options }))
 
 /** What the scheduler must know of homes. Steps are left out, so a prediction shows the cluster after all of them. */
-export function toPlacementFacts({ homes, dataLocations }: FleetHomes): PlacementFacts {
+export function toPlacementFacts({ homes, dataLocations, dataCopies, unusedHomes }: FleetHomes): PlacementFacts {
   const lastMachines = new Map(dataLocations.map(({ unit, machineIds }) => [unit, machineIds.at(-1)]))
   return {
     homes: new Map(homes.map(({ unit, machineId }) => [unit, machineId])),
+    unusedHomes: new Set(unusedHomes),
+    dataCopies: dataCopies?.map(({ machineId, ...copy }) => ({ ...copy, machine: machineId })),
     lastDataMachineOf: (unit) => lastMachines.get(unit),
   }
 }

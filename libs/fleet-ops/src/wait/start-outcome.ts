@@ -10,6 +10,7 @@ import {
 } from '@cluster/fleet-api/browser'
 import { isOneshot } from '@cluster/fleet-api/internal'
 import type { UnitOption } from '@cluster/unit-file'
+import { isMachineLacking } from '@cluster/unit-file/internal'
 import { isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
 /** How the start of a unit has ended on one machine. */
@@ -45,7 +46,7 @@ export type StartOutcomeChecker = (state: FleetUnitState, elapsedMs: number) => 
 /** If a unit fails because of a dependency that the same command is starting, allow this long for the agent's retry. */
 const dependencyGraceMs = 5000
 
-/** If a machine refuses a unit because it has one of that name, allow this long for the engine to move it on. */
+/** If a machine refuses a unit because it has one of that name or lacks a path, allow this long for the engine to move it on. */
 const refusalGraceMs = 2000
 
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
@@ -63,7 +64,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     }
     if (loadState === 'stub') return undefined
     if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
-    if (report.reason?.kind === 'name-taken' && !isUnitRunning(state)) {
+    if ((report.reason?.kind === 'name-taken' || isMachineLacking(report.reason)) && !isUnitRunning(state)) {
       refusedSinceMs ??= elapsedMs
       if (elapsedMs - refusedSinceMs < refusalGraceMs) return undefined
     }

@@ -16,6 +16,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { affectsMachine } from './change-filter.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
+import { createDataWriterTracker } from './data-writers.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
 import type { FileSetsOptions } from './file-sets.ts'
@@ -75,6 +76,7 @@ export function createAgent(options: AgentOptions) {
     },
   })
   const dataLossGuard = createDataLossGuard(checkpointer, events)
+  const trackDataWriters = createDataWriterTracker()
   let refusedBefore: ReadonlySet<string> = new Set()
 
   observed.onChange((change, view) => {
@@ -162,6 +164,7 @@ export function createAgent(options: AgentOptions) {
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
+      dataWriters: trackDataWriters(runtimes, view),
       view,
       names: options.names.table,
       ownId,

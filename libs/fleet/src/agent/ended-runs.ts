@@ -5,7 +5,7 @@
  */
 
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { hashProcessOptions } from '@cluster/unit-file/internal'
+import { hashProcessOptions, isMachineLacking } from '@cluster/unit-file/internal'
 import { classifyActiveState, type UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
@@ -49,7 +49,8 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
   if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
   const activity = classifyActiveState(runtime.activeState)
   // `hasRun` is false if the unit had ended before it moved here, or if systemd has forgotten its run.
-  return match({ activity, wasStopped: runtime.wasStopped === true, hasRun: hasRun(runtime), before: unit.ended })
+  const hasRunProgram = hasRun(runtime) && !isMachineLacking(reason)
+  return match({ activity, wasStopped: runtime.wasStopped === true, hasRun: hasRunProgram, before: unit.ended })
     .returnType<UnitCompletionRecord | undefined | 'as-is'>()
     .with({ activity: P.union('running', 'starting') }, () => undefined)
     .with({ activity: P.union('stopping', 'unknown') }, () => 'as-is')

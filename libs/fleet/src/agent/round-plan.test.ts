@@ -17,6 +17,7 @@ const plan = (keys: Keys, input: Partial<AgentRoundInput>) =>
     fetching: new Set(),
     isReloading: () => false,
     runtimes: new Map(),
+    dataWriters: new Map(),
     view: viewOf({ ...unitKeys(db, service), ...unitKeys(app, `[Unit]\nWants=${db}\n${service}`), ...keys }),
     names: new Map(),
     ownId: 'm1',
@@ -65,4 +66,26 @@ it.each([
 
 it.each(['stop', 'unload'] as const)('an order does not restart a unit whose %s is due', (kind) => {
   expect(plan({}, { ...restartOrder, tasks: [{ kind, unit: db, reason: '' }] }).steps).toMatchObject([{ kind }])
+})
+
+const keeping = (unit: string, line = '', more = {}): Keys => ({
+  ...unitKeys(unit, `${service}StateDirectory=db\n[X-Fleet]\nSticky=yes\n${line}\n`),
+  [`unit-data/${unit}`]: JSON.stringify({ current: ['state:db'], ...more }),
+})
+
+it.each([
+  ['another unit', keeping(app), 'data-in-use'],
+  ['a companion', keeping(app, `MachineOf=${db}`), undefined],
+  ['a unit with Sticky=no', keeping(app, 'Sticky=no'), undefined],
+  ['a global unit', keeping(app, 'Global=true'), undefined],
+  ['a unit that shared it under an older version', keeping(app, '', { sharesWith: [db] }), undefined],
+])('a start on data that %s uses is held only if it would be a second writer', (_, keys, kind) => {
+  const dataWriters = new Map([[app, ['state:db']]])
+  expect(plan({ ...keeping(db), ...keys }, { ...start(db), dataWriters }).held.get(db)?.kind).toBe(kind)
+})
+
+it('after a reboot, a unit starts on its data and the one that waits to succeed it does not', () => {
+  const tasks = [app, db].flatMap((unit) => start(unit).tasks)
+  const { steps } = plan({ ...keeping(db), ...keeping(app, '', { successorOf: db }) }, { tasks })
+  expect(steps.map(({ unit }) => unit)).toEqual([db])
 })

@@ -13,6 +13,7 @@ import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { NameTable } from '../registry/name-store.ts'
 import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
+import { type DataWriters, findDataInUse } from './data-writers.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
 import { installWantedBy, pulledInUnits, requiredUnits } from './unit-dependencies.ts'
 
@@ -47,6 +48,7 @@ export type AgentRoundInput = {
   readonly fetching: ReadonlySet<string>
   readonly isReloading: (unit: string) => boolean
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
+  readonly dataWriters: DataWriters
   readonly view: ClusterView
   readonly names: Pick<NameTable, 'get'>
   readonly ownId: string
@@ -89,6 +91,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
+  for (const [unit, reason] of startsOnDataInUse(steps, held, input)) held.set(unit, reason)
   for (const [unit, reason] of pausedTriggers(input)) {
     const own = steps.filter((step) => step.unit === unit)
     if (isUp(runtimes, unit) || own.some(isStartOrRestart)) held.set(unit, reason)
@@ -96,7 +99,8 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
       steps = [...steps, { kind: 'stop', unit, reason: reason.text }]
   }
   // With the new text on disk, `Restart=` would start it although the agent holds the start back.
-  const keepsText = (unit: string): boolean => held.get(unit)?.kind === startAfterReasonKind && isUp(runtimes, unit)
+  const keepsText = (unit: string): boolean =>
+    [startAfterReasonKind, 'data-in-use'].includes(held.get(unit)?.kind ?? '') && isUp(runtimes, unit)
   steps = steps.filter((step) => {
     if (step.kind === 'load') return step.keepsRun === true || !keepsText(step.unit)
     return !(isStartOrRestart(step) && held.has(step.unit))
@@ -229,6 +233,23 @@ function* pausedTriggers({ wanted, view, ownId }: AgentRoundInput): Iterable<rea
     if (trigger?.targetState !== 'launched' || requiredUnits(job.name, job.options).includes(name)) continue
     yield [name, { kind: 'job-runs', text: `is paused while a change waits for ${job.name} to end`, about: job.name }]
   }
+}
+
+/** Starts that would run a unit on data that another unit of this machine uses. */
+function startsOnDataInUse(
+  steps: readonly AgentStep[],
+  held: AgentRoundPlan['held'],
+  { wanted, runtimes, dataWriters, view }: AgentRoundInput,
+): readonly (readonly [string, UnitFailureReason])[] {
+  const starts = steps.filter((step) => isStartOrRestart(step) && !held.has(step.unit)).map(({ unit }) => unit)
+  if (starts.length === 0 || view.records.unitData.size === 0) return []
+  const started = startedAlong(view, [...wanted])
+  const starting = new Set(starts.flatMap((unit) => [...started(unit)]).filter((name) => wanted.has(name)))
+  return starts.flatMap((unit) => {
+    const along = [...started(unit)].filter((name) => name === unit || (wanted.has(name) && !isUp(runtimes, name)))
+    const [reason] = along.flatMap((name) => findDataInUse(view, name, dataWriters, starting) ?? [])
+    return reason === undefined ? [] : [[unit, reason] as const]
+  })
 }
 
 const startAfterReasonKind = 'start-after'

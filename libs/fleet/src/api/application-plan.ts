@@ -16,7 +16,6 @@ import {
   groupOf,
   instanceName,
   isInstanceAffected,
-  type Predecessor,
   replicaCount,
   revisionInstances,
   tiedGroups,
@@ -36,6 +35,7 @@ import {
 import { forEachYielding, runYielding } from '../yielding.ts'
 import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'
+import { createDataPlanner } from './data-plan.ts'
 import { knownMachines } from './inventory.ts'
 import { withRunningJobs } from './plan-jobs.ts'
 
@@ -84,8 +84,7 @@ export async function planInCluster(
       text: group.text,
     }))
     .filter(({ name }) => !view.units.has(name))
-  const predecessors = findPredecessors(plan, proposal, view)
-  const unloaded = new Set([...predecessors.values()].flat().flatMap(({ unit }) => view.units.get(unit) ?? []))
+  const unloaded = findPredecessors(plan, instances, view)
   // The other units that leave are still there, because they are removed only after all others have passed.
   const after = await context.registry.readViewWith(
     [
@@ -105,9 +104,10 @@ export async function planInCluster(
     if (unit !== undefined && !canPlace(after, context.policy, unit, companions)) withoutRoom.add(group)
   })
   await runYielding(placeSpares, signal)
-  const groups = plan.groups.map(
-    (group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group),
-  )
+  const data = createDataPlanner(plan, view, after)
+  const groups = plan.groups
+    .map(data.withHomes)
+    .map((group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group))
   if (isForced) return { ...plan, groups }
 
   // A running instance is never evicted for its needs, so only a new placement shows whether greater ones fit.
@@ -126,40 +126,26 @@ export async function planInCluster(
   const findRefusals = forEachYielding(groups, 16, (group) => {
     if (refusals.length >= refusedGroupsMax) return
     const refusal =
-      noMachineRefusal(group, planner, mustFit, options) ??
-      oversizedGlobalRefusal(group, planner, needsMore) ??
-      emptyDataRefusal(group, predecessors.get(group.name) ?? [], planner, view)
+      data.refusalOf(group) ??
+      noMachineRefusal(group, planner, mustFit, options, data.adviceOnHome) ??
+      oversizedGlobalRefusal(group, planner, needsMore)
     if (refusal !== undefined) refusals.push(refusal)
   })
   await runYielding(findRefusals, signal)
   return { ...plan, groups, refusals }
 }
 
-/** For each group that a proposal starts, the removed units that the leader unloads first. */
-function findPredecessors({ pruned }: Plan, { revision }: Proposal, { units }: ClusterView) {
+/** The removed units that the leader unloads before it starts their successors. */
+function findPredecessors({ pruned }: Plan, instances: ReturnType<typeof revisionInstances>, { units }: ClusterView) {
   const predecessorsOf = createPredecessorFinder(pruned.flatMap((unit) => units.get(unit) ?? []))
-  const toStart = (pruned.length === 0 ? [] : revision.groups).filter(
-    ({ name, targetState }) => targetState === 'launched' && units.get(name)?.targetState !== 'launched',
-  )
-  return new Map(toStart.map(({ name, text }) => [name, predecessorsOf({ name, options: readOptionsOrEmpty(text) })]))
-}
-
-/** Refuses a renamed container that nothing ties to the machine with its data. */
-function emptyDataRefusal(
-  { name, source }: GroupPlan,
-  predecessors: readonly Predecessor[],
-  planner: Planner,
-  { records }: ClusterView,
-): Refusal | undefined {
-  for (const { unit, data } of predecessors) {
-    const home = records.home.get(unit)
-    if (data === undefined || home === undefined) continue
-    if (planner.ableToRun(name).every(({ machine, verdict }) => machine === home || verdict.kind !== 'fits')) continue
-    const text = `${name} could start without the data that ${unit} has on ${home} (${data})`
-    const hint = 'keep the old name with ServiceName=, name that machine in MachineID=, or add --force to start empty'
-    return { kind: 'not-possible', source, text, hint }
-  }
-  return undefined
+  const toStart =
+    pruned.length === 0 ? [] : [...instances.values()].filter(({ group }) => group.targetState === 'launched')
+  const names = toStart.flatMap(({ name, text }) => {
+    const stored = units.get(name)
+    const running = stored?.targetState === 'launched' ? stored : undefined
+    return predecessorsOf({ name, options: readOptionsOrEmpty(text) }, running)
+  })
+  return [...new Set(names)].flatMap((name) => units.get(name) ?? [])
 }
 
 /** Whether a unit needs more than before. A need that its old limits implied is not new, but only written down. */
@@ -210,6 +196,7 @@ function noMachineRefusal(
   planner: Planner,
   mustFit: (unit: string) => boolean,
   options: ExplainOptions,
+  adviceOnHome: ReturnType<typeof createDataPlanner>['adviceOnHome'],
 ): Refusal | undefined {
   const fitsNowhere = (unit: string): boolean =>
     isGlobal ? !planner.ableToRun(unit).some(({ verdict }) => verdict.kind === 'fits') : planner.isUnplaced(unit)
@@ -220,12 +207,13 @@ function noMachineRefusal(
     groupBy(machines, ({ verdict }) => verdictText(verdict)),
     ([text, all]) => `${all.length > 1 ? `${all.length} machines` : all[0]?.machine}: ${text}`,
   )
+  const advice = adviceOnHome(first)
   return {
     kind: 'no-machine',
     text: `${first}${others.length === 0 ? '' : ` and ${others.length} more`} would fit on no machine`,
     source,
     line: machines.find(({ line }) => line !== undefined && groupOf(line.unit) === groupOf(first))?.line?.text,
-    reasons: [...verdicts.slice(0, 5), ...summary.slice(1)],
-    hint: 'change the unit or the machines, or add --force: it then waits for a machine',
+    reasons: [...verdicts.slice(0, 5), ...summary.slice(1), ...(advice?.reasons ?? [])],
+    hint: advice?.hint ?? 'change the unit or the machines, or add --force: it then waits for a machine',
   }
 }

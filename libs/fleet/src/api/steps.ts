@@ -1,10 +1,12 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
 import type { FleetSteps } from '@cluster/fleet-api'
+import { compareUtf8 } from '@cluster/prelude/internal'
 import { describeStepCause, describeWait, type StepCause } from '@cluster/rollout'
 import { instanceName, isTransferring } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { listDataCopies } from '../registry/data-copies.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { RouteHandler } from './context.ts'
@@ -85,11 +87,22 @@ export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signa
 }
 
 /** The API form of the homes and data locations, by unit name. */
-export const toHomes = ({ backup, home, dataLocations }: ClusterView['records']) => ({
-  backups: backup.size === 0 ? undefined : sortedByKey(backup).map(([job, record]) => toBackup(job, record)),
-  homes: sortedByKey(home).map(([unit, machineId]) => ({ unit, machineId })),
-  dataLocations: sortedByKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
-})
+export function toHomes(records: ClusterView['records']) {
+  const { backup, home, dataLocations, unitData } = records
+  const unused = sortedByKey(unitData).flatMap(([unit, { firstStart }]) =>
+    firstStart?.status === 'failed' && firstStart.machine === home.get(unit) ? unit : [],
+  )
+  const copies = listDataCopies(records, new Set(unused))
+    .map(({ machine, ...copy }) => ({ ...copy, machineId: machine }))
+    .sort((one, other) => compareUtf8(`${one.data} ${one.unit}`, `${other.data} ${other.unit}`))
+  return {
+    backups: backup.size === 0 ? undefined : sortedByKey(backup).map(([job, record]) => toBackup(job, record)),
+    homes: sortedByKey(home).map(([unit, machineId]) => ({ unit, machineId })),
+    dataLocations: sortedByKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
+    dataCopies: copies.length === 0 ? undefined : copies,
+    unusedHomes: unused.length === 0 ? undefined : unused,
+  }
+}
 
 export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readView, policy }, call) => {
   const { name, input, signal, guard, noteChange, noteRequest } = call

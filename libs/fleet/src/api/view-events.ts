@@ -192,7 +192,7 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
       emitMachines(view)
     yield* pause()
     yield* emitApplications(input, units, isAging)
-    if (hasChanged('backup', 'home', 'dataLocations')) emit({ kind: 'homes', homes: toHomes(view.records) })
+    if (hasChanged('backup', 'home', 'dataLocations', 'unitData')) emit({ kind: 'homes', homes: toHomes(view.records) })
     if (isAging || hasChanged('steps', 'stepRequest', 'application'))
       emit({ kind: 'steps', steps: toSteps(view, nowMs) })
     previous = input

@@ -111,7 +111,9 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       if (meaning?.kind !== 'unit-state' || meaning.machine === machine) continue
       entries.push(await kv.get(keyspace.machine(meaning.machine), signal))
     }
-    if (object.ok) entries.push(await kv.get(keyspace.unitText(object.value.hash), signal))
+    const text = object.ok ? await kv.get(keyspace.unitText(object.value.hash), signal) : undefined
+    // The agent needs this record only of sticky units, and most units are not.
+    entries.push(text, text?.value.includes('Sticky') ? await kv.get(keyspace.unitData(name), signal) : undefined)
     return { revision: job.revision, entries: entries.filter((entry) => entry !== undefined) }
   }
 

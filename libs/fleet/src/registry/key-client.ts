@@ -30,7 +30,7 @@ export function createKeyClient<Writer extends KeyWriterRole>(
   return Object.fromEntries(handles)
 }
 
-/** Carries out a compare-and-set of a unit's home or data locations. */
+/** Carries out a compare-and-set of a unit's home, data or data locations. */
 export function swapDataRecord(
   keys: Pick<KeyClient<'api'>, DataRecordWrite['key']>,
   write: DataRecordWrite,
@@ -38,6 +38,7 @@ export function swapDataRecord(
 ) {
   const swap = <Value>(key: KeyHandle<Value>, before: Value | undefined, after: Value | undefined) =>
     key.set(after, { onlyIf: key.holds(before), signal })
+  if (write.key === 'unitData') return swap(keys.unitData(write.unit), write.before, write.after)
   return write.key === 'home'
     ? swap(keys.home(write.unit), write.before, write.after)
     : swap(keys.dataLocations(write.unit), write.before, write.after)

@@ -329,6 +329,14 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /** The names of a unit's data, by which a successor finds its home. It outlives a destroy. */
+  unitData: {
+    path: '/unit-data/{unit}',
+    codec: placementCodecs.unitData,
+    writers: ['api', 'engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
   /** The backups of a set, and its latest move or restore, under the name of the backup's service. */
   backup: {
     path: '/backups/{unit}',
@@ -426,6 +434,7 @@ export const registryDirectories = {
   allClaims: { path: '/claims' },
   homes: { path: '/homes' },
   allDataLocations: { path: '/data-locations' },
+  allUnitData: { path: '/unit-data' },
   /** All keys of a unit except its unit file, published states and `AtMostOne` locks. */
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },

@@ -16,11 +16,35 @@ export const dataLocations = jsonCodec<DataLocations>(
   v.object({ machines: v.array(v.string()), sinceMs: v.number(), leaving: v.optional(v.string()) }),
 )
 
+/** The data that a unit uses, as keys such as `volume:db`. It is at the unit's home, or else at its last location. */
+export type UnitData = {
+  readonly current: readonly string[]
+  /** What earlier texts of the unit have named and no other unit has taken over, oldest first. */
+  readonly former?: readonly { readonly data: string; readonly machine: string }[] | undefined
+  /** The unit from which it has taken data over. */
+  readonly successorOf?: string | undefined
+  /** The units that used the same data on the same machine before these records were kept. They go on doing so. */
+  readonly sharesWith?: readonly string[] | undefined
+  /** Present until a program has run on `machine`, the first home: see `firstStartOf`. */
+  readonly firstStart?: { readonly machine: string; readonly status: 'pending' | 'failed' } | undefined
+}
+
+export const unitData = jsonCodec<UnitData>(
+  v.object({
+    current: v.array(v.string()),
+    former: v.optional(v.array(v.object({ data: v.string(), machine: v.string() }))),
+    successorOf: v.optional(v.string()),
+    sharesWith: v.optional(v.array(v.string())),
+    firstStart: v.optional(v.object({ machine: v.string(), status: v.picklist(['pending', 'failed']) })),
+  }),
+)
+
 export const refusals = jsonCodec<{ readonly machines: readonly string[] }>(v.object({ machines: v.array(v.string()) }))
 
 type Swap<Value> = { readonly unit: string; readonly before: Value | undefined; readonly after: Value | undefined }
 
-/** One compare-and-set of a unit's home or data locations. `undefined` means that the key is absent. */
+/** One compare-and-set of a unit's home, data or data locations. `undefined` means that the key is absent. */
 export type DataRecordWrite =
   | ({ readonly key: 'home' } & Swap<string>)
   | ({ readonly key: 'dataLocations' } & Swap<DataLocations>)
+  | ({ readonly key: 'unitData' } & Swap<UnitData>)

@@ -124,7 +124,7 @@ async function pinMetadata(
 async function markDataReplaced(kv: Kv, keyspace: Keyspace, machine: string, signal: AbortSignal | undefined) {
   const keys = createKeyClient(kv, keyspace, 'engine')
   const replaced = replacedMachineId(machine)
-  for (const directory of [keyspace.homes, keyspace.allDataLocations]) {
+  for (const directory of [keyspace.homes, keyspace.allDataLocations, keyspace.allUnitData]) {
     for (const { key, value } of (await kv.range(directory, signal)).entries) {
       const meaning = keyspace.parse(key)
       if (meaning.kind === 'home' && (value === machine || value === replaced)) {
@@ -140,6 +140,13 @@ async function markDataReplaced(kv: Kv, keyspace: Keyspace, machine: string, sig
         ) {
           const machines = [...new Set(before.machines.map((id) => (id === machine ? replaced : id)))]
           await record.put({ ...before, machines }, { onlyIf: record.holds(before), signal })
+        }
+      } else if (meaning.kind === 'unit-data' && value.includes(machine)) {
+        const record = keys.unitData(meaning.unit)
+        const isHere = (copy: { readonly machine: string }): boolean => copy.machine === machine
+        for (let before = await record.get(signal); before?.former?.some(isHere); before = await record.get(signal)) {
+          const former = before.former.map((copy) => (isHere(copy) ? { ...copy, machine: replaced } : copy))
+          await record.put({ ...before, former }, { onlyIf: record.holds(before), signal })
         }
       }
     }

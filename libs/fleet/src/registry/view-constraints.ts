@@ -1,25 +1,43 @@
 /** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, drains and spares. Pure. */
 import { type PlacementFacts, type Unit, unitFromText } from '@cluster/scheduler'
 import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
-import type { Cordon, MachineObject, UnitState } from './codec.ts'
-import type { DecodedValuesByKind } from './keys.ts'
+import { isMachineLacking } from '@cluster/unit-file/internal'
+import type { Cordon, MachineObject } from './codec.ts'
+import {
+  type DataView,
+  failureOf,
+  findUnusedHomes,
+  firstStartOf,
+  listDataCopies,
+  withCompanions,
+} from './data-copies.ts'
 
 /** The parts of a `ClusterView` that the facts come from. */
-type ClusterView = {
-  readonly units: ReadonlyMap<string, Unit>
+type ClusterView = Omit<DataView, 'machines'> & {
   readonly unitTexts: ReadonlyMap<string, { readonly text: string }>
   readonly machines: ReadonlyMap<string, MachineObject & { readonly isLeavingForReboot?: true | undefined }>
   readonly cordons: ReadonlyMap<string, Cordon>
-  readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
-  readonly records: DecodedValuesByKind
 }
 
 /** A move of a unit and its companions. */
 export type NamedMove = NonNullable<PlacementFacts['moves']>[number]
 
-/** Whether a machine refuses to load a unit, because it has a unit of that name itself. */
-export const isRefusedBy = ({ states }: Pick<ClusterView, 'states'>, unit: string, machine: string): boolean =>
-  states.get(unit)?.get(machine)?.report?.reason?.kind === 'name-taken'
+/** Whether a machine has a unit of that name itself, or lacks something that the unit needs for its first start. */
+export function isRefusedBy(view: DataView, unit: string, machine: string): boolean {
+  const state = view.states.get(unit)?.get(machine)
+  return (
+    state?.report?.reason?.kind === 'name-taken' || (isMachineLacking(failureOf(state)) && isFirstStart(view, unit))
+  )
+}
+
+/** Of a unit without a home, only its application tells that it has never run. */
+function isFirstStart(view: DataView, unit: string): boolean {
+  const { home, owner, application } = view.records
+  const homed = withCompanions(view, unit).filter((name) => home.has(name))
+  if (homed.length > 0) return homed.every((name) => firstStartOf(view, name) === 'failed')
+  const { state, good } = application.get(owner.get(unit) ?? '') ?? {}
+  return state === 'rolling' && good === undefined
+}
 
 /** The machines that requested moves lead to. A spare that took one could leave no room for the move, and is then not started. */
 export const requestedDestinations = ({ records }: Pick<ClusterView, 'records'>): readonly string[] => [
@@ -69,8 +87,11 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
   const avoid = requestedDestinations(view)
   const ofSpares = spares.flatMap((unit) => (avoid.length === 0 || units.get(unit)?.machine ? [] : { unit, avoid }))
   const refused = Array.from(records.refusals.keys(), (unit) => ({ unit }))
+  const unusedHomes = findUnusedHomes(view)
   return {
     homes: records.home,
+    unusedHomes,
+    dataCopies: listDataCopies(records, unusedHomes),
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
     moves: [...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),

@@ -53,6 +53,15 @@ const clusterOf = ({ revision }: BuiltRevision) =>
 const file = (text: string, more: { readonly isExecutable?: true; readonly privateAt?: string }) =>
   ({ kind: 'file', sizeBytes: text.length, read: () => ok(new TextEncoder().encode(text)), ...more }) as const
 
+it('a container is tied to the .volume file of a volume that it names', () => {
+  const built = build({
+    'a.container': container('Volume=big:/data\n[X-Fleet]\nStartAfter=b.service'),
+    'b.container': container(),
+    'big.volume': '[Volume]\nVolumeName=big\n',
+  })
+  expect(built.revision.groups.find(({ name }) => name === 'a.service')?.text).toContain('MachineOf=')
+})
+
 describe('defaults', () => {
   const keys = 'MaxUnavailable|MaxSurge|AutoRollback|Recover|Sticky|Spread'
 
@@ -78,7 +87,7 @@ describe('defaults', () => {
     ],
     [
       'db@.service',
-      service('Replicas=3\nPort=80', 'StateDirectory=db'),
+      service('Replicas=3\nPort=80', 'StateDirectory=db-%i'),
       'Sticky=true MaxUnavailable=1 AutoRollback=no Recover=on-failure Spread=machine',
     ],
     [

@@ -27,6 +27,7 @@ import {
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
+import { areStoredCompanions, createSharerFinder } from './shared-data.ts'
 
 /** A draft with its placement and `Sticky=` lines. */
 export type PlacedDraft = Draft & {
@@ -61,7 +62,7 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
   )
   const global = findGlobalGroups(groups, context)
   const withData = findStickyUnits([...groups.values()])
-  const sets = joinQuadletDirectory(findCompanions(groups, global), groups, context)
+  const sets = joinQuadletDirectory(findCompanions(groups, global, context.cluster), groups, context)
   const placed = [
     ...Array.from(global, (name): GroupPlacement => ({ ...unplaced, name, lines: globalLines(name, groups) })),
     ...sets.flatMap((tied) => placeTogether(tied, groups, withData, context)),
@@ -216,8 +217,13 @@ function globalLines(name: string, groups: Groups): readonly string[] {
 }
 
 /** Splits the groups that are not global into sets that must share a machine. */
-function findCompanions(groups: Groups, global: ReadonlySet<string>): readonly (readonly Draft[])[] {
+function findCompanions(
+  groups: Groups,
+  global: ReadonlySet<string>,
+  cluster: ClusterUnits,
+): readonly (readonly Draft[])[] {
   const local = [...groups.values()].filter(({ name }) => !global.has(name))
+  const sharersOf = createSharerFinder(local, cluster)
   /** Units are tied if they have a key in common. */
   const keysOf = (unit: Draft): readonly string[] => {
     const used = [...usedBy(unit), ...unitsNamedBy(unit, /^(?:X-Condition)?MachineOf$/)].flatMap(
@@ -232,6 +238,7 @@ function findCompanions(groups: Groups, global: ReadonlySet<string>): readonly (
       ...used.filter(isTie).map(({ name }) => name),
       ...(directory === undefined ? [] : [directory]),
       ...sharedData(unit, local),
+      ...sharersOf(unit),
     ]
   }
   const keys = new Map(local.map((unit) => [unit, keysOf(unit)]))
@@ -256,7 +263,8 @@ function joinQuadletDirectory(sets: readonly (readonly Draft[])[], groups: Group
     ![unit.name, ...requiredBy(unit), ...unitsNamedBy(unit, /MachineOf$/)].some(isInstantiated) &&
     !hasFleetKey(unit, 'StartAfter') &&
     (!unit.path.includes('/') || quadletDirectoryOf(unit, groups) !== undefined)
-  const parts = sets.filter((set) => set.some(isForOneMachine))
+  const wanted = sets.filter((set) => set.some(isForOneMachine))
+  const parts = wanted.flat().some((unit) => isQuadletFile(unit.path)) ? withoutSpreadSets(wanted, context) : []
   const joined = parts.flat()
   const path = joined.find((unit) => isQuadletFile(unit.path))?.path
   if (path === undefined) return sets
@@ -271,6 +279,25 @@ function joinQuadletDirectory(sets: readonly (readonly Draft[])[], groups: Group
   const remedy = 'tie the containers that need each other with MachineOf='
   context.problems.push(warningAt({ line: 1, ...apart }, message, remedy))
   return sets
+}
+
+/** The sets that may be joined. Two with homes of their own may be on different machines, where joining would strand one. */
+function withoutSpreadSets(
+  sets: readonly (readonly Draft[])[],
+  { homeUnit = '', cluster, problems }: PlacementContext,
+) {
+  const stickyOf = (set: readonly Draft[]) =>
+    set.find(({ name }) => readFleetSettings(name, cluster.get(name) ?? []).sticky === true)
+  const sticky = sets.flatMap((set) => stickyOf(set) ?? [])
+  const anchor = cluster.has(homeUnit) ? homeUnit : (sticky[0]?.name ?? '')
+  const spread = sticky.filter(({ name }) => !areStoredCompanions(anchor, name, cluster))
+  for (const { name, path } of spread) {
+    const message = `${name} already has a home of its own, so it does not join the machine of ${anchor}`
+    const remedy = `to join them, bring their data to one machine with "fleetctl move", and add MachineOf=`
+    problems.push(warningAt({ path, line: 1 }, message, remedy))
+  }
+  if (spread.length > 0 && !cluster.has(homeUnit)) return []
+  return sets.filter((set) => !spread.some((unit) => set.includes(unit)))
 }
 
 /** The home unit, for a directory that has data or had some. */
@@ -297,7 +324,7 @@ function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
   if (!isQuadletFile(unit.path)) return []
   const text = renderOptions(unit.options.filter(({ name }) => name.startsWith('ExecStart')))
   const isMounted = (source: string): boolean =>
-    // Files of the machine such as /etc/localtime are often mounted without `:ro`, and each machine has its own.
+    // Files below /etc are usually each machine's own.
     !/%|^\/etc\//.test(source) && [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => text.includes(word))
   return all
     .filter((other) => other !== unit && isQuadletFile(other.path) && findStickyUnits([other]).size > 0)
@@ -332,6 +359,8 @@ function chooseLeader(
       stored === undefined || follows(stored),
       // The home unit takes over from a leader that is removed. A new one follows, because it has no needs to be placed by.
       cluster.has(homeUnit ?? '') ? unit.name !== homeUnit : unit.name === homeUnit,
+      // Of several that have led so far, the one with a home cannot go to the others.
+      stored !== undefined && !follows(stored) && !readFleetSettings(unit.name, stored).sticky,
       triggeredUnitName(unit.name, unit.options) !== undefined,
       unitsNamedBy(unit, /^(?:After|StartAfter)$/).some((name) => names.has(name)),
       !withData.has(unit.name),

@@ -19,6 +19,7 @@ import {
   instanceNamesOf,
   observeGroup,
 } from './group-progress.ts'
+import { findHandovers } from './handover.ts'
 import { asBlocker } from './instances.ts'
 import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
@@ -101,17 +102,23 @@ export function planApplication(
   const unfinished = new Set(
     context.isUpdating ? groups.filter(({ isUpdated }) => !isUpdated).map((group) => group.name) : [],
   )
+  const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
+  const handovers = findHandovers(round, name, context.isUpdating ? groups : [], leaving)
+  const givers = new Set([...handovers.values()].flatMap((handover) => handover.givers))
   const earlierGroupOf = ({ name: group, goal }: GroupProgress): string | undefined => {
     // A job does not run in a rollback, and the groups after it cannot start again while it has failed.
     if (context.isRollback && goal !== undefined && isJob(goal.text)) return undefined
+    // An earlier group may be waiting for this one's data.
+    if (givers.has(group)) return undefined
     return [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
   }
-  const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
-  const predecessors = findActivePredecessors(round, context.isUpdating ? groups : [], leaving)
-  const blockerOf = (group: GroupProgress) => earlierGroupOf(group) ?? predecessors.get(group)?.[0]?.name
+  const blockerOf = (group: GroupProgress): string | undefined => {
+    const handover = handovers.get(group.name)
+    return earlierGroupOf(group) ?? handover?.predecessors[0]?.name ?? handover?.givers[0]
+  }
   // A predecessor is only unloaded here: a halted update would create a missing one again, beside its successor.
-  const unloads = [...predecessors]
-    .flatMap(([group, units]) => (earlierGroupOf(group) === undefined ? units : []))
+  const unloads = groups
+    .flatMap((group) => (earlierGroupOf(group) === undefined ? (handovers.get(group.name)?.predecessors ?? []) : []))
     .flatMap((unit) => (unit.targetState === 'inactive' ? [] : setTargetState(unit, 'inactive')))
   const [unload] = deferForJobs(round, unloads, application.isForced).writes
   if (unload !== undefined) return only(unload)
@@ -166,29 +173,19 @@ export function planApplication(
   return isPaused && suspect === undefined ? only(change({ ...application, state: 'paused' })) : decision
 }
 
-/** For each group that has yet to start, the leaving units that still hold its data or its port. */
-function findActivePredecessors({ cluster }: Round, groups: readonly GroupProgress[], leaving: readonly string[]) {
-  const active = leaving
-    .flatMap((name) => cluster.unit(name) ?? [])
-    .filter(({ name, targetState }) => targetState !== 'inactive' || cluster.isLoaded(name))
-  const predecessorsOf = createPredecessorFinder(active)
-  return new Map(
-    groups.map((group) => {
-      const { name, goal } = group
-      const isToStart = goal?.targetState === 'launched' && cluster.unit(name)?.targetState !== 'launched'
-      const found = isToStart ? predecessorsOf({ name, ...goal.text }) : []
-      return [group, found.flatMap(({ unit }) => cluster.unit(unit) ?? [])]
-    }),
-  )
-}
-
-/** Whether a rollback would start a renamed container again, while its successor stays. */
+/** Whether a rollback would start a renamed unit again, while its successor stays. */
 function wouldRunTwice(application: Application, contents: Contents): boolean {
-  const onlyIn = (one?: ParsedRevision, other?: ParsedRevision) =>
-    [...(one?.groups ?? [])].flatMap(([name, { text }]) => (other?.groups.has(name) ? [] : { name, ...text }))
-  const predecessorsOf = createPredecessorFinder(onlyIn(contents.good, contents.last))
-  return onlyIn(contents.last, contents.good).some(
-    (unit) => predecessorsOf(unit).length > 0 && !mayRollBack(application, contents, unit.name),
+  const unitsOf = (revision?: ParsedRevision) =>
+    [...(revision?.groups.values() ?? [])].flatMap(({ instances }) =>
+      Array.from(instances, ([name, text]) => ({ name, ...text })),
+    )
+  const before = new Map(unitsOf(contents.good).map((unit) => [unit.name, unit]))
+  const predecessorsOf = createPredecessorFinder(
+    [...before.values()].filter(({ name }) => !contents.last.groups.has(groupOf(name))),
+  )
+  return unitsOf(contents.last).some(
+    (unit) =>
+      predecessorsOf(unit, before.get(unit.name)).length > 0 && !mayRollBack(application, contents, groupOf(unit.name)),
   )
 }
 

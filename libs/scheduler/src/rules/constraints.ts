@@ -5,13 +5,12 @@
 import { compareUtf8, SetMultimap } from '@cluster/prelude/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Unit, UnitConstraints, UnitMove } from '../model.ts'
+import { type DataFacts, findInheritedData } from './data-homes.ts'
 
 type Units = ReadonlyMap<string, Unit>
 
 /** What the registry says about placement, besides the units and machines. */
-export type PlacementFacts = {
-  /** The stored homes, by unit. */
-  readonly homes: ReadonlyMap<string, string>
+export type PlacementFacts = DataFacts & {
   /** The machine on which a unit last kept data without being sticky. It becomes the home if the unit turns sticky. */
   readonly lastDataMachineOf?: ((unit: string) => string | undefined) | undefined
   /** If several name companions of each other, the last one counts. */
@@ -54,7 +53,7 @@ export function indexCompanions(units: Units): (unit: string) => readonly string
  * stored home is at home where it is, so it cannot leave before the engine has written that.
  */
 export function ownHomeOf({ name, machine, requirements, settings }: Unit, facts: PlacementFacts): string | undefined {
-  if (requirements.global || settings?.sticky === false) return undefined
+  if (requirements.global || settings?.sticky === false || facts.unusedHomes?.has(name)) return undefined
   return facts.homes.get(name) ?? (settings?.sticky ? (machine ?? facts.lastDataMachineOf?.(name)) : undefined)
 }
 
@@ -68,8 +67,9 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
   const held = new Set<Unit>()
   // A unit without a budget is held during its move, so that it leaves only with all its companions.
   const leaving = new Set(moves.flatMap(({ unit, from }) => (units.get(unit)?.machine === from ? unit : [])))
+  const inherited = findInheritedData(units, facts, groupOf)
   for (const unit of units.values()) {
-    const home = ownHomeOf(unit, facts)
+    const home = inherited.get(unit.name)?.machine ?? ownHomeOf(unit, facts)
     if (home !== undefined) homes.set(unit.name, home)
     if (facts.requiresNewLabels?.(unit)) add(unit.name, { requiresNewLabels: true })
     if (!draining?.has(unit.machine ?? '') || !(leavesByStep(unit) || leaving.has(unit.name))) continue

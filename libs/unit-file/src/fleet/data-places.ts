@@ -2,8 +2,11 @@
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { matchGlob } from './go-glob.ts'
 import { canHoldData, findLocalData, type LocalData } from './local-data.ts'
 import { joinContinuationLines, serviceValues } from './read-options.ts'
+import { readRequirements } from './requirements.ts'
+import { readFleetSettings } from './settings.ts'
 
 /** A named volume, a directory below /var/lib that systemd manages, or an absolute path. */
 export type DataPlace =
@@ -33,12 +36,45 @@ export const dataKey = (place: DataPlace): string =>
  * `%i`. Data that the text does not name is left out: the volumes of `podman kube play`, and a path in another variable.
  */
 export function findDataPlaces(unitName: string, options: readonly UnitOption[]): readonly DataPlace[] {
-  const expand = (text: string): string => withSpecifiers(unitName, withVariables(text, options))
   const seen = new Set<string>()
   return findLocalData(options)
-    .flatMap((data) => placesOf(data, expand))
+    .flatMap((data) => placesOf(data, expanderOf(unitName, options)))
     .filter((place) => !seen.has(dataKey(place)) && seen.add(dataKey(place)))
 }
+
+/** The `dataKey` of each place of a unit. */
+export const findDataKeys = (unitName: string, options: readonly UnitOption[]): readonly string[] =>
+  findDataPlaces(unitName, options).map(dataKey)
+
+/** Data that all instances of a template would name alike, with the line that declares it. */
+export type SharedInstanceData = { readonly key: string; readonly option: UnitOption; readonly remedy: string }
+
+/**
+ * The data that two instances of this unit's template would both write if they met on a machine. Instances of a oneshot
+ * take turns, and `Sticky=no` says that the data needs no protection.
+ */
+export function findSharedInstanceData(
+  unitName: string,
+  options: readonly UnitOption[],
+): readonly SharedInstanceData[] {
+  const instance = (id: string): string => unitName.replace(/@.*\./, `@${id}.`)
+  const { global, conflicts } = readRequirements(instance('1'), options)
+  const isOneshot = serviceValues(options, 'Type').at(-1)?.value === 'oneshot'
+  const isApart = global || conflicts.some((glob) => matchGlob(glob, instance('2')))
+  if (!unitName.includes('@') || isOneshot || isApart || readFleetSettings(unitName, options).sticky === false)
+    return []
+  const ofOther = findDataKeys(instance('2'), options)
+  return findLocalData(options).flatMap((data) =>
+    placesOf(data, expanderOf(instance('1'), options)).flatMap((place) => {
+      const own = `${place.kind === 'path' ? place.path : place.name}-%i`
+      const remedy = `give each instance its own with %i: ${own}; or add to [X-Fleet] Conflicts=${instance('*')} for one instance on each machine, or Sticky=no if they may share it`
+      return ofOther.includes(dataKey(place)) ? { key: dataKey(place), option: data.option, remedy } : []
+    }),
+  )
+}
+
+const expanderOf = (unitName: string, options: readonly UnitOption[]) => (text: string) =>
+  withSpecifiers(unitName, withVariables(text, options))
 
 function placesOf({ option, source, client }: LocalData, expand: (text: string) => string): readonly DataPlace[] {
   if (option.name === 'StateDirectory') {

@@ -51,6 +51,7 @@ export const unitFailureKinds = [
   'comes-along',
   'job-runs',
   'start-after',
+  'data-in-use',
   'fetching',
   'secret-withheld',
   'paused',
@@ -75,3 +76,15 @@ export const unitFailureKinds = [
 
 /** Why a unit has failed or does not run, as a code for programs. */
 export type UnitFailureKind = (typeof unitFailureKinds)[number]
+
+type Failure = { readonly kind: UnitFailureKind } | undefined
+
+/** Whether the machine lacks a path, an environment file, a device or the like, which another machine may have. */
+export const isMachineLacking = (reason: Failure): boolean =>
+  /^(?:missing-(?:directory|file)|setup)$/.test(reason?.kind ?? '')
+
+/** Whether a start has failed before the unit's program ran. */
+export const isFailureBeforeProgram = (reason: Failure): boolean =>
+  /^(?:name-taken|masked|bad-setting|unsupported|missing-.*|setup|resources|condition|assertion|dependency|files|image)$/.test(
+    reason?.kind ?? '',
+  )

@@ -1,6 +1,7 @@
-/** Lint rules for data, files, images, memory and the order of starts: UF131 to UF135, UF139. See docs/writing-units.md. */
+/** Lint rules for data, files, images, memory and the order of starts: UF131 to UF135, UF139, UF140. See docs/writing-units.md. */
 
 import { findApplyOnlySettings } from '../fleet/check-settings.ts'
+import { findSharedInstanceData } from '../fleet/data-places.ts'
 import { findLocalData } from '../fleet/local-data.ts'
 import { serviceValues } from '../fleet/read-options.ts'
 import { readRequirements } from '../fleet/requirements.ts'
@@ -32,6 +33,20 @@ function* unprotectedData(unit: LintedUnit, _context: LintTargetFacts, set: Lint
     ...valueLocation(place),
     message: `${unit.name} keeps data on its machine (${data.map(({ text }) => text).join(', ')}): under fleetctl start, a reboot or a drain moves it to an empty disk`,
     remedy: 'add Sticky=yes to [X-Fleet] (the default of fleetctl apply), or Sticky=no if the data may be left behind',
+  }
+}
+
+function* sharedInstanceData(unit: LintedUnit): Iterable<RuleFinding> {
+  if (!unit.name.includes('@.')) return
+  const { replicas, sticky } = settingsOf(unit)
+  // Without `Replicas=`, only the operator knows how many instances there will be.
+  if (replicas === undefined ? sticky !== true : replicas < 2) return
+  const places = submittedOptions(unit)
+  for (const { key, option, remedy } of findSharedInstanceData(unit.name, [...places.keys()])) {
+    const place = places.get(option)
+    const message = `two instances of ${unit.name} on one machine would both write ${key}`
+    const severity = replicas === undefined ? 'warning' : undefined
+    if (place !== undefined) yield { id: 'UF140', ...valueLocation(place), message, remedy, severity }
   }
 }
 
@@ -112,6 +127,6 @@ function* startOrder({ units, names }: LintedUnitSet, { unitExists }: LintTarget
 
 /** The lint rules for units that are updated, moved and ordered by the cluster. */
 export const applicationRules: LintRules = {
-  unit: [unprotectedData, filesVariable, floatingImages, implausibleMemory],
+  unit: [unprotectedData, sharedInstanceData, filesVariable, floatingImages, implausibleMemory],
   set: [startOrder],
 }

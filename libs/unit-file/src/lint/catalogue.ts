@@ -150,6 +150,7 @@ export const lintCatalogue = [
   entry('UF137', 'W', 'secret in the environment of a container'),
   entry('UF138', 'W', 'secret in a command line'),
   entry('UF139', 'W', 'Memory= is far too small, or more than the unit may use'),
+  entry('UF140', 'E', 'instances of a template would share their data'),
 ] as const
 
 /** The ID of a kind of finding, such as `UF001`. */

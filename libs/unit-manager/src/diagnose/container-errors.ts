@@ -58,6 +58,9 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
 const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
+/** The errors for a mounted path, an environment file or a device that is not on the machine. */
+const missingPath = /\b(?:statfs|l?stat|open|device) .*: no such file or directory|bind source path does not exist/
+
 /** Refines `reason` with the docker or podman error in the unit's log tail, if there is one. */
 export function explainContainerError(
   unit: string,
@@ -82,7 +85,9 @@ export function explainContainerError(
       [125, 126, 127].includes(exit.status) &&
       lines.command(key, index)?.path?.endsWith(client)
     const words = error.replace(/^(?:\S*docker: )?(?:Error(?: response from daemon)?: )?/, '').slice(0, 300)
-    return isOfClient ? { ...reason, text: `${client}: ${words}`, line } : reason
+    const kind =
+      exit?.kind === 'exited' && exit.status === 125 && missingPath.test(error) ? 'missing-file' : reason.kind
+    return isOfClient ? { ...reason, kind, text: `${client}: ${words}`, line } : reason
   }
   const [run] = findContainerRunCommands(start?.value ?? '')
   const [, secret] = /no secret with name or id "?(\w[\w.-]*)/i.exec(clientErrors.join('\n')) ?? []

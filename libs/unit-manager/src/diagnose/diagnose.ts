@@ -5,7 +5,7 @@
 
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, type UnitFailureKind, type UnitMessage } from '@cluster/unit-file'
-import { parseBoolean, secretSetsDirectory, signalNames } from '@cluster/unit-file/internal'
+import { isFailureBeforeProgram, parseBoolean, secretSetsDirectory, signalNames } from '@cluster/unit-file/internal'
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
@@ -348,11 +348,12 @@ function runReason(subject: Subject): UnitFailureReason | undefined {
 }
 
 const startLimitReason = ({
+  kind,
   text,
   line,
   hint = 'fix the cause, then start it again',
 }: UnitFailureReason): UnitFailureReason => ({
-  kind: 'given-up',
+  kind: isFailureBeforeProgram({ kind }) ? kind : 'given-up',
   text: `${text}, again and again; systemd has given up`,
   line,
   hint,

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest'
 import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
-import { planDataRecords } from './data-records.ts'
+import { encodeMachine, encodeUnitState, type UnitState } from '../../registry/codec.ts'
+import { firstStartOf } from '../../registry/data-copies.ts'
+import type { UnitData } from '../../registry/placement-codecs.ts'
+import { planDataRecords, unitsWithOwnHome } from './data-records.ts'
 
 const db = 'db.service'
 const home = { [`homes/${db}`]: 'm1' }
@@ -12,7 +15,8 @@ const placedOn = (machine: string | undefined, line = ''): Keys => ({
   ...unitKeys(db, `[Service]\nStateDirectory=db\n[X-Fleet]\n${line}\n`),
   [`job/${db}/target`]: machine,
 })
-const plan = (unit: Keys, records: Keys) => planDataRecords(viewOf({ ...unit, ...records }), [db], 1000)
+const plan = (unit: Keys, records: Keys) =>
+  planDataRecords(viewOf({ ...unit, ...records }), [db], 1000).filter(({ key }) => key !== 'unitData')
 
 it.each([
   ['has a text without Sticky=', placedOn('m1')],
@@ -43,3 +47,73 @@ it('--leave-data of a move that never happened does not apply to a later failove
     { machines: ['m1'], sinceMs: 1 },
   ])
 })
+
+const record = (unit: string, machine: string, more: Partial<UnitData> = {}): Keys => ({
+  [`homes/${unit}`]: machine,
+  [`unit-data/${unit}`]: JSON.stringify({ current: ['state:db'], ...more }),
+})
+const sticky = (unit: string, directory = 'db', line = ''): Keys =>
+  unitKeys(unit, `[Service]\nStateDirectory=${directory}\n[X-Fleet]\nSticky=yes\n${line}\n`)
+
+it.each([
+  ['names the data of a destroyed unit', sticky(db), 'm2'],
+  ['names a part of that data', sticky(db, 'db/wal'), 'm2'],
+  ['has had other data', { ...sticky(db), ...record(db, 'm1', { current: ['state:x'] }) }, 'm2'],
+  ['replaces a unit that is pinned like it', sticky(db, 'db', 'MachineID=m3'), 'm2'],
+  ['names other data', sticky(db, 'db2'), undefined],
+  ['has its own copy from an older version', { ...sticky(db), ...home }, undefined],
+  ['says Sticky=no', sticky(db, 'db', 'Sticky=no'), undefined],
+  ['is global', sticky(db, 'db', 'Global=true'), undefined],
+  ['conflicts with the running user', { ...sticky('old.service'), ...sticky(db, 'db', 'Conflicts=old.*') }, undefined],
+  [
+    'is pinned away from the running user',
+    { ...sticky('old.service'), ...sticky(db, 'db', 'MachineID=m3') },
+    undefined,
+  ],
+])('the new home of a unit that %s', (_, keys, machine) => {
+  const writes = plan(keys, record('old.service', 'm2'))
+  expect(writes.find(({ key, unit }) => key === 'home' && unit === db)?.after).toBe(machine)
+})
+
+it('units that shared their data under an older version go on doing so', () => {
+  const keys = { ...sticky(db), ...sticky('b.service'), ...home, 'homes/b.service': 'm1' }
+  expect(planDataRecords(viewOf(keys), [db], 0)).toMatchObject([{ after: { sharesWith: ['b.service'] } }])
+})
+
+it('a move takes along the home of a stopped unit with the same data', () => {
+  const old = { ...sticky('old.service'), ...record('old.service', 'm1'), 'job/old.service/target-state': 'loaded' }
+  expect(unitsWithOwnHome(viewOf({ ...old, ...sticky(db), ...record(db, 'm1') }), db)).toEqual([db, 'old.service'])
+})
+
+const reports = (activeState: string, report: UnitState['report']): Keys => ({
+  'machines/m1/object': encodeMachine({ id: 'm1', publicIp: '', metadata: {}, engineDisabled: false, version: '' }),
+  [`states/${db}/m1`]: encodeUnitState({
+    loadState: 'loaded',
+    activeState,
+    subState: '',
+    machine: 'm1',
+    hash: '0'.repeat(40),
+    report: { invocation: '1'.repeat(32), ...report },
+  }),
+})
+const lacksFile = reports('failed', { reason: { kind: 'missing-file', text: '' } })
+
+it.each([
+  ['lacks a file', lacksFile, 'failed'],
+  ['runs, and is not ready yet', reports('active', { start: { status: 'pending' } }), 'pending'],
+  ['is on a machine that is silent', {}, 'pending'],
+  ['has crashed', reports('failed', { reason: { kind: 'exited', text: '' } }), undefined],
+  ['has started', reports('active', { start: { status: 'succeeded', outcome: 'up' } }), undefined],
+  ['has got another home from an operator', { ...lacksFile, [`homes/${db}`]: 'm2' }, undefined],
+  [
+    'has a companion with data',
+    { ...lacksFile, ...sticky('b.service', 'b', `MachineOf=${db}`), ...record('b.service', 'm1') },
+    undefined,
+  ],
+])(
+  'after a failed first start, the home is released only while nothing can have run: the unit %s',
+  (_, keys, status) => {
+    const failed = record(db, 'm1', { firstStart: { machine: 'm1', status: 'failed' } })
+    expect(firstStartOf(viewOf({ ...placedOn('m1', 'Sticky=yes'), ...failed, ...keys }), db)).toBe(status)
+  },
+)

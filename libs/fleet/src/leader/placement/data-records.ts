@@ -1,21 +1,26 @@
 /**
- * Decides what the engine stores about the data of units: the home of a sticky unit, and for any other unit with data the
- * machines on which it has been. Both outlive the unit. Pure.
+ * Decides what the engine stores about the data of units: its names, the home of a sticky unit, and for any other unit
+ * with data the machines on which it has been. All outlive the unit. Pure.
+ *
+ * @see docs/decisions/042-homes-belong-to-data.md
  */
-import type { EngineTask, Unit } from '@cluster/scheduler'
-import { ownHomeOf } from '@cluster/scheduler/internal'
+import { groupBy } from '@cluster/prelude/internal'
+import type { DataCopy, EngineTask, Unit } from '@cluster/scheduler'
+import { belongsToPeer, findInheritedData, ownHomeOf } from '@cluster/scheduler/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
-import type { DataLocations, DataRecordWrite } from '../../registry/placement-codecs.ts'
+import { findUnusedHomes, firstStartOf, listDataCopies, withCompanions } from '../../registry/data-copies.ts'
+import type { DataLocations, DataRecordWrite, UnitData } from '../../registry/placement-codecs.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
-import { companionsOf } from './placement-queries.ts'
 
+/** How many names of earlier data are remembered for one unit. */
+const formerMax = 20
 /** How many machines are remembered for one unit. */
 const locationsMax = 10
 /** How many destroyed units keep their data locations. Homes are never dropped. */
 const destroyedUnitsMax = 1000
 
 /**
- * The writes that bring the records up to date with the units' texts and machines.
+ * The writes that bring the records up to date with the units' texts and machines. Their order matters for each unit.
  * @param withSettings the names of all units that have placement settings
  */
 export function planDataRecords(
@@ -24,19 +29,22 @@ export function planDataRecords(
   nowMs: number,
 ): readonly DataRecordWrite[] {
   const { units, unreadableUnits, records } = view
+  const context = readContext(view)
   const writes: DataRecordWrite[] = []
   const destroyed: (readonly [string, DataLocations])[] = []
-  for (const name of new Set([...withSettings, ...records.dataLocations.keys()])) {
-    const [unit, home, before] = [units.get(name), records.home.get(name), records.dataLocations.get(name)]
+  for (const name of new Set([...withSettings, ...records.dataLocations.keys(), ...records.unitData.keys()])) {
+    const [unit, before] = [units.get(name), records.dataLocations.get(name)]
     if (unit === undefined) {
-      if (before !== undefined && !unreadableUnits.has(name)) destroyed.push([name, before])
+      if (unreadableUnits.has(name)) continue
+      if (before !== undefined) destroyed.push([name, before])
+      writes.push(...planDestroyed(context, name))
       continue
     }
-    const sticky = unit.requirements.global ? undefined : unit.settings?.sticky
-    const wanted = sticky === false ? undefined : sticky ? (home ?? unit.machine) : home
-    if (wanted !== home) writes.push({ key: 'home', unit: name, before: home, after: wanted })
-    const isTracked = unit.settings?.keepsData && !unit.requirements.global && sticky !== false && wanted === undefined
+    const home = nextHome(context, unit)
+    const { keepsData, sticky } = unit.settings ?? {}
+    const isTracked = keepsData && !unit.requirements.global && sticky === undefined && home === undefined
     const after = isTracked ? nextLocations(view, unit, before, nowMs) : undefined
+    writes.push(...planHomeAndData(context, unit, home, after?.machines.at(-1)))
     if (after !== before) writes.push({ key: 'dataLocations', unit: name, before, after })
   }
   const expired = destroyed.sort(([, one], [, other]) => other.sinceMs - one.sinceMs).slice(destroyedUnitsMax)
@@ -44,6 +52,99 @@ export function planDataRecords(
     ...writes,
     ...expired.map(([unit, before]) => ({ key: 'dataLocations' as const, unit, before, after: undefined })),
   ]
+}
+
+type Context = ReturnType<typeof readContext>
+type DataOnMachine = Pick<DataCopy, 'data' | 'machine'>
+
+const idOf = ({ data, machine }: DataOnMachine): string => `${machine} ${data}`
+const keysOf = ({ requirements, settings }: Unit): readonly string[] =>
+  (requirements.global ? undefined : settings?.dataKeys) ?? []
+
+function readContext(view: ClusterView) {
+  const { units, records } = view
+  const unusedHomes = findUnusedHomes(view)
+  const dataCopies = listDataCopies(records, unusedHomes)
+  const facts = { homes: records.home, unusedHomes, dataCopies }
+  const inUse = new Set(
+    dataCopies.filter(({ unit, isFormer }) => !isFormer && units.has(unit) && records.home.has(unit)).map(idOf),
+  )
+  let unrecorded: ReadonlyMap<string, readonly DataCopy[]> | undefined
+  return {
+    view,
+    unusedHomes,
+    inherited: findInheritedData(units, facts, (unit) => withCompanions(view, unit)),
+    /** Whether an existing unit has this copy at its home. Earlier users then forget it, so that it moves with that unit. */
+    isInUse: (copy: DataOnMachine): boolean => inUse.has(idOf(copy)),
+    /** The units without a record that use this copy. */
+    unrecordedUsersOf(copy: DataOnMachine): readonly string[] {
+      unrecorded ??= groupBy(
+        [...units.values()].flatMap((unit) => {
+          const machine = records.unitData.has(unit.name) ? undefined : (records.home.get(unit.name) ?? unit.machine)
+          return machine === undefined ? [] : keysOf(unit).map((data) => ({ data, machine, unit: unit.name }))
+        }),
+        idOf,
+      )
+      return unrecorded.get(idOf(copy))?.map(({ unit }) => unit) ?? []
+    },
+  }
+}
+
+function nextHome({ view, inherited, unusedHomes }: Context, { name, machine, requirements, settings }: Unit) {
+  const [stored, copy] = [view.records.home.get(name), inherited.get(name)]
+  if (copy !== undefined) return copy.machine
+  const sticky = requirements.global ? undefined : settings?.sticky
+  if (sticky === false || (unusedHomes.has(name) && machine !== stored)) return undefined
+  return sticky ? (stored ?? machine) : stored
+}
+
+/** @param location the last machine of a unit that has data and no home */
+function planHomeAndData(context: Context, unit: Unit, home: string | undefined, location: string | undefined) {
+  const { view, inherited, unusedHomes, isInUse, unrecordedUsersOf } = context
+  const { name } = unit
+  const [stored, before, copy] = [view.records.home.get(name), view.records.unitData.get(name), inherited.get(name)]
+  const homeWrites = home === stored ? [] : [{ key: 'home' as const, unit: name, before: stored, after: home }]
+  const machine = home ?? location
+  if (machine === undefined) return [...homeWrites, ...writeData(view, name, undefined)]
+
+  // Current data is wherever the home is, so a unit that goes to other data names none while its home changes.
+  const current = stored === undefined || stored === home ? keysOf(unit) : []
+  const dropped = (before?.current ?? []).flatMap((data) =>
+    current.includes(data) || stored === undefined || unusedHomes.has(name) ? [] : { data, machine: stored },
+  )
+  const status = copy === undefined ? firstStartOf(view, name) : undefined
+  const sharers =
+    before === undefined && copy === undefined ? current.flatMap((data) => unrecordedUsersOf({ data, machine })) : []
+  const dataWrites = writeData(view, name, {
+    current,
+    former: orAbsent([...(before?.former?.filter((each) => !isInUse(each)) ?? []), ...dropped].slice(-formerMax)),
+    successorOf: copy === undefined || copy.unit === name ? before?.successorOf : copy.unit,
+    sharesWith: before?.sharesWith ?? orAbsent([...new Set(sharers)].filter((other) => other !== name)),
+    firstStart: status && { machine, status },
+  })
+  return [...dataWrites, ...homeWrites]
+}
+
+/** A destroyed unit keeps its home until other units have taken all its data over, or if it has never run. */
+function planDestroyed({ view, unusedHomes, isInUse }: Context, name: string): readonly DataRecordWrite[] {
+  const { home, unitData, dataLocations } = view.records
+  const [stored, before] = [home.get(name), unitData.get(name)]
+  if (before === undefined) return []
+  const machine = stored ?? dataLocations.get(name)?.machines.at(-1)
+  if (machine === undefined) return writeData(view, name, undefined)
+  const current = before.current.filter((data) => !isInUse({ data, machine }))
+  const former = orAbsent(before.former?.filter((each) => !isInUse(each)) ?? [])
+  const isTakenOver = before.current.length > 0 && current.length === 0 && former === undefined
+  if (stored !== undefined && (isTakenOver || unusedHomes.has(name)))
+    return [{ key: 'home', unit: name, before: stored, after: undefined }, ...writeData(view, name, undefined)]
+  return writeData(view, name, { ...before, current, former })
+}
+
+const orAbsent = <Item>(items: readonly Item[]): readonly Item[] | undefined => (items.length === 0 ? undefined : items)
+
+function writeData({ records }: ClusterView, unit: string, after: UnitData | undefined): readonly DataRecordWrite[] {
+  const before = records.unitData.get(unit)
+  return JSON.stringify(before) === JSON.stringify(after) ? [] : [{ key: 'unitData', unit, before, after }]
 }
 
 function nextLocations(
@@ -80,20 +181,47 @@ export function homesBeforeTask(
 ): readonly DataRecordWrite[] {
   if (kind !== 'schedule' || unit === undefined) return []
   const { name, settings, constraints } = unit
-  const write = (unit: string) => ({ key: 'home' as const, unit, before: view.records.home.get(unit), after })
-  if (constraints?.home === undefined || constraints.move?.to !== after) {
-    return settings?.sticky && !view.records.home.has(name) ? [write(name)] : []
+  const { home, unitData, dataLocations } = view.records
+  const write = (unit: string) => ({ key: 'home' as const, unit, before: home.get(unit), after })
+  const isNamed = constraints?.move?.to === after
+  if (constraints?.home !== undefined && isNamed) {
+    return unitsWithOwnHome(view, name)
+      .map(write)
+      .filter(({ before }) => before !== after)
   }
-  return unitsWithOwnHome(view, name)
-    .map(write)
-    .filter(({ before }) => before !== after)
+  if (home.has(name) ? firstStartOf(view, name) !== 'failed' : !settings?.sticky) return []
+  const firstStart = isNamed || dataLocations.has(name) ? undefined : { machine: after, status: 'pending' as const }
+  return [...writeData(view, name, { ...unitData.get(name), current: keysOf(unit), firstStart }), write(name)]
 }
 
-/** Those of a unit and its companions that have a home of their own, or get one when they are placed. */
+/** The tasks before the first one that would give a second machine to data whose first home an earlier task fixes. */
+export function untilContestedData({ units, records }: ClusterView, tasks: readonly EngineTask[]) {
+  const claims = new Map<string, DataCopy>()
+  const at = tasks.findIndex(({ kind, unit: name, machine }) => {
+    const unit = units.get(name)
+    if (kind !== 'schedule' || unit === undefined || unit.settings?.sticky === false || records.home.has(name))
+      return false
+    const rivals = keysOf(unit).flatMap((data) => claims.get(data) ?? [])
+    if (unit.settings?.sticky) for (const data of keysOf(unit)) claims.set(data, { data, machine, unit: name })
+    return rivals.some((copy) => copy.machine !== machine && !belongsToPeer(unit, copy, units))
+  })
+  return at === -1 ? tasks : tasks.slice(0, at)
+}
+
+/**
+ * The units whose home moves with a unit: those of it and its companions that have a home of their own or get one when
+ * they are placed, and the stopped units that would otherwise come back on the old copy of their data.
+ */
 export function unitsWithOwnHome(view: ClusterView, name: string): readonly string[] {
   const facts = placementFactsOf(view)
-  return [name, ...companionsOf(view, name)].filter((each) => {
+  const own = withCompanions(view, name).filter((each) => {
     const unit = view.units.get(each)
     return unit === undefined ? facts.homes.has(each) : unit.settings?.sticky || ownHomeOf(unit, facts) !== undefined
   })
+  const copies = facts.dataCopies?.filter(({ unit, isFormer }) => !isFormer && facts.homes.has(unit)) ?? []
+  const moving = new Set(copies.filter(({ unit }) => own.includes(unit)).map(idOf))
+  const stopped = copies.filter(
+    (copy) => moving.has(idOf(copy)) && view.units.get(copy.unit)?.targetState !== 'launched',
+  )
+  return [...new Set([...own, ...stopped.map(({ unit }) => unit)])]
 }

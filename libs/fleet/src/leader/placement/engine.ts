@@ -14,7 +14,7 @@ import type { CandidateContext, LeaderContext } from '../context.ts'
 import { createBrakeLog, publishBrake } from './brake-reporter.ts'
 import type { createRescheduleBrakeTracker } from './brake-tracker.ts'
 import { createRegistryChangeBuffer } from './change-buffer.ts'
-import { homesBeforeTask, planDataRecords } from './data-records.ts'
+import { homesBeforeTask, planDataRecords, untilContestedData } from './data-records.ts'
 import { createIncrementalPlan, type PlacedUnitCounts } from './incremental-plan.ts'
 
 const textGraceMs = 10 * 60_000
@@ -56,12 +56,16 @@ export function createEngine(
     const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
     lastVerdict = { atMs: startedMs, withheld }
     // Before the plan, because a task may take a unit off the machine that has to be recorded.
-    await storeDataRecords(leader, planDataRecords(view, held.unitsWithSettings(), clock.nowMs()))
-    const tasks = await runYielding(held.plan(withheld))
+    const { hasChangedHomes } = await storeDataRecords(
+      leader,
+      planDataRecords(view, held.unitsWithSettings(), clock.nowMs()),
+    )
+    // A changed home triggers the next round, whose tasks build on it.
+    const tasks = hasChangedHomes ? [] : untilContestedData(view, await runYielding(held.plan(withheld)))
     const conflicted = new Set<string>()
     for (const task of tasks) {
       const homes = homesBeforeTask(view, task, held.unitByName(task.unit))
-      const isWritten = (await storeDataRecords(leader, homes)) && (await executeTask(leader, task))
+      const isWritten = (await storeDataRecords(leader, homes)).isComplete && (await executeTask(leader, task))
       if (!isWritten) {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
@@ -87,7 +91,13 @@ export function createEngine(
       brakes.takeOver(first)
       return leader.reconcile({
         round: (view) => round(leader, view),
-        onChange: ({ keys, resync }) => resync || keys.some((key) => keyWakesWatcher(key, 'engine')),
+        onChange: ({ keys, resync }, { records }) =>
+          resync ||
+          keys.some((key) =>
+            key.kind === 'unit-state' && records.unitData.get(key.unit)?.firstStart
+              ? true
+              : keyWakesWatcher(key, 'engine'),
+          ),
       })
     },
     /** Whether the last round has found the loss of an unregistered machine confirmed, and the brake does not hold it. */
@@ -96,14 +106,17 @@ export function createEngine(
   }
 }
 
-/** Returns whether all the records have their new values. */
+/** `isComplete`: all the records have their new values. The writes of a unit end at its first conflict. */
 async function storeDataRecords({ registry, signal }: LeaderContext, writes: readonly DataRecordWrite[]) {
-  let isComplete = true
+  const conflicted = new Set<string>()
+  let hasChangedHomes = false
   for (const write of writes) {
+    if (conflicted.has(write.unit)) continue
     const outcome = await swapDataRecord(registry.engine.keys, write, signal)
-    if (!outcome.ok && outcome.error.found?.value !== write.after) isComplete = false
+    if (outcome.ok) hasChangedHomes ||= write.key === 'home' || (write.key === 'unitData' && write.before !== undefined)
+    else if (outcome.error.found?.value !== write.after) conflicted.add(write.unit)
   }
-  return isComplete
+  return { isComplete: conflicted.size === 0, hasChangedHomes }
 }
 
 async function removeGarbage({ registry, events, signal }: LeaderContext, garbage: RegistryGarbage): Promise<void> {

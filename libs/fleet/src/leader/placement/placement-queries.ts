@@ -5,23 +5,38 @@
 
 import { getOrCreate } from '@cluster/prelude/internal'
 import { type ClusterChange, machineLossChanges, type Planner, type Policy, type Unit } from '@cluster/scheduler'
-import { createPlannerYielding, deriveConstraints, indexCompanions, runSync } from '@cluster/scheduler/internal'
+import { createPlannerYielding, deriveConstraints, runSync } from '@cluster/scheduler/internal'
+import { isFailureBeforeProgram } from '@cluster/unit-file/internal'
 import { type ClusterView, missingMachines } from '../../registry/cluster-view.ts'
-import { type NamedMove, placementFactsOf, requestedDestinations } from '../../registry/view-constraints.ts'
+import { failureOf, withCompanions } from '../../registry/data-copies.ts'
+import {
+  isRefusedBy,
+  type NamedMove,
+  placementFactsOf,
+  requestedDestinations,
+} from '../../registry/view-constraints.ts'
 import type { YieldingComputation } from '../../yielding.ts'
 import { schedulableClusterState } from './incremental-plan.ts'
+import { refusalsMax } from './refusals.ts'
 
 /** Where a move may lead. */
 export type MoveOptions = { readonly to?: string | undefined; readonly avoid?: readonly string[] | undefined }
 
-const companions = new WeakMap<ClusterView['units'], ReturnType<typeof indexCompanions>>()
 const planners = new WeakMap<ClusterView, Planner>()
 const changesAhead = new WeakMap<Planner, readonly ClusterChange[]>()
 
 /** The other units that are tied to this one by `MachineOf=`, in either direction and transitively. They move with it. */
-export function companionsOf({ units }: ClusterView, unit: string): readonly string[] {
-  const groupOf = getOrCreate(companions, units, () => indexCompanions(units))
-  return groupOf(unit).filter((name) => name !== unit)
+export const companionsOf = (view: ClusterView, unit: string): readonly string[] =>
+  withCompanions(view, unit).filter((name) => name !== unit)
+
+/** Whether the engine is about to try another machine, because this one lacks something for the unit's first start. */
+export function isPassedOver(view: ClusterView, policy: Policy, unit: string, machine: string): boolean {
+  if (!isFailureBeforeProgram(failureOf(view.states.get(unit)?.get(machine)))) return false
+  return withCompanions(view, unit).some((each) => {
+    const avoid = view.records.refusals.get(each)?.machines ?? []
+    const mayLeave = isRefusedBy(view, each, machine) && (avoid.includes(machine) || avoid.length < refusalsMax)
+    return mayLeave && findMoveDestination(view, policy, each, { avoid }) !== undefined
+  })
 }
 
 /**

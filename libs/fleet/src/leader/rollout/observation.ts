@@ -17,7 +17,7 @@ import {
 } from '../../registry/cluster-view.ts'
 import type { ParsedKey } from '../../registry/keyspace.ts'
 import { nextOrderId } from '../../registry/order-id.ts'
-import { canMove, canPlace, companionsOf } from '../placement/placement-queries.ts'
+import { canMove, canPlace, companionsOf, isPassedOver } from '../placement/placement-queries.ts'
 import type { GroupIndex } from './group-index.ts'
 import { jobRunSinceMs, runOnMachine } from './runs.ts'
 
@@ -143,7 +143,9 @@ export function createObservation(input: ObservationInput): Observation {
     unitsOf: (group) => of(`group ${group}`, index.unitsOf(group)),
     groupsOf: (application) => of(`application ${application}`, index.groupsOf(application)),
     machineTexts: index.machineTextsOf,
-    run: (unit, machine) => runOnMachine(view, unit, machine),
+    // The failure on a machine that is passed over says nothing about the text.
+    run: (unit, machine) =>
+      isPassedOver(view, policy, unit, machine) ? of('placement', undefined) : runOnMachine(view, unit, machine),
     jobRunSinceMs(unit, machine) {
       const timers = Array.from(index.timersOf(unit), (timer) => ofUnit(timer, timer))
       return of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, timers, wallMs)))

@@ -1,0 +1,95 @@
+/** Reads from a view which machines have which data, and which homes no program has used yet. Pure. */
+import type { UnitFailureReason } from '@cluster/fleet-api/browser'
+import { isOneshot } from '@cluster/fleet-api/internal'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { isHomeUnit } from '@cluster/rollout/internal'
+import type { DataCopy, Unit } from '@cluster/scheduler'
+import { indexCompanions } from '@cluster/scheduler/internal'
+import type { UnitOption } from '@cluster/unit-file'
+import { isFailureBeforeProgram } from '@cluster/unit-file/internal'
+import { hasEnded } from '@cluster/unit-manager'
+import type { UnitState } from './codec.ts'
+import type { DecodedValuesByKind } from './keys.ts'
+
+type UnitWithOptions = Unit & { readonly options: readonly UnitOption[] }
+
+/** The parts of a `ClusterView` that these functions read. */
+export type DataView = {
+  readonly units: ReadonlyMap<string, UnitWithOptions>
+  readonly machines: ReadonlyMap<string, unknown>
+  readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
+  readonly records: DecodedValuesByKind
+}
+
+const companions = new WeakMap<DataView['units'], ReturnType<typeof indexCompanions>>()
+
+/** A unit and the units that are tied to it by `MachineOf=`, in either direction and transitively. */
+export const withCompanions = ({ units }: Pick<DataView, 'units'>, unit: string): readonly string[] =>
+  getOrCreate(companions, units, () => indexCompanions(units))(unit)
+
+/** The data of all units, also of destroyed ones. @param unused the units that have written nothing */
+export function listDataCopies({ home, dataLocations, unitData }: DataView['records'], unused: ReadonlySet<string>) {
+  return [...unitData].flatMap(([unit, { current, former = [] }]): readonly DataCopy[] => {
+    const machine = home.get(unit) ?? dataLocations.get(unit)?.machines.at(-1)
+    return [
+      ...(machine === undefined || unused.has(unit) ? [] : current.map((data) => ({ data, machine, unit }))),
+      ...former.map((each) => ({ ...each, unit, isFormer: true as const })),
+    ]
+  })
+}
+
+/** The units whose home binds nothing: see `firstStartOf`. */
+export const findUnusedHomes = (view: DataView): ReadonlySet<string> =>
+  new Set([...view.records.unitData.keys()].filter((unit) => firstStartOf(view, unit) === 'failed'))
+
+/**
+ * How the first start of a unit and its companions has gone at their home; `undefined` once one of them may have written
+ * data. Only `failed` releases the home, and it needs a machine's report: silence may hide a running database.
+ */
+export function firstStartOf(view: DataView, name: string): 'pending' | 'failed' | undefined {
+  const { units, machines, states, records } = view
+  const storedOf = (unit: string) => {
+    const { firstStart } = records.unitData.get(unit) ?? {}
+    // An operator who names another home may have copied the data there.
+    return firstStart?.machine === records.home.get(unit) ? firstStart?.status : undefined
+  }
+  const [stored, home = ''] = [storedOf(name), records.home.get(name)]
+  if (stored === undefined) return undefined
+  const group = withCompanions(view, name)
+  if (group.some((unit) => records.home.has(unit) && storedOf(unit) === undefined)) return undefined
+  // A restore puts data there before any program runs.
+  for (const { set, transfer } of records.backup.values()) if (transfer && group.includes(set.unit)) return undefined
+  if (units.get(name)?.machine !== home) return stored
+  const reported = group.flatMap((each) => {
+    const [unit, state] = [units.get(each), states.get(each)?.get(home)]
+    return unit?.machine === home && state !== undefined ? { unit, state } : []
+  })
+  const writers = reported.filter(({ unit }) => mayWriteData(unit))
+  if (writers.some(({ state }) => hasRunProgram(state))) return undefined
+  if (!machines.has(home) || writers.some(({ unit, state }) => mayRunProgram(unit, state))) return 'pending'
+  return reported.some(({ state }) => isFailureBeforeProgram(failureOf(state))) ? 'failed' : stored
+}
+
+/** `apply` also makes units sticky that only hold the place of others: volumes, networks, and its own home unit. */
+const mayWriteData = ({ name, options, settings }: UnitWithOptions): boolean =>
+  settings?.keepsData === true ||
+  (settings?.sticky === true &&
+    !isHomeUnit(name) &&
+    !options.some(({ section }) => /^X-(?:Container|Pod|Volume|Network|Image|Build)$/.test(section)))
+
+/** Why a unit does not run. While the agent retries a start, only the start's result has the reason. */
+export const failureOf = (state: UnitState | undefined): UnitFailureReason | undefined =>
+  state?.report?.reason ?? state?.report?.start?.reason
+
+function hasRunProgram(state: UnitState): boolean {
+  // An original fleetd gives no details.
+  if (state.report === undefined) return true
+  const { start, invocation } = state.report
+  if (start?.status === 'succeeded' && start.outcome !== 'skipped') return true
+  return invocation !== undefined && start?.status !== 'pending' && !isFailureBeforeProgram(failureOf(state))
+}
+
+/** A service that is still activating has served nobody. A oneshot does all its work in that state. */
+const mayRunProgram = (unit: UnitWithOptions, state: UnitState): boolean =>
+  state.activeState === 'active' ||
+  (isOneshot(unit) && !hasEnded(state.activeState) && !isFailureBeforeProgram(failureOf(state)))
