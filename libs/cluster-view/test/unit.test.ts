@@ -240,3 +240,21 @@ it('a unit that keeps a drain from finishing says so, and has remedies', async (
     ['One more machine with disk=ssd', 'search@1 starts on the new machine. Nothing else moves.'],
   ])
 })
+
+it('shows an interrupted run on the pages of a job and of its timer', async () => {
+  await using test = await openTestSession({ machines: [{ hostName: 'm0' }] })
+  const { client, clock, machine, wait } = test.cluster
+  const text = '[Service]\nType=oneshot\nExecStart=/bin/work\n'
+  await wait(client.putUnit('job.service', { text, targetState: 'loaded' }))
+  await test.start('job.timer', '[Timer]\nOnCalendar=daily\n')
+  await clock.advance(3000)
+  machine(0).systemd.slowStart('job.service')
+  machine(0).systemd.elapse('job.timer')
+  await clock.advance(1000)
+  await wait(client.order('job.service', { kind: 'stop' }))
+  await clock.advance(3000)
+  for (const name of ['job.service', 'job.timer'])
+    expect(await test.read('unit', { name })).toMatchObject({
+      facts: { rows: [{ term: 'Last run', text: expect.stringMatching(/ago, interrupted$/) }] },
+    })
+})

@@ -44,12 +44,9 @@ const report = {
   own: below(
     'report',
     `fetch.hash hasEnded health.status invocation job.kind job.result outdated machineText restarts start.status
-    start.outcome startedAtMs wasStopped ${below(reasons, 'kind')}`,
+    start.outcome startedAtMs timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
-  shown: below(
-    'report',
-    `health.text timer.lastTriggerMs timer.nextElapseMs ${below(reasons, 'text about line hint log')}`,
-  ),
+  shown: below('report', `health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log')}`),
 }
 const machine = {
   checked: 'id publicIp',

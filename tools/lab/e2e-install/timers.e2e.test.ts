@@ -50,7 +50,7 @@ it('a timer runs once for each of its times: when it moves back, and when its ti
   expect(await sh('wc -l < /var/runs')).toBe('2\n')
 
   const events = await sh('fleetctl events --since 1h')
-  expect(events).toMatch(/bill.timer\s+node1\s+moved from node2 to node1: drain of node2/)
+  expect(events).toMatch(/bill.timer\s+node1\s+moved from node2 to node1: node2 is drained/)
   expect(events).toMatch(/bill.service\s+node2\s+ended with success/)
   expect(events).toMatch(/machine\s+node2\s+shut down/)
   const followed = await sh(`timeout 60 fleetctl events --follow bill.timer > followed 2>&1 &

@@ -15,8 +15,8 @@ export const rolloutBugs: readonly Mutation[] = [
     name: 'follower-not-counted',
     about: 'a move does not count in the groups of its followers',
     file: planner('admission'),
-    find: "if (kind === 'move') return cluster.companionsOf(unit.name)",
-    replace: "if (kind === 'move') return []",
+    find: "if (kind === 'move' || kind === 'transfer') return cluster.companionsOf(unit.name)",
+    replace: "if (kind === 'move' || kind === 'transfer') return []",
   },
   {
     name: 'no-state-is-down',

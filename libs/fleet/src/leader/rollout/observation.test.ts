@@ -57,3 +57,16 @@ it.each([
 it.each(['MaxUnavailable=1', 'Recover=restart'])('a group with only %s is planned', (line) =>
   expect(observe(unitKeys(unit, `[X-Fleet]\n${line}\n`)).index.mayNeedSteps(unit)).toBe(true),
 )
+
+it.each([
+  ['is due in two seconds', { subState: 'waiting', report: { timer: { nextElapseMs: 2000 } } }, true],
+  ['has elapsed, and the run is not published yet', { subState: 'running' }, true],
+  ['is due in a minute', { subState: 'waiting', report: { timer: { nextElapseMs: 60_000 } } }, false],
+])('an idle job whose timer %s is waited for only if its run is imminent', (_, timer, isRunning) => {
+  const { jobRunSinceMs } = observe({
+    ...unitKeys('job.timer', '[Timer]\nOnCalendar=daily\n'),
+    ...stateKeys('job.timer', timer),
+    ...stateKeys('job.service', { activeState: 'inactive', subState: 'dead' }),
+  })
+  expect(jobRunSinceMs('job.service', 'm1') !== undefined).toBe(isRunning)
+})
