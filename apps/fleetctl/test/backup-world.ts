@@ -23,7 +23,7 @@ export async function openBackupWorld(options: readonly MachineOptions[] = []) {
   onTestFinished(() => cluster[Symbol.asyncDispose]())
   const world = worldAround(cluster)
   const run = async (line: string, stdin = '') => {
-    const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '), { stdin })
+    const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '), { stdin, startMs: cluster.clock.nowMs() })
     return { exit, output: stdout + stderr }
   }
   const succeed = async (line: string, stdin?: string): Promise<string> => {

@@ -2,6 +2,7 @@
 import { createFleetOps } from '@cluster/fleet-ops'
 import { expect, it } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
+import { fleetctlWith } from './run-fleetctl.ts'
 import { advance, first, fleetctlIn, second, third } from './world.ts'
 
 const job = 'fleet-backup-db.service'
@@ -79,7 +80,7 @@ it('a first backup that fails makes apply fail, although the application runs', 
   for (const { backups } of cluster.machines) backups.faults.set('backup', broken)
   const { exit, output } = await run('apply --yes shop/')
   expect([exit, cluster.runsOn('db.service').length]).toEqual([1, 1])
-  expect(output).toMatch(/password is wrong\n +correct restic.env; then: .*\nshop is deployed and runs/)
+  expect(output).toMatch(/password is wrong\n +correct restic.env\n +to try again: .*\nshop is deployed and runs/)
   const again = await run('apply --yes --json shop/')
   expect(JSON.parse(again.output.slice(0, again.output.lastIndexOf('}') + 1))).toMatchObject({
     outcome: 'backup-failed',
@@ -145,14 +146,13 @@ it('a restore takes the snapshot that it has shown, and revives a unit that has 
   expect(served(shop)).toEqual(['m3: rows 2'])
 })
 
-it('a move with data outlasts the default timeout and Ctrl-C, and can be canceled', async () => {
+it('a move with data goes on without its command, can be canceled, and fails if the unit does not get ready', async () => {
   const shop = await openShop()
   const { world, cluster, succeed, run, faults } = shop
   faults.set('live', 'hang')
   const timedOut = await run('move --with-data --yes --timeout 2 db m3')
   expect(timedOut).toMatchObject({ exit: 1, output: expect.stringContaining('it continues') })
   expect(await succeed('data list')).toContain('db.service: move to m3: copying the data while the units run')
-  expect(await succeed('status')).toContain('db.service')
   expect(await succeed('data cancel --dry-run db')).toContain('Ends the move')
   expect(await succeed('data cancel --yes db')).toContain('canceled')
 
@@ -180,10 +180,23 @@ it('drain offers to move the data, and does that with --with-data', async () => 
   expect(await succeed(`${commandIn(output, 'drain --with')} --yes`)).toMatchInlineSnapshot(`
     "Draining m2
 
-    No unit moves.
+    Every unit that has a machine would still have one.
+
+    db.service, fleet-backup-db.service, fleet-backup-db.timer may get another machine than shown: a unit with a budget is placed when its turn comes.
+
+    3 units move:
+      FROM	TO	UNIT
+      m2	m1	db.service
+      m2	m1	fleet-backup-db.service
+      m2	m1	fleet-backup-db.timer
+
+      MACHINE	UNITS BEFORE	AFTER
+      m1		0		3
+      m2		3		0
 
     Before: 3 units on 3 machines, at most 3 (m2)
-    After:  3 units on 3 machines, at most 3 (m2)
+    After:  3 units on 3 machines, at most 3 (m1)
+
     These move with their data, and are down for the final pass of a backup plus the whole restore:
       db.service: state:shop
 
@@ -218,7 +231,8 @@ it('apply --restore ends with the failure of its restore, and its remedy brings 
     shop: revision 1 waits for data
       the restore of db.service has failed: the password is wrong
       it has no complete data, and stays stopped
-      correct restic.env; then: fleetctl data restore db.service
+      correct restic.env
+      to try again: fleetctl data restore db.service
     "
   `)
   for (const { backups } of cluster.machines) backups.faults.clear()
@@ -241,4 +255,64 @@ it('no command deletes the password of the backups without --have-backup-passwor
   expect(await succeed('secret list')).toContain('a/a-first')
   for (const name of ['a/', 'shop/']) await succeed(`destroy --yes --have-backup-password ${name}`)
   expect((await run('apply --yes shop/')).output).toMatch(/db.service:\d+: error: Backup= needs.*RESTIC_PASSWORD/s)
+})
+
+it('a move with data has no default timeout, and its pause is no problem', async () => {
+  const shop = await openShop(database.replace('PauseSec=30', 'PauseSec=600'))
+  const { world, cluster, succeed, run, until, backup } = shop
+  const { faults } = cluster.machine(2).backups
+  expect(commandIn((await run('move --yes db m3')).output, 'move db.service m3 --with')).toBe(
+    'move db.service m3 --with-data',
+  )
+  faults.set('install', 'hang')
+  // Only fleetctl's own clock runs fast, because five minutes of a cluster would cost seconds.
+  const options = { passTime: () => advance(world, 20), interruptAfterMs: 310_000 }
+  const { exit, stderr } = await fleetctlWith(world, ['move', '--with-data', '--yes', 'db', 'm3'], options)
+  expect([exit, commandIn(stderr, 'data')]).toEqual([130, 'data cancel db.service'])
+  await until(async () => (await backup())?.transfer?.phase === 'install')
+  await advance(world, 26_000)
+  expect(await succeed('status')).toContain('in progress: db.service: move to m3: the units are stopped')
+  expect(await succeed('status shop/')).toMatch(/db.service: its newest backup is \d+ s old; move to m3/)
+  faults.clear()
+  await until(() => served(shop).join() === 'm3: rows 2')
+})
+
+it('status, what-if, why and machine forget name the backup of a machine that is lost', async () => {
+  const shop = await openShop(database, { 'cache.service': serviceText('StateDirectory=cache') })
+  const { world, cluster, succeed, run } = shop
+  expect((await run('status db')).output).toMatch(/db.service: its newest backup is \d+ s old/)
+  expect((await run('what-if lose m2')).output.replaceAll(/\s+/g, ' ')).toMatch(
+    /cache.service has no backup, the newest backup of db.service is \d+ s old/,
+  )
+  await cluster.powerOff(1)
+  await advance(world, 30_000)
+  const { output } = await run('status --json')
+  expect(JSON.parse(output).troubles.map(({ about }: { about: string }) => about)).toEqual([
+    second,
+    'cache.service',
+    'db.service',
+  ])
+  expect(await succeed('why db')).toMatch(/fleetctl data restore db.service.*\n.*--leave-data/)
+  const forgotten = await succeed('machine forget --yes m2')
+  expect(commandIn(forgotten, 'move')).toBe('move cache.service --leave-data')
+  await succeed(`${commandIn(forgotten, 'data')} --yes`)
+  expect(served(shop)).toEqual([expect.stringContaining('rows 1')])
+})
+
+it('a program backs up, moves and restores data', async () => {
+  const shop = await openShop()
+  const { cluster, disk } = shop
+  const { wait, clock, client } = cluster
+  const ops = createFleetOps(client, { clock })
+  const saved = await wait(ops.backUp('db'))
+  disk.set(place, 'rows 3')
+  await expect(wait(ops.moveWithData('db', { to: second }))).rejects.toMatchObject({ code: 'fleet-ops/refused' })
+  await wait(ops.moveWithData('db', { to: third }))
+  expect([served(shop), await ops.listData()]).toMatchObject([['m3: rows 3'], [{ name: place, machine: third }]])
+  await wait(ops.restore('db', { snapshot: saved.id }))
+  expect(served(shop)).toEqual(['m3: rows 2'])
+  cluster.machine(2).backups.faults.set('live', broken)
+  await expect(wait(ops.drain([third], { movesData: true }))).rejects.toMatchObject({
+    code: 'fleet-ops/transfer-failed',
+  })
 })

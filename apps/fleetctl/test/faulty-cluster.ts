@@ -74,7 +74,10 @@ export async function openFaultyCluster() {
       'a test',
       createInProcessTransport((request) => cluster.machine(index).fleet().api(request)),
     )
-    return fleetctlIn({ ...worldAround(cluster, client), files, machineId: undefined }, argv, options)
+    return fleetctlIn({ ...worldAround(cluster, client), files, machineId: undefined }, argv, {
+      startMs: cluster.clock.nowMs(),
+      ...options,
+    })
   }
 
   return {

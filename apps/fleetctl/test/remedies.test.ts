@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import type { FleetCertificate } from '@cluster/fleet-api'
-import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
+import { type ClusterProblem, createFleetOps, type ProblemKind } from '@cluster/fleet-ops'
 import { problemKinds } from '@cluster/fleet-ops/internal'
 import { createFakeAgeCipher, testMachineId } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
@@ -100,6 +100,21 @@ async function failUpdate(faulty: FaultyCluster, autoRollback: string): Promise<
   await commitShop(faulty, 1, 'Port=auto', 'DrainSec=0', `AutoRollback=${autoRollback}`)
 }
 
+const noRoute = { kind: 'unreachable', text: 'no route to the repository' } as const
+
+/** `shop/db.service` runs on m4, and has a good backup. Returns that machine. */
+async function startWithBackup(faulty: FaultyCluster, schedule = 'daily') {
+  const { cluster, fleetctlOn } = faulty
+  await cluster.client.createSecretKey({})
+  await fleetctlOn(0, ['secret', 'set', 'shop/restic.env'], { stdin: 'RESTIC_PASSWORD=sesame-sesame' })
+  const members = [0, 1, 2].map(testMachineId)
+  for (const machineId of members) await cluster.client.cordon({ machineId, drain: false })
+  const text = service('StateDirectory=db', '[X-Fleet]', `Backup=${schedule}`, 'MinReadySec=0')
+  await cluster.wait(createFleetOps(cluster.client, { clock: cluster.clock }).apply('shop', { 'db.service': text }))
+  for (const machineId of members) await cluster.client.uncordon(machineId)
+  return cluster.machine(3)
+}
+
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
   'store-quorum': [
     {
@@ -107,6 +122,55 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       cause: (faulty) => lose(faulty, 1, 2),
       says: /the store has no quorum: 1 of 3/,
       result: /takes no changes until 1 more member can be reached/,
+    },
+  ],
+  'data-backup': [
+    {
+      when: 'a backup has failed',
+      async cause(faulty) {
+        const { backups, systemd } = await startWithBackup(faulty)
+        backups.faults.set('backup', noRoute)
+        systemd.elapse('fleet-backup-db.timer')
+        await faulty.cluster.clock.advance(2000)
+        backups.faults.clear()
+      },
+      says: /db.service could not be backed up: no route to the repository\n +its newest backup is \d+ s old/,
+      result: 'gone',
+    },
+    {
+      when: 'the service of a backup was killed',
+      async cause(faulty) {
+        const { systemd } = await startWithBackup(faulty)
+        systemd.slowStart('fleet-backup-db.service')
+        systemd.elapse('fleet-backup-db.timer')
+        await faulty.cluster.clock.advance(1000)
+        systemd.crash('fleet-backup-db.service')
+        systemd.finishStart('fleet-backup-db.service')
+      },
+      says: /db.service could not be backed up: /,
+      result: 'gone',
+    },
+    {
+      when: 'a backup is a whole period late',
+      async cause(faulty) {
+        await startWithBackup(faulty, '*:*:0/20')
+        await faulty.cluster.clock.advance(41_000)
+      },
+      says: /db.service has missed its backups/,
+      result: 'gone',
+    },
+  ],
+  restore: [
+    {
+      when: 'a restore has failed while it replaced the data',
+      async cause(faulty) {
+        const { backups } = await startWithBackup(faulty)
+        backups.faults.set('install', noRoute)
+        await faulty.fleetctlOn(0, ['data', 'restore', '--yes', 'db'])
+        backups.faults.clear()
+      },
+      says: /db.service stays stopped, because its restore has failed: no route/,
+      result: 'gone',
     },
   ],
   secrets: [
@@ -568,6 +632,15 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       },
       says: /db.service waits: its data is on m4, which is down/,
       result: /Unit db.service moved to m\d/,
+    },
+    {
+      when: 'the home of a unit with a backup is down',
+      async cause(faulty) {
+        await startWithBackup(faulty)
+        await lose(faulty, 3)
+      },
+      says: /db.service waits: its data is on m4, which is down\n.*restore its backup of .* UTC on another machine/,
+      result: /db.service is restored on m\d/,
     },
     {
       when: 'the home of a sticky unit was forgotten',

@@ -56,6 +56,8 @@ export type FleetctlOptions = {
   readonly answer?: string
   /** The user's answer to a password prompt. Default: `stdin`. */
   readonly password?: string
+  /** The computer's time when the command begins, in milliseconds since the Unix epoch. */
+  readonly startMs?: number
   /** What each look at the clock takes, for work that watches it. */
   readonly lookMs?: number
 }
@@ -73,11 +75,11 @@ export async function fleetctlWith(
   argv: readonly string[],
   options: FleetctlOptions & { readonly passTime: (ms: number) => Promise<void> },
 ): Promise<Outcome> {
-  const { interruptAfterMs = 600_000, lookMs = 0 } = options
+  const { interruptAfterMs = 600_000, lookMs = 0, startMs = Date.UTC(2026, 0, 2) } = options
   const interruption = new AbortController()
   let nowMs = 0
   const clock: Clock = {
-    nowMs: () => Date.UTC(2026, 0, 2) + nowMs,
+    nowMs: () => startMs + nowMs,
     monotonicMs: () => {
       nowMs += lookMs
       return nowMs

@@ -100,6 +100,22 @@ tests:
               summary: 'The certificate of a machine expires in less than five days.'
               description: Run "fleetctl status" on a member.
 
+  - name: an old backup raises an alert once backups fail or are late
+    interval: 1m
+    input_series:
+      - { series: 'fleet_data_backup_age_seconds{job="fleet",instance="a",application="shop"}', values: 200000x30 }
+      - { series: 'fleet_data_backup_age_seconds{job="fleet",instance="a",application="blog"}', values: 600x30 }
+      - { series: 'fleet_problems{job="fleet",instance="a",kind="data-backup"}', values: 0x14 1x15 }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: FleetDataBackupOld }
+      - eval_time: 27m
+        alertname: FleetDataBackupOld
+        exp_alerts:
+          - exp_labels: { job: fleet, severity: critical, application: shop }
+            exp_annotations:
+              summary: The newest backup of shop is more than two days old.
+              description: Run "fleetctl status" on a member.
+
   - name: a kind of problem without a rule of its own raises an alert
     interval: 1m
     input_series:

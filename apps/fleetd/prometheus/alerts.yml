@@ -65,6 +65,17 @@ groups:
           summary: The certificate of a machine expires in less than five days.
           description: Run "fleetctl status" on a member.
 
+      - alert: FleetDataBackupOld
+        # A weekly backup is older than this without being late, so the rule also needs a backup that has failed or is late.
+        expr: |
+          max by (job, application) (fleet_data_backup_age_seconds) > 2 * 86400
+          and on (job) max by (job) (fleet_problems{kind="data-backup"}) > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The newest backup of {{ $labels.application }} is more than two days old."
+          description: Run "fleetctl status" on a member.
+
       - alert: FleetProblem
         # All kinds but those of units and the failure tolerance, which have their own rules. Maintenance may take a while.
         expr: |

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { createProcessMetrics } from '@cluster/daemon'
+import { createFleetOps } from '@cluster/fleet-ops'
 import { createTestCluster, testMachineId } from '@cluster/testing'
 import { sleepServiceText, storeMember } from '@cluster/testing/support/api-cluster'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
@@ -58,6 +59,17 @@ it('has units, restarts, machines, the failure tolerance, certificate expiry and
     'fleet_certificate_expiry_timestamp_seconds 1893456000',
   ])
   expect(await cluster.scrape()).toContain('\nfleet_store_failure_tolerance 0\n')
+})
+
+it('has the age of the last good backup of each application', async () => {
+  await using cluster = await openCluster()
+  const { client, clock, wait } = cluster
+  await wait(client.createSecretKey({}))
+  await wait(client.setSecret('shop', { name: 'restic.env', base64: btoa('RESTIC_PASSWORD=sesame-sesame') }))
+  const text = `${sleepServiceText()}\nStateDirectory=db\n[X-Fleet]\nBackup=daily\nMinReadySec=0\n`
+  await wait(createFleetOps(client, { clock }).apply('shop', { 'db.service': text }))
+  await clock.advance(10_000)
+  expect(await cluster.scrape()).toMatch(/\nfleet_data_backup_age_seconds{application="shop"} 1\d\n/)
 })
 
 it('reads nothing from the registry in the store, and the certificates once a minute', async () => {

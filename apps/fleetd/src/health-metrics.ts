@@ -20,7 +20,7 @@ export function createHealthMetrics(client: FleetClient, clock: Clock): () => Pr
       unanswered: [{ subject: 'the cluster', error: describeError(error).join('; ') }],
     }))
     const { meter, text } = await createMetrics()
-    recordHealthMetrics(meter, assessCluster(facts))
+    recordHealthMetrics(meter, assessCluster(facts), clock.nowMs())
     return await text()
   }
   return cached(render, clock, resultMaxAgeMs)

@@ -14,11 +14,10 @@ import {
   failureEventToError,
   findUnitStates,
   findUnits,
-  findUnitsWithData,
+  adviseOnRefusedMove,
   isGlobalUnit,
   isTemplate,
   joinTruncated,
-  leaveDataCommand,
   parseLabelChanges,
   requestReboots,
 } from '@cluster/fleet-ops/internal'
@@ -266,9 +265,10 @@ async function move({ fleet, signal }: OpsContext, cluster: Cluster, action: Act
     return accepted(moved(cluster.snapshot(), unit, reply))
   } catch (error) {
     const isRefused = isFleetApiError(error) && error.answer?.status === 409
-    if (!isRefused || leavesData || findUnitsWithData(cluster.snapshot()).get(unit)?.kind !== 'sticky') throw error
-    const command = leaveDataCommand(unit, to && cluster.argument(to))
-    return refused(...errorLines(error), `When you have copied its data, or can do without it: ${command}`)
+    const advice =
+      isRefused && !leavesData ? adviseOnRefusedMove(cluster.snapshot(), unit, to && cluster.argument(to)) : []
+    if (advice.length === 0) throw error
+    return refused(...errorLines(error), ...advice)
   }
 }
 

@@ -1,4 +1,5 @@
 import type { FleetClient, FleetLogLine } from '@cluster/fleet-api/browser'
+import { createFleetOps } from '@cluster/fleet-ops'
 import { parseQuestions } from '@cluster/fleet-ops/internal'
 import { afterAll, assert, beforeAll, describe, expect, it } from 'vitest'
 import { appendToLog, type LogBuffer } from '../src/log-buffer.ts'
@@ -133,6 +134,30 @@ describe('a unit', () => {
     await wait(Promise.resolve(session[Symbol.asyncDispose]()))
     expect(latest).toEqual({ value: { lines: ['it is on m1'] } })
   })
+})
+
+it('tells of the backup of a unit, of its move, and of the restore after a loss', async () => {
+  await using test = await openTestSession({ machines: [{ hostName: 'm0' }, { hostName: 'm1' }] })
+  const { client, clock, machine, powerOff, settle, wait } = test.cluster
+  await wait(client.createSecretKey({}))
+  await wait(client.setSecret('shop', { name: 'restic.env', base64: btoa('RESTIC_PASSWORD=sesame-sesame') }))
+  await wait(client.cordon({ machineId: machine(0).id, drain: false }))
+  const text = '[Service]\nExecStart=/db\nStateDirectory=db\n[X-Fleet]\nBackup=daily\nMinReadySec=0\n'
+  await wait(createFleetOps(client, { clock }).apply('shop', { 'db.service': text }))
+  await wait(client.uncordon(machine(0).id))
+  machine(1).backups.faults.set('live', 'hang')
+  await wait(client.startTransfer('db.service', { kind: 'move' }))
+  const rows = [
+    { term: 'Last backup', text: expect.stringMatching(/^\d+ s ago$/) },
+    { term: 'Data', text: 'move to m0: copying the data while the units run' },
+  ]
+  expect(await test.read('unit', { name: 'db.service' })).toMatchObject({
+    facts: { rows: expect.arrayContaining(rows) },
+  })
+  await powerOff(1)
+  await settle()
+  const { remedies } = await test.read('unitRemedies', { name: 'db.service' }, 0)
+  expect(remedies?.map(({ title }) => title)).toContain('Run "fleetctl data restore db.service"')
 })
 
 it('tells of a timer, and of units whose machine is lost', async () => {

@@ -1,4 +1,4 @@
-/** Durations for people. */
+/** Durations and times for people. */
 
 const units = [
   ['d', 86_400_000],
@@ -11,3 +11,7 @@ export function formatAge(ms: number): string {
   const [name, size] = units.find(([, size]) => ms >= size) ?? ['s', 1000]
   return `${Math.max(0, Math.floor(ms / size))} ${name}`
 }
+
+/** An RFC 3339 time in UTC, to the minute: `2030-01-01 12:00 UTC`. */
+export const formatUtcMinute = (time: string | number): string =>
+  `${(typeof time === 'string' ? time : new Date(time).toISOString()).slice(0, 16).replace('T', ' ')} UTC`

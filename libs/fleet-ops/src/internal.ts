@@ -29,7 +29,7 @@ export {
   rolesOffText,
 } from './cluster/check-access.ts'
 export { isGlobalUnit, toSchedulerUnits } from './cluster/cluster-snapshot.ts'
-export { backupsOn } from './cluster/drain.ts'
+export { backupsOn, withMovableData } from './cluster/drain.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
@@ -56,10 +56,11 @@ export {
   describeBackup,
   describeCopy,
   describeTransfer,
+  failedBackup,
   failedRestore,
+  findWayWithData,
   findBackup,
   formatBytes,
-  restoreCommand,
   shortSnapshotId,
   transferUnderWay,
   withDataCommand,
@@ -97,20 +98,22 @@ export { locateLine, renderFailureDetails, renderFailureReasons } from './explai
 export { isRebooting, rebootingMachineIds, waitForRebootText } from './explain/rebooting.ts'
 export {
   adviseOnData,
+  adviseOnRefusedMove,
   findUnitsWithData,
   leaveDataCommand,
+  wayWithData,
   stickyRemedy,
   unprotectedText,
 } from './explain/unit-data.ts'
-export { leaveDataFix } from './explain/why.ts'
+export { newHomeFixes } from './explain/why.ts'
 export { quadletSuffix } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
 export { isTemplate, type LineLocator } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
-export { formatAge } from './format-age.ts'
+export { formatAge, formatUtcMinute } from './format-age.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'
-export { formatUtcMinute } from './health/problem-text.ts'
+export { backupProblem } from './health/backup-checks.ts'
 export { describeRemedy, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'

@@ -1,5 +1,6 @@
 /** All planted bugs, by topic. */
 import { accessBugs } from './bugs/access.ts'
+import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { invariantBugs } from './bugs/invariants.ts'
@@ -21,6 +22,7 @@ const simulated = (mutations: readonly Mutation[], section: string, title: strin
 export const plantedBugs = Object.entries({
   invariants: invariantBugs,
   guides: guideBugs,
+  'data-commands': dataCommandBugs,
   secrets: secretBugs,
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,

@@ -20,6 +20,7 @@ const guides: Outline = {
     'jobs',
     'containers',
     'secrets',
+    'backups',
     'names',
     'traffic',
     'resources',

@@ -1,8 +1,11 @@
 /** `fleetctl status shop/`: the state of an application, and each of its instances. */
 
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
-import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
+import { isBackupUnit } from '@cluster/rollout/internal'
+import { type ApplicationInstance, describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
+  backupProblem,
+  describeBackup,
   countReady,
   instancesOf,
   machineLabel,
@@ -22,24 +25,34 @@ export async function printApplicationStatus(
   name: string,
   form: 'text' | 'json',
 ): Promise<number> {
-  const { io, fleet, signal } = context
+  const { io, fleet, clock, signal } = context
   const [status, machines] = await Promise.all([
     askAbout(context, name, fleet.getApplication(name, signal)),
     readKnownMachines(context),
   ])
   const { state, newest, good, groups } = status
   const { ready, size } = countReady(status)
+  const hasBackups = groups.some((group) => isBackupUnit(group.name))
+  const backups = (hasBackups ? ((await fleet.listHomes(signal)).backups ?? []) : []).filter(
+    (each) => each.application === name,
+  )
+  const statusOf = (unit: string) => instancesOf(status).find((each) => each.unit === unit)?.status
+  const problems = backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? [])
+  const isPaused = (each: ApplicationInstance): boolean => each.status.reason?.kind === 'paused'
+  const paused = instancesOf(status).filter((each) => each.role === 'regular' && !each.isReady && isPaused(each))
   // An instance goes on serving after a failed reload or fetch.
   const hasProblem = instancesOf(status).some(
-    (each) => each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined,
+    (each) =>
+      each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined && !isPaused(each),
   )
   const isCrashing = instancesOf(status).some((each) => each.status.kind === 'restarting')
   const isWell =
     !isCrashing &&
+    problems.length === 0 &&
     (state === 'done'
-      ? ready === size && !hasProblem
+      ? ready + paused.length === size && !hasProblem
       : state !== 'halted' && state !== 'rolled-back' && !status.isStuck)
-  if (form === 'json') printJson(io, status)
+  if (form === 'json') printJson(io, hasBackups ? { ...status, backups, troubles: problems } : status)
   else {
     const verbs = {
       rolling: `rolling out revision ${newest.number}`,
@@ -59,7 +72,11 @@ export async function printApplicationStatus(
     const waits = groups.flatMap((group) =>
       group.waitsFor === undefined || waitsForItself(group) ? [] : [`${group.name} waits: ${group.waitsFor.message}`],
     )
-    const lines = [heading, ...[...details, ...waits].map((line) => `  ${line}`), '']
+    const ofData = [
+      ...backups.map((backup) => describeBackup(backup, clock.nowMs())),
+      ...problems.flatMap(({ message, next }) => [message, `  -> ${next}`]),
+    ]
+    const lines = [heading, ...[...details, ...waits, ...ofData].map((line) => `  ${line}`), '']
     io.stdout.write(renderLines(forTerminal(lines, machines)))
     io.stdout.write(renderTable([['UNIT', 'MACHINE', 'REVISION', 'STATE'], ...rows]))
   }

@@ -15,6 +15,7 @@ import {
   backupProgressText,
   describeCopy,
   describeTransfer,
+  failedBackup,
   failedRestore,
   formatAge,
   formatBytes,
@@ -90,10 +91,11 @@ function backupCells({ backup, isExcluded }: DataEntry, nowMs: number): readonly
 }
 
 function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
-  const { unit, lastRun, copies } = backup
+  const { unit, copies } = backup
+  const failure = failedBackup(backup)
   const transfer = transferUnderWay(backup) ?? failedRestore(backup) ?? recentFailure(backup)
   return [
-    ...(lastRun?.failure ? [`the last backup has failed: ${lastRun.failure.text}`] : []),
+    ...(failure ? [`the last backup has failed: ${failure.text}`] : []),
     ...(transfer ? [describeTransfer(transfer)] : []),
     ...copies.map((copy) => describeCopy(copy, nowMs)),
   ].map((note) => `${unit}: ${note}`)

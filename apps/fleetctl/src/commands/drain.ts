@@ -32,6 +32,7 @@ import {
   leaveDataCommand,
   machineArgument,
   machineLabel,
+  withMovableData,
   pluralize,
   renderFailureReasons,
   shellQuoted,
@@ -107,18 +108,12 @@ export const command = defineFleetCommand({
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
     const backups = flags.withData ? backupsOn(snapshot, ids) : []
-    const expected = withoutUnits(predict(snapshot, { drained: ids, isForced: flags.force }), backups)
+    const expected = predict(withMovableData(snapshot, backups), { drained: ids, isForced: flags.force })
     const copyTimeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
     const drain = { context, flags, snapshot, ids, named, expected, backups, copyTimeoutMs }
     return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
-
-/** The prediction without its remarks about units that will not stay, because their data moves. */
-function withoutUnits(prediction: Prediction, backups: readonly FleetBackup[]): Prediction {
-  const stays = ({ unit }: { readonly unit: string }): boolean => !backups.some(({ units }) => units.includes(unit))
-  return { ...prediction, unplaced: prediction.unplaced.filter(stays), held: prediction.held.filter(stays) }
-}
 
 /** What `--with-data` will do, or the offer of it. */
 function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
@@ -129,7 +124,7 @@ function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
       backups.map(({ unit }) => unit),
       10,
     )
-    return [`To move ${units} too, with the data: fleetctl drain --with-data ${argumentsOf(ids, snapshot)}`]
+    return [`To move ${units} too, with the data: fleetctl drain --with-data ${argumentsOf(ids, snapshot)}`, '']
   }
   return [
     'These move with their data, and are down for the final pass of a backup plus the whole restore:',
@@ -137,19 +132,19 @@ function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
       const left = excluded.length === 0 ? '' : `; not moved: ${excluded.join(', ')}`
       return escapeControlCharacters(`  ${unit}: ${data.join(', ')}${left}`)
     }),
+    '',
   ]
 }
 
 function previewOf(drain: Drain): Preview {
   const { context, flags, snapshot, ids, named, expected, backups } = drain
-  const withData = backups.length === 0 ? '' : `, ${backups.length} more with data`
   const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
   const stays = expected.unplaced.length + expected.held.length
   const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
   const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
   return {
-    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}${renderLines(dataLines(drain))}\n`,
-    question: `Drain ${named}? ${moves}${withData}${rest}`,
+    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}\n${renderLines(dataLines(drain))}`,
+    question: `Drain ${named}? ${moves}${rest}`,
     json: {
       machines: ids,
       withData: backups.map(({ unit }) => unit),

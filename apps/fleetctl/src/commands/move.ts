@@ -11,11 +11,11 @@ import {
 } from '@cluster/cli'
 import { type ClusterMirror, type MoveResult, moveUnit, predict, readMirror, runOperation } from '@cluster/fleet-ops'
 import {
+  adviseOnRefusedMove,
   conflictReason,
   describePrediction,
   findUnitsWithData,
   findUpMachine,
-  leaveDataCommand,
   machineArgument,
   machineLabel,
   planQuestions,
@@ -141,10 +141,8 @@ async function carryOut(move: Move, to: string | undefined): Promise<MoveResult 
   } catch (error) {
     if (isRequested) return printAbortedWait(context, `${name} moves; "fleetctl list-units" shows where it is`, error)
     const reason = withMachineLabels(conflictReason(error), knownMachines, flags)
-    const needsFlag = !flags.leaveData && findUnitsWithData(snapshot).get(name)?.kind === 'sticky'
-    const retry = leaveDataCommand(name, to && machineArgument(to, knownMachines))
-    const hint = needsFlag ? `When you have copied its data, or can do without it: ${retry}` : undefined
-    return printErrorLines(context, `Nothing done: ${reason}`, hint)
+    const advice = flags.leaveData ? [] : adviseOnRefusedMove(snapshot, name, to && machineArgument(to, knownMachines))
+    return printErrorLines(context, `Nothing done: ${reason}`, ...advice)
   }
 }
 

@@ -107,7 +107,11 @@ export function renderLeftBehind(units: Prediction['leftBehind'], style: TextSty
   const lines = [
     ...shown.map(({ unit, machine, data }) => `${unit}: its data stays behind on ${cellOf(style)(machine)} (${data})`),
     ...(shown.length < units.length ? [`and ${units.length - shown.length} more (--all names them)`] : []),
-    ...new Set(units.map(({ isSticky }) => (isSticky ? 'a sticky unit moves only with --leave-data' : stickyRemedy))),
+    ...new Set(
+      units.map(({ isSticky }) =>
+        isSticky ? 'a sticky unit moves only with --leave-data, or with --with-data if it has Backup=' : stickyRemedy,
+      ),
+    ),
   ]
   const head = `${pluralize(units.length, 'unit')} would start without ${units.length === 1 ? 'its' : 'their'} data:`
   return `${paint.bad(head)}\n${lines.map((line) => wrapText(line, { width, indent: '  ', hanging: '    ' })).join('')}`

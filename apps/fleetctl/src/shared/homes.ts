@@ -3,6 +3,10 @@ import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
 import { type FleetSnapshot, type MachinesById, readSnapshot } from '@cluster/fleet-ops'
 import {
   adviseOnData,
+  describeBackup,
+  failedBackup,
+  findBackup,
+  findWayWithData,
   findUnitsWithData,
   leaveDataCommand,
   machineLabel,
@@ -10,7 +14,7 @@ import {
   unprotectedText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
 import { indexCompanions, readPlacementSettings } from '@cluster/scheduler/internal'
 import type { FleetContext } from '../context.ts'
 
@@ -21,7 +25,8 @@ export async function describeHomesOn(
   machines: MachinesById,
 ): Promise<readonly string[]> {
   const listed = await catchUnsupportedRoute(fleet.listHomes(signal))
-  const homes = listed === 'unsupported' ? [] : listed.homes
+  if (listed === 'unsupported') return []
+  const { homes } = listed
   if (!homes.some(({ machineId }) => ids.includes(machineId))) return []
   const stored = toSchedulerUnits(await fleet.listUnits(signal))
   const companionsOf = indexCompanions(new Map(stored.map((unit) => [unit.name, unit])))
@@ -34,16 +39,24 @@ export async function describeHomesOn(
     const toMove = [...groups.values()].flatMap(
       (group) => group.find((unit) => withData.has(unit)) ?? group.slice(0, 1),
     )
+    const restoreOf = (unit: string) => findWayWithData(findBackup(listed, unit), false)
+    const restores = new Set(
+      toMove.flatMap((unit) => restoreOf(unit) ?? []).map(({ text, command }) => `To ${text}: ${command}`),
+    )
+    const unsaved = toMove.filter((unit) => restoreOf(unit) === undefined)
     return [
       `${machineLabel(id, machines)} has the data of ${units.join(', ')}. A sticky unit waits until you give it a new home.`,
-      'Add the machine on which you have restored its data, or let it start without:',
-      ...toMove.map((unit) => `  ${leaveDataCommand(unit)}`),
+      ...restores,
+      ...(unsaved.length === 0
+        ? []
+        : ['Add the machine on which you have restored its data, or let it start without:']),
+      ...unsaved.map((unit) => `  ${leaveDataCommand(unit)}`),
     ]
   })
 }
 
 /** Returns a function that says where a unit has its data, for `status UNIT`. It reads the cluster once, if at all. */
-export function createDataDescriber({ fleet, signal }: FleetContext) {
+export function createDataDescriber({ fleet, clock, signal }: FleetContext) {
   let reading: Promise<FleetSnapshot> | undefined
   return async ({ name, options }: FleetUnit): Promise<readonly string[]> => {
     const { sticky, keepsData = false } = readPlacementSettings(name, options) ?? {}
@@ -55,6 +68,14 @@ export function createDataDescriber({ fleet, signal }: FleetContext) {
     const advice = adviseOnData(found, snapshot.knownMachines)
     const place = found.kind === 'sticky' ? `${name} is sticky: its data is on ${found.home}` : unprotectedText(found)
     const lines = advice === undefined ? [place] : [advice.message, `  -> ${advice.next}`]
-    return lines.map((line) => withMachineLabels(line, snapshot.knownMachines))
+    const { backup } = found.kind === 'sticky' ? found : {}
+    if (backup !== undefined) {
+      const failure = failedBackup(backup)
+      lines.push(
+        describeBackup(backup, clock.nowMs()),
+        ...(failure ? [`  the last attempt has failed: ${failure.text}`] : []),
+      )
+    }
+    return lines.map((line) => escapeControlCharacters(withMachineLabels(line, snapshot.knownMachines)))
   }
 }

@@ -2,6 +2,7 @@
 import {
   findTriggeringUnits,
   findUnitsWithData,
+  wayWithData,
   isDisruptive,
   isGlobalUnit,
   joinTruncated,
@@ -130,10 +131,11 @@ function remarksOn(
     case 'move': {
       const data = findUnitsWithData(cluster.snapshot()).get(action.unit)
       if (data?.kind !== 'sticky') return { notes: [] }
+      const way = wayWithData(data, cluster.machines)
       const text = action.leavesData
         ? `No data is copied: that of ${data.owner} stays on ${label(data.home)}.`
-        : `${data.owner} has its data on ${label(data.home)}, so fleetd moves it only with --leave-data.`
-      return { notes: [note(text, 'waiting')] }
+        : `${data.owner} has its data on ${label(data.home)}, so fleetd moves it only with ${way?.kind === 'with-data' ? '--with-data or ' : ''}--leave-data.`
+      return { notes: [note(text, 'waiting'), ...(way ? [note(`To ${way.text}: ${way.command}`)] : [])] }
     }
     case 'reboot':
       return remarksOnReboot(cluster, action.machines)

@@ -40,6 +40,8 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   unreadable: ['unit', 'failed', 'cannot be used'],
   data: ['unit', 'waiting', 'have left data behind'],
   job: ['unit', 'failed', 'have not finished their last run'],
+  restore: ['unit', 'failed', 'wait for a restore that has failed'],
+  'data-backup': ['unit', 'waiting', 'lack a recent backup'],
   failed: ['unit', 'failed', 'fail'],
   restarting: ['unit', 'failed', 'keep restarting'],
   'not-ready': ['unit', 'waiting', 'are not ready'],
@@ -142,7 +144,7 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   )
   const hasLog = ['failed', 'restarting', 'not-ready'].includes(first.kind)
   // Problems with data, with jobs and with damaged units need commands that no screen offers.
-  const hasOwnRemedy = ['unreadable', 'data', 'job'].includes(first.kind)
+  const hasOwnRemedy = ['unreadable', 'data', 'job', 'restore', 'data-backup'].includes(first.kind)
   const isBraked = first.code === 'unplaced' && isHeld(cluster, name)
   const isUnplaced = first.code === 'unplaced' && !isBraked
   const unplaced = (lead: string) => (isUnplaced ? { unit: name, lead } : undefined)

@@ -5,7 +5,7 @@ import {
   describeEffect,
   isQuorumLost,
   joinTruncated,
-  leaveDataFix,
+  newHomeFixes,
   planQuestions,
   predictMoves,
   renderQuestions,
@@ -54,7 +54,7 @@ function findTrials(cluster: Cluster, name: string, plannerWithout: ReturnType<t
     toTrial(cluster, name, remedy),
   )
   const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
-  return { remedies: [...distinct, ...leaveDataTrial(planner, name)], forecast: undefined }
+  return { remedies: [...distinct, ...newHomeTrials(cluster, planner, name)], forecast: undefined }
 }
 
 /** Remedies are for units without a machine, so the draining one is taken away. */
@@ -117,15 +117,23 @@ function actionOf(remedy: Remedy): Trial['action'] {
   }
 }
 
-function leaveDataTrial(planner: Planner, name: string): readonly Trial[] {
+function newHomeTrials(cluster: Cluster, planner: Planner, name: string): readonly Trial[] {
   const owner = planner.unitByName(name)?.constraints?.home?.unit ?? name
-  return leaveDataFix(planner, name).map(({ moves, unplaced }) => ({
-    title: `Move ${shortUnitName(owner)} without its data`,
-    outcome: `${shortUnitName(name)} starts on another machine, and the data stays behind. ${costOf(moves, unplaced)}`,
-    tone: 'waiting',
-    action: { label: 'Move', action: { kind: 'move', unit: owner, leavesData: true } },
-    preview: renderQuestions([{ kind: 'move', args: [owner] }]),
-  }))
+  const preview = renderQuestions([{ kind: 'move', args: [owner] }])
+  return newHomeFixes(planner, name, cluster.snapshot()).map(({ kind, text, moves, unplaced }): Trial => {
+    const outcome = (data: string) =>
+      `${shortUnitName(name)} starts on another machine, ${data}. ${costOf(moves, unplaced)}`
+    if (kind === 'restore')
+      return { title: `Run "${text}"`, outcome: outcome('with the data of its last backup'), tone: 'waiting', preview }
+    if (kind === 'with-data') return { title: `Run "${text}"`, outcome: outcome('with its data'), tone: 'ok', preview }
+    return {
+      title: `Move ${shortUnitName(owner)} without its data`,
+      outcome: outcome('and the data stays behind'),
+      tone: 'waiting',
+      action: { label: 'Move', action: { kind: 'move', unit: owner, leavesData: true } },
+      preview,
+    }
+  })
 }
 
 /** Where a placed unit would go if its machine were lost, or an inactive one if it were started. */

@@ -2,6 +2,11 @@
 import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
 import {
   compareNames,
+  describeTransfer,
+  failedBackup,
+  failedRestore,
+  findBackup,
+  transferUnderWay,
   findSimilarUnitNames,
   formatAge,
   groupBy,
@@ -236,12 +241,19 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
   const [stored] = units.get(names[1] ?? unit.name)?.lastRuns ?? []
   const [lastMs, result] = [timer?.lastMs ?? stored?.atMs, timer?.result ?? stored?.result]
   const partner = names[isTimer ? 1 : 0]
+  const backup = findBackup(cluster.details.homes, unit.name)
+  const transfer = transferUnderWay(backup) ?? failedRestore(backup)
   const facts: readonly (Fact | false)[] = [
     timer?.nextMs !== undefined && { term: 'Next run', text: `in ${formatAge(timer.nextMs - nowMs)}` },
     lastMs !== undefined && {
       term: 'Last run',
       text: `${formatAge(nowMs - lastMs)} ago${result === undefined ? '' : `, ${result}`}`,
     },
+    backup !== undefined && {
+      term: 'Last backup',
+      text: `${backup.latest ? `${formatAge(nowMs - backup.latest.atMs)} ago` : 'none yet'}${failedBackup(backup) ? '; the last attempt has failed' : ''}`,
+    },
+    transfer !== undefined && { term: 'Data', text: cluster.withLabels(describeTransfer(transfer)) },
     health !== undefined && { term: 'Health check', text: health.status },
     restarts !== undefined && { term: 'Restarts', text: formatCount(restarts) },
     ...Object.entries(ports)

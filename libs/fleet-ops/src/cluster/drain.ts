@@ -5,9 +5,9 @@ import { conflictReason, type OpsContext } from '../context.ts'
 import { transferUnderWay } from '../data/backups.ts'
 import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'
 import { createDrainCheck, type DrainResult, type DrainState } from '../effects/drain.ts'
-import { type ClusterMirror, refreshMirror } from '../mirror/cluster-mirror.ts'
+import { type ClusterMirror, refreshMirror, toClusterMirror } from '../mirror/cluster-mirror.ts'
 import { poll } from '../wait/poll.ts'
-import type { FleetSnapshot } from './cluster-snapshot.ts'
+import { type FleetSnapshot, toFleetSnapshot } from './cluster-snapshot.ts'
 
 /** The progress that `drain` yields. */
 export type DrainEvent =
@@ -36,6 +36,18 @@ export type DrainOptions = {
 /** The backup sets whose units are on these machines. */
 export const backupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
   homes.backups?.filter(({ unit }) => machineIds.includes(units.get(unit)?.machineId ?? '')) ?? []
+
+/** The cluster as if these sets were not sticky, to predict where a drain with data takes them. */
+export function withMovableData(cluster: ClusterMirror, backups: readonly FleetBackup[]): ClusterMirror {
+  if (backups.length === 0) return cluster
+  const { knownMachines, states, homes, steps } = cluster
+  const names = new Set(backups.flatMap(({ units }) => units))
+  const notSticky = { section: 'X-Fleet', name: 'Sticky', value: 'no' }
+  const units = [...cluster.units.values()].map((unit) =>
+    names.has(unit.name) ? { ...unit, options: [...unit.options, notSticky] } : unit,
+  )
+  return toClusterMirror(toFleetSnapshot(units, [...knownMachines.values()], states, homes, steps), cluster)
+}
 
 /** Drains the machines, and waits until each unit has stopped there, and is ready or has failed elsewhere. @throws FleetApiError */
 export async function* drain(

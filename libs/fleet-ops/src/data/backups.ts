@@ -1,8 +1,7 @@
 /** Finds the backup of a unit, and puts its state into words. Machines are named by their full ID. Pure. */
 import type { FleetBackup, FleetHomes } from '@cluster/fleet-api/browser'
 import { renderAmount } from '@cluster/unit-file/internal'
-import { formatAge } from '../format-age.ts'
-import type { Remedy } from '../health/remedy.ts'
+import { formatAge, formatUtcMinute } from '../format-age.ts'
 import { shellQuoted } from '../text.ts'
 
 /** The latest move with data, or restore, of a backup set. */
@@ -25,6 +24,10 @@ export const transferUnderWay = (backup: FleetBackup | undefined): DataTransfer 
 export const failedRestore = (backup: FleetBackup | undefined): DataTransfer | undefined =>
   backup?.transfer?.phase === 'failed' && backup.transfer.keepsStopped ? backup.transfer : undefined
 
+/** Why the last backup has failed, unless a move has made a good one since. */
+export const failedBackup = ({ lastRun, latest }: FleetBackup): BackupFailure | undefined =>
+  (latest?.atMs ?? 0) > (lastRun?.endedAtMs ?? 0) ? undefined : lastRun?.failure
+
 const command = (...words: readonly (string | undefined)[]): string => ['fleetctl', ...words].filter(Boolean).join(' ')
 
 export const backupCommand = (unit: string): string => command('data backup', shellQuoted(unit))
@@ -35,13 +38,20 @@ export const restoreCommand = (unit: string, machine?: string): string =>
 export const withDataCommand = (unit: string, machine?: string): string =>
   command('move', shellQuoted(unit), machine, '--with-data')
 
-/** What to do after a failure: its hint, and then the command that has failed. */
-export const retryRemedy = (failure: BackupFailure | undefined, retry: string): Remedy => ({
-  text: failure?.hint === undefined || failure.hint === 'run the command again' ? 'try again' : `${failure.hint}; then`,
-  command: retry,
-})
+/**
+ * The way to give a unit another home without losing its data: a move while that home is up, or else a restore.
+ * `undefined` if the unit has no backup that could do that.
+ */
+export function findWayWithData(backup: FleetBackup | undefined, isHomeUp: boolean, machine?: string) {
+  if (backup === undefined) return undefined
+  if (isHomeUp)
+    return { kind: 'with-data', text: 'move it with its data', command: withDataCommand(backup.unit, machine) } as const
+  if (backup.latest === undefined) return undefined
+  const text = `restore its backup of ${formatUtcMinute(backup.latest.atMs)}`
+  return { kind: 'restore', text, command: restoreCommand(backup.unit, machine) } as const
+}
 
-/** A size as `Memory=` writes it: `512`, `1.5G`. */
+/** A size as `Memory=` writes it: `1.5G`. Below 1K: `512B`. */
 export const formatBytes = (bytes: number): string => (bytes < 1024 ? `${bytes}B` : renderAmount('memory', bytes))
 
 /** The first 8 digits of a snapshot's ID, as restic prints it. */
@@ -54,9 +64,9 @@ export function describeSnapshot(snapshot: Snapshot, nowMs: number): string {
 }
 
 /** `its newest backup is 3 h old`, or that there is none. */
-export const describeNewestCopy = (backup: FleetBackup | undefined, nowMs: number): string =>
-  backup?.latest === undefined
-    ? `it has no backup${backup === undefined ? '' : ' yet'}`
+export const describeNewestCopy = (backup: FleetBackup, nowMs: number): string =>
+  backup.latest === undefined
+    ? 'it has no backup yet'
     : `its newest backup is ${formatAge(nowMs - backup.latest.atMs)} old`
 
 const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
@@ -75,13 +85,10 @@ const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
 export const describeTransfer = ({ kind, to, phase, failure }: DataTransfer): string =>
   `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure ? `: ${failure.text}` : ''}`
 
-/** One line for `status`: the age of the newest copy, and whatever is unusual. */
+/** One line for `status`: the age of the newest copy, and the transfer that is under way. */
 export function describeBackup(backup: FleetBackup, nowMs: number): string {
-  const { unit, lastRun } = backup
-  const transfer = transferUnderWay(backup) ?? failedRestore(backup)
-  const failure = lastRun?.failure && `the last attempt has failed: ${lastRun.failure.text}`
-  const parts = [describeNewestCopy(backup, nowMs), failure, transfer && describeTransfer(transfer)]
-  return `${unit}: ${parts.filter(Boolean).join('; ')}`
+  const transfer = transferUnderWay(backup)
+  return `${backup.unit}: ${describeNewestCopy(backup, nowMs)}${transfer ? `; ${describeTransfer(transfer)}` : ''}`
 }
 
 /** Where a copy is that no unit uses. */

@@ -1,7 +1,6 @@
 /** What a transfer will do, and how a backup or a transfer has ended, in words. Machines are named by their full ID. Pure. */
 import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser'
 import { isBackupUnit } from '@cluster/rollout/internal'
-import { describeRemedy } from '../health/remedy.ts'
 import { shellQuoted } from '../text.ts'
 import {
   backupCommand,
@@ -9,7 +8,7 @@ import {
   describeSnapshot,
   formatBytes,
   restoreCommand,
-  retryRemedy,
+  type BackupFailure,
   shortSnapshotId,
   withDataCommand,
 } from './backups.ts'
@@ -21,6 +20,9 @@ type Lines = readonly [string, ...string[]]
 
 const present = (...lines: readonly (string | false | undefined)[]): readonly string[] =>
   lines.filter((line) => typeof line === 'string')
+
+const retryLines = (failure: BackupFailure | undefined, command: string): readonly string[] =>
+  present(failure?.hint, `to try again: ${command}`)
 
 /**
  * What a transfer will do.
@@ -70,10 +72,7 @@ export function renderBackupOutcome(outcome: BackupOutcome): Lines {
     }
     case 'failed': {
       const { failure } = outcome
-      return [
-        `the backup of ${unit} has failed: ${failure.text}`,
-        describeRemedy(retryRemedy(failure, backupCommand(unit))),
-      ]
+      return [`the backup of ${unit} has failed: ${failure.text}`, ...retryLines(failure, backupCommand(unit))]
     }
     case 'timeout':
       return [`the backup of ${unit} has not finished in time; it continues`, 'see: fleetctl data list']
@@ -93,7 +92,7 @@ export function renderFailedTransfer(unit: string, transfer: DataTransfer): Line
     keepsStopped
       ? 'it has no complete data, and stays stopped'
       : `its home is still ${from}, with the data that it had`,
-    describeRemedy(retryRemedy(failure, command)),
+    ...retryLines(failure, command),
   ]
 }
 

@@ -1,9 +1,11 @@
 /** Says where units have their data, and what an operator can do when a unit and its data are apart. Pure. */
+import type { FleetBackup } from '@cluster/fleet-api/browser'
 import { replacedMachineId } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { findLocalData } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
+import { findBackup, findWayWithData } from '../data/backups.ts'
 import { type ProblemText, subjectText } from '../health/problem.ts'
 import { describeRemedy } from '../health/remedy.ts'
 import { shellQuoted } from '../text.ts'
@@ -14,6 +16,7 @@ export type StickyUnit = {
   readonly unit: string
   readonly owner: string
   readonly home: string
+  readonly backup?: FleetBackup | undefined
 }
 
 /** A unit with data and without `Sticky=`. It moves like any other, and its data stays behind. */
@@ -43,7 +46,8 @@ export function findUnitsWithData({
   const found = new Map<string, StickyUnit | UnprotectedUnit>()
   for (const { name: unit, machine, settings, requirements, constraints } of state.units) {
     const home = constraints?.home
-    if (home !== undefined) found.set(unit, { kind: 'sticky', unit, owner: home.unit, home: home.machine })
+    if (home !== undefined)
+      found.set(unit, { kind: 'sticky', unit, owner: home.unit, home: home.machine, backup: findBackup(homes, unit) })
     else if (settings?.keepsData && settings.sticky === undefined && machine !== undefined && !requirements.global) {
       const leftOn = (locations.get(unit) ?? []).filter((id) => id !== machine)
       const data = describeLocalData(units.get(unit)?.options ?? [])
@@ -60,6 +64,10 @@ export function findUnitsWithData({
 export const leaveDataCommand = (unit: string, machine?: string): string =>
   ['fleetctl move', shellQuoted(unit), machine, '--leave-data'].filter((word) => word !== undefined).join(' ')
 
+/** How a sticky unit gets another home and keeps its data; `undefined` without a backup that could do that. */
+export const wayWithData = ({ home, backup }: StickyUnit, machines: MachinesById, to?: string) =>
+  findWayWithData(backup, isMachineUp(machines.get(home)), to)
+
 /** How to make a unit with data safe, or the warnings about it stop. */
 export const stickyRemedy =
   'add Sticky=yes to [X-Fleet] to keep it with its data, or Sticky=no if that may be left behind'
@@ -75,7 +83,10 @@ export const unprotectedText = ({ unit, machine, data }: Omit<UnprotectedUnit, '
 export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: MachinesById): ProblemText | undefined =>
   found.kind === 'sticky' ? adviseOnAbsentHome(found, machines) : adviseOnLeftData(found, machines)
 
-function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: MachinesById): ProblemText | undefined {
+function adviseOnAbsentHome(
+  { unit, owner, home, backup }: StickyUnit,
+  machines: MachinesById,
+): ProblemText | undefined {
   const known = machines.get(home)
   if (isMachineUp(known)) return undefined
   const waits = `waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
@@ -84,16 +95,21 @@ function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: Machine
     const to = isMachineUp(successor) ? machineArgument(successor.id, machines) : undefined
     const text = `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then`
     const summary = `${waits} was on ${successor.id} before that machine was replaced or restored`
-    return subjectText('waiting', unit, summary, { text, command: leaveDataCommand(owner, to) })
+    const restore = findWayWithData(backup, false, to)
+    const remedy = restore
+      ? { text: restore.text, command: restore.command }
+      : { text, command: leaveDataCommand(owner, to) }
+    return subjectText('waiting', unit, summary, remedy)
   }
   const advise = (state: string, text: string, command = leaveDataCommand(owner)) =>
     subjectText('waiting', unit, `${waits} is on ${home}, which ${state}`, { text, command })
   if (known?.reboot?.state === 'cleared')
     return advise('reboots', 'it starts when that machine is back; see', 'fleetctl reboot')
-  const elsewhere = 'start it without that data on another machine'
+  const { text, command } = findWayWithData(backup, false) ?? { text: 'start it without that data' }
+  const elsewhere = `${text} on another machine`
   return known === undefined
-    ? advise('is no longer in the cluster', elsewhere)
-    : advise('is down', `bring that machine back, or ${elsewhere}`)
+    ? advise('is no longer in the cluster', elsewhere, command)
+    : advise('is down', `bring that machine back, or ${elsewhere}`, command)
 }
 
 function adviseOnLeftData(
@@ -115,4 +131,15 @@ function adviseOnLeftData(
   const uncordon = origin.cordon === undefined ? '' : `fleetctl uncordon ${name} && `
   const remedy = { text: 'to go back to that data', command: `${uncordon}${goBack}` }
   return subjectText('data', unit, summary, remedy, describeRemedy(giveUp), afterwards)
+}
+
+/** What to do after fleetd has refused to move a unit; nothing unless it is sticky. @param to a machine as an argument */
+export function adviseOnRefusedMove(snapshot: FleetSnapshot, unit: string, to?: string): readonly string[] {
+  const found = findUnitsWithData(snapshot).get(unit)
+  if (found?.kind !== 'sticky') return []
+  const way = wayWithData(found, snapshot.knownMachines, to)
+  return [
+    ...(way === undefined ? [] : [`To ${way.text}: ${way.command}`]),
+    `When you have copied its data, or can do without it: ${leaveDataCommand(unit, to)}`,
+  ]
 }

@@ -19,6 +19,7 @@ import { indexCompanions } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { type FleetSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
+import { findBackup, findWayWithData } from '../data/backups.ts'
 import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize, shellQuoted } from '../text.ts'
 import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
@@ -27,7 +28,7 @@ import { findUnitsWithData, leaveDataCommand, stickyRemedy, unprotectedText } fr
 
 /** A change that makes the unit schedulable, as verified by simulation. */
 export type VerifiedPlacementFix = {
-  readonly kind: Remedy['kind'] | 'leave-data' | 'wait'
+  readonly kind: Remedy['kind'] | 'with-data' | 'restore' | 'leave-data' | 'wait'
   readonly text: string
   /** The number of other units that the change would move. */
   readonly moves: number
@@ -132,7 +133,8 @@ function ifStarted({ situation, machines }: Explanation): string {
 const triesMax = 2000
 const ofOneKindMax = 100
 
-function testedRemedies(planner: Planner, unit: string, { knownMachines }: FleetSnapshot) {
+function testedRemedies(planner: Planner, unit: string, snapshot: FleetSnapshot) {
+  const { knownMachines } = snapshot
   if (!planner.isUnplaced(unit)) return undefined
   const counts = new Map<Remedy['kind'], number>()
   const fixes = findRemedies(planner, unit, { most: triesMax, tries: triesMax }).flatMap((remedy) => {
@@ -144,11 +146,15 @@ function testedRemedies(planner: Planner, unit: string, { knownMachines }: Fleet
     return toFix(wait ? 'wait' : kind, wait ?? commandOrText(remedy), unit, outcome)
   })
   const isWait = ({ kind }: VerifiedPlacementFix): number => Number(kind === 'wait')
-  return [...fixes.toSorted((one, other) => isWait(other) - isWait(one)), ...leaveDataFix(planner, unit)]
+  return [...fixes.toSorted((one, other) => isWait(other) - isWait(one)), ...newHomeFixes(planner, unit, snapshot)]
 }
 
-/** The way out for a sticky unit, if it would run without its home. It comes last, because it gives data up. */
-export function leaveDataFix(planner: Planner, unit: string): readonly VerifiedPlacementFix[] {
+/** The ways out for a sticky unit, if it would run on another machine. The one that gives its data up comes last. */
+export function newHomeFixes(
+  planner: Planner,
+  unit: string,
+  { homes, machines }: FleetSnapshot,
+): readonly VerifiedPlacementFix[] {
   const home = planner.unitByName(unit)?.constraints?.home
   if (home === undefined) return []
   const units = new Map(planner.state().units.map((each) => [each.name, each]))
@@ -158,7 +164,11 @@ export function leaveDataFix(planner: Planner, unit: string): readonly VerifiedP
     freed.map((each) => ({ kind: 'put-unit', unit: { ...each, machine: undefined, constraints } })),
   )
   if (!outcome.moves.some((move) => move.unit === unit && move.to !== home.machine)) return []
-  return [toFix('leave-data', leaveDataCommand(home.unit), unit, outcome)]
+  const way = findWayWithData(findBackup(homes, unit), machines.has(home.machine))
+  return [
+    ...(way === undefined ? [] : [toFix(way.kind, way.command, unit, outcome)]),
+    toFix('leave-data', leaveDataCommand(home.unit), unit, outcome),
+  ]
 }
 
 function toFix(kind: VerifiedPlacementFix['kind'], text: string, unit: string, outcome: Remedy['outcome']) {

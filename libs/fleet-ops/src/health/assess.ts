@@ -1,5 +1,6 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type {
+  FleetBackup,
   FleetCertificate,
   FleetKnownMachine,
   FleetStoreMembership,
@@ -8,6 +9,7 @@ import type {
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
+import { assessBackups } from './backup-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
@@ -60,7 +62,9 @@ export type ClusterStatus =
       readonly restarts: number
       /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */
       readonly notes: readonly string[]
-      /** Units that are unavailable for an orderly move, restart or scale-up, and machines that reboot in turn, each with the cause. They are no problems. */
+      /** One for each unit with `Backup=`. */
+      readonly backups: readonly FleetBackup[]
+      /** Units that are unavailable for a backup, an orderly move, restart or scale-up, and machines that reboot in turn, each with the cause. They are no problems. */
       readonly inProgress: readonly WorkInProgress[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
@@ -117,8 +121,9 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
   const data = assessData(facts, derived?.snapshot)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
   const reboots = explainByReboots(facts)
+  const backups = assessBackups(facts, units)
   const unexplained = withoutPlannedOutages(facts, withoutJobOutages(facts, units)).filter(
-    (unit) => !reboots.explainsUnit(unit),
+    (unit) => !reboots.explainsUnit(unit) && !backups.explainsUnit(unit),
   )
   const { others: unplanned, inProgress } = separateTransitions(facts, unexplained)
   const others = checks
@@ -134,7 +139,12 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
     notes: [...updateNotes(facts), ...jobNotes(facts), ...reboots.notes, ...rebalanceNotes(facts), ...data.notes],
-    inProgress: [...reboots.inProgress, ...inProgress],
-    problems: byUrgency([...data.problems, ...others].filter((problem) => !reboots.explainsProblem(problem))),
+    backups: facts.homes?.backups ?? [],
+    inProgress: [...reboots.inProgress, ...backups.inProgress, ...inProgress],
+    problems: byUrgency(
+      [...data.problems, ...backups.problems, ...others].filter(
+        (problem) => !reboots.explainsProblem(problem) && !backups.explainsProblem(problem),
+      ),
+    ),
   }
 }

@@ -21,7 +21,7 @@ const noMachines: Readonly<Record<FleetKnownMachine['state'], number>> = {
  * Sets the gauges on a meter that has none yet. A gauge whose value is unknown is left out; known states and kinds
  * always have a value, so that their series have no gaps.
  */
-export function recordHealthMetrics(meter: Meter, status: ClusterStatus): void {
+export function recordHealthMetrics(meter: Meter, status: ClusterStatus, nowMs: number): void {
   const setAll = (name: string, help: string, label: string, counts: Readonly<Record<string, number>>): void => {
     const gauge = meter.gauge(name, help, [label])
     for (const [value, count] of Object.entries(counts)) gauge.set(count, { [label]: value })
@@ -50,6 +50,16 @@ export function recordHealthMetrics(meter: Meter, status: ClusterStatus): void {
       ({ state }) => state,
     ),
   })
+  const ages = [...groupBy(status.backups, ({ application }) => application)].flatMap(([application, sets]) => {
+    const times = sets.flatMap(({ latest }) => latest?.atMs ?? [])
+    return times.length === 0
+      ? []
+      : [[application, Math.max(0, Math.floor((nowMs - Math.min(...times)) / 1000))] as const]
+  })
+  if (ages.length > 0) {
+    const help = "Age of the last good backup of an application's data; of several sets, the oldest"
+    setAll('fleet_data_backup_age_seconds', help, 'application', Object.fromEntries(ages))
+  }
   if (certificates.length === 0) return
   meter
     .gauge('fleet_certificate_expiry_timestamp_seconds', 'When the first certificate of a machine that is up expires')

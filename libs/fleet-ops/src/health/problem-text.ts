@@ -2,6 +2,7 @@
 import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
+import { formatUtcMinute } from '../format-age.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
 import {
   type ApplicationFinding,
@@ -18,10 +19,6 @@ import {
   type UnitFinding,
 } from './problem.ts'
 import { describeRemedy, type Remedy } from './remedy.ts'
-
-/** An RFC 3339 time in UTC, to the minute: `2030-01-01 12:00 UTC`. */
-export const formatUtcMinute = (time: string | number): string =>
-  `${(typeof time === 'string' ? time : new Date(time).toISOString()).slice(0, 16).replace('T', ' ')} UTC`
 
 const fleetctl = (words: string, text?: string): Remedy => ({ text, command: `fleetctl ${words}` })
 

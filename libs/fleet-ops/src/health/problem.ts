@@ -6,6 +6,7 @@ import type {
   UnitFailureReason,
   UnitStatusKind,
 } from '@cluster/fleet-api/browser'
+import type { BackupFailure } from '../data/backups.ts'
 import { describeRemedy, type Remedy } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
@@ -29,6 +30,7 @@ export const problemKinds = [
   'machine',
   'application',
   'unreadable',
+  'restore',
   'data',
   'job',
   'failed',
@@ -40,6 +42,7 @@ export const problemKinds = [
   'not-loaded',
   'starting',
   'waiting',
+  'data-backup',
 ] as const
 
 /** The kind of a `ClusterProblem`. It sets the urgency and the metric, and covers several codes. */
@@ -101,6 +104,8 @@ export type Finding =
   | ApplicationFinding
   | UnitFinding
   | JobFinding
+  | About<'backup-failed' | 'restore-failed', { failure: BackupFailure | undefined }>
+  | About<'backup-late'>
   | About<'apart-from-data', { dataOn: readonly string[] }>
 
 /** What follows from a finding. The texts name machines by their full ID, which printers replace by a label. */

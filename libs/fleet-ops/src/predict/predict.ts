@@ -35,6 +35,7 @@ export function predict(cluster: ClusterMirror, scenario: WhatIfScenario): Predi
       ...effects,
       ...(effects.some(isQuorumLost) ? fencingEffects(cluster, scenario) : globalEffects(cluster, scenario)),
       ...jobEffects(cluster, scenario, [...moves, ...held]),
+      ...dataEffects(cluster, scenario),
       ...versionEffects(cluster),
     ],
     ...predictLoads(planner, scenario, predicted),
@@ -85,6 +86,19 @@ function explainPlacement(
       return { unit, machines: situation.kind === 'global' ? situation.machines : [] }
     }),
   }))
+}
+
+/** What would be left of the data on the lost machines, if they did not return. Units without a backup come first. */
+function dataEffects(cluster: ClusterMirror, { lost = [] }: WhatIfScenario): readonly PredictedEffect[] {
+  if (lost.length === 0) return []
+  const units = [...deriveOnce(cluster, findUnitsWithData).values()].flatMap((found) => {
+    if (found.kind !== 'sticky' || !lost.includes(found.home)) return []
+    const { unit, owner, home: machine, backup } = found
+    const backupAgeMs = backup?.latest && Math.max(0, Math.floor(cluster.nowMs - backup.latest.atMs))
+    return unit === (backup?.unit ?? owner) ? { unit, machine, backupAgeMs } : []
+  })
+  units.sort((one, other) => (other.backupAgeMs ?? Number.MAX_VALUE) - (one.backupAgeMs ?? Number.MAX_VALUE))
+  return units.length === 0 ? [] : [{ kind: 'data-lost', units }]
 }
 
 function fencingEffects(cluster: ClusterMirror, { lost = [] }: WhatIfScenario): readonly PredictedEffect[] {

@@ -1,4 +1,5 @@
 /** The sentences about a prediction that fleetctl and the console share. They name machines by their full ID. */
+import { formatAge } from '../format-age.ts'
 import { joinTruncated, pluralize } from '../text.ts'
 import type { PredictedEffect, Prediction } from './prediction.ts'
 import type { predictReboots } from './reboots.ts'
@@ -47,6 +48,14 @@ export function describeEffect(effect: PredictedEffect): Remark {
       return effect.isEnded
         ? warning(`${running}, and would be interrupted.`)
         : info(`${running}. The change waits for its end.`)
+    }
+    case 'data-lost': {
+      const copies = effect.units.map(({ unit, backupAgeMs }) =>
+        backupAgeMs === undefined
+          ? `${unit} has no backup`
+          : `the newest backup of ${unit} is ${formatAge(backupAgeMs)} old`,
+      )
+      return warning(`If the disk is lost too: ${joinTruncated(copies, 8)}.`)
     }
     case 'leader-lost':
       return info(`${effect.machine} leads the engine; another member takes over first.`)

@@ -40,13 +40,13 @@ export const stepCauseSchema = factUnion(
   fact(['drain', 'reboot', 'label'], { machine: v.string() }),
   fact(['displaced'], { by: v.string() }),
   fact(['recovery'], { mode: v.string(), failure: instanceFailureSchema }),
-  fact(['move', 'restore', 'restart', 'replace', 'rebalance', 'spare', 'scale-up'], {}),
+  fact(['move', 'restore', 'restart', 'replace', 'rebalance', 'spare', 'scale-up', 'backup'], {}),
 )
 
 /**
  * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `label`: its machine
  * has lost one. `displaced`: the `Replaces=` of another unit names it. `move`, `restore`, `restart` and `replace` are an operator's
- * requests. `spare` and `scale-up` explain a first start, which needs no step.
+ * requests. `spare` and `scale-up` explain a first start, which needs no step. `backup` is the pause of one, and has no step either.
  */
 export type StepCause = v.InferOutput<typeof stepCauseSchema>
 

@@ -1,0 +1,119 @@
+/** Reports backups that fail or are late, and tells a pause for a backup or a transfer from an outage. Pure. */
+import type { FleetBackup, UnitStatusKind } from '@cluster/fleet-api/browser'
+import { isBackupUnit } from '@cluster/rollout/internal'
+import {
+  backupCommand,
+  describeNewestCopy,
+  describeTransfer,
+  failedBackup,
+  failedRestore,
+  restoreCommand,
+  transferUnderWay,
+} from '../data/backups.ts'
+import type { ClusterFacts } from './facts.ts'
+import { type ClusterProblem, subjectText } from './problem.ts'
+import type { WorkInProgress } from './transitions.ts'
+import type { UnitHealth } from './unit-health.ts'
+
+/** The units of a set go through these states while they are stopped and started on purpose. */
+const pauseStates: readonly UnitStatusKind[] = [
+  'waiting',
+  'stopping',
+  'stopped',
+  'not-loaded',
+  'pulling',
+  'starting',
+  'stray',
+]
+
+/** The problems of all backup sets, and the states of units that those, or the work under way, explain. */
+export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly UnitHealth[]) {
+  const backups = homes?.backups ?? []
+  const setOf = new Map(backups.flatMap((backup) => backup.units.map((unit) => [unit, backup] as const)))
+  const healthOf = new Map(
+    backups.length === 0 ? [] : healths.flatMap((each) => (setOf.has(each.name) ? [[each.name, each] as const] : [])),
+  )
+  const problems = backups.flatMap((backup) => backupProblem(backup, nowMs, (unit) => healthOf.get(unit)) ?? [])
+  const isBackingUp = ({ job, mode }: FleetBackup): boolean =>
+    mode === 'stop' && healthOf.get(job)?.state?.activeState === 'activating'
+  const inProgress = backups.flatMap((backup): WorkInProgress | [] => {
+    const transfer = transferUnderWay(backup)
+    if (transfer) return { about: backup.unit, cause: { kind: transfer.kind, message: describeTransfer(transfer) } }
+    return isBackingUp(backup) ? { about: backup.unit, cause: { kind: 'backup', message: 'backup' } } : []
+  })
+  const awaitsData = (backup: FleetBackup | undefined): boolean =>
+    backup?.transfer?.keepsStopped === true || transferUnderWay(backup)?.kind === 'restore'
+  return {
+    problems,
+    inProgress,
+    explainsUnit({ name, kind, reason }: UnitHealth): boolean {
+      const backup = setOf.get(name)
+      if (backup === undefined) return false
+      if (reason?.kind === 'paused') return true
+      const phase = transferUnderWay(backup)?.phase
+      if (phase === 'final' || phase === 'install' || phase === 'switch') return pauseStates.includes(kind)
+      return isBackingUp(backup) && (kind === 'stopping' || kind === 'starting')
+    },
+    explainsProblem(problem: ClusterProblem): boolean {
+      const { code, about = '' } = problem
+      if (code === 'stuck')
+        return backups.some((each) => each.application === problem.application.name && awaitsData(each))
+      const backup = setOf.get(about)
+      // The unit with `Backup=` says where the data is, and its problem has the reason of its service.
+      if (code === 'apart-from-data') return backup !== undefined && (isBackupUnit(about) || awaitsData(backup))
+      return about === backup?.job && problems.some((own) => own.code === 'backup-failed' && own.about === backup.unit)
+    },
+  }
+}
+
+/**
+ * What is wrong with the backups of one set, if anything.
+ * @param healthOf the status of a unit of the set
+ */
+export function backupProblem(
+  backup: FleetBackup,
+  nowMs: number,
+  healthOf: (unit: string) => Pick<UnitHealth, 'kind' | 'reason'> | undefined,
+): ClusterProblem | undefined {
+  const { unit: about, job, lateAtMs = Infinity } = backup
+  const again = (command: string) => ({ text: 'to try again', command })
+  const restore = failedRestore(backup)
+  if (restore !== undefined) {
+    const { failure } = restore
+    const summary = `stays stopped, because its restore has failed: ${failure?.text}`
+    const text = subjectText(
+      'restore',
+      about,
+      summary,
+      again(restoreCommand(about)),
+      ...(failure?.hint ? [failure.hint] : []),
+    )
+    return { code: 'restore-failed', about, failure, ...text }
+  }
+  const service = healthOf(job)
+  // No backup can be made now, and no data is written. A lost home is a problem of its own.
+  const isAway = service?.kind === 'inactive' || ['machine-lost', 'no-machine'].includes(service?.reason?.kind ?? '')
+  if (isAway || transferUnderWay(backup)) return undefined
+  const age = describeNewestCopy(backup, nowMs)
+  // A run that was killed has left no result.
+  const ended = service?.kind === 'failed' ? { text: `${job} has failed`, ...service.reason } : undefined
+  const failure = failedBackup(backup) ?? (ended && { kind: 'failed' as const, text: ended.text, hint: ended.hint })
+  if (failure !== undefined) {
+    const reasons = [age, ...(failure.hint ? [failure.hint] : [])]
+    const text = subjectText(
+      'data-backup',
+      about,
+      `could not be backed up: ${failure.text}`,
+      again(backupCommand(about)),
+      ...reasons,
+    )
+    return { code: 'backup-failed', about, failure, ...text }
+  }
+  const timer = job.replace(/service$/, 'timer')
+  const isStopped = (unit: string): boolean => ['loaded', 'inactive'].includes(healthOf(unit)?.kind ?? '')
+  if (nowMs < lateAtMs || (isStopped(timer) && isStopped(about))) return undefined
+  const remedy = { text: 'to make one now', command: backupCommand(about) }
+  const reasons = isStopped(timer) ? [`${timer} is stopped; "fleetctl apply" starts it again`] : []
+  const summary = `has missed its backups (Backup=${backup.schedule}): ${age}`
+  return { code: 'backup-late', about, ...subjectText('data-backup', about, summary, remedy, ...reasons) }
+}
