@@ -94,6 +94,26 @@ it('a first backup that fails makes apply fail, although the application runs', 
   expect(await succeed(commandIn(output, 'data'))).toContain('db.service is backed up')
 })
 
+it('a service of a backup that fails is one problem, and holds up neither the revision nor a new password', async () => {
+  const { world, cluster, run, succeed } = await openBackupWorld()
+  for (const { systemd } of cluster.machines) systemd.slowStart(job)
+  world.meanwhile = () => {
+    for (const { systemd } of cluster.machines)
+      if (systemd.runtimeOf(job)?.activeState === 'activating') systemd.crash(job)
+  }
+  expect(await run('apply --yes shop/')).toMatchObject({ exit: 1, output: expect.stringContaining(`${job}: `) })
+  expect(JSON.parse((await run('status --json')).output).troubles).toMatchObject([{ code: 'backup-failed' }])
+  expect(await run('status shop/')).toMatchObject({
+    exit: 1,
+    output: expect.stringContaining('data backup db.service'),
+  })
+  world.meanwhile = undefined
+  for (const { systemd } of cluster.machines) systemd.finishStart(job)
+  await succeed('secret set --yes shop/restic.env', 'RESTIC_REPOSITORY=/mnt/backup\nRESTIC_PASSWORD=the-right-one\n')
+  await succeed('apply --yes shop/')
+  await succeed('status')
+})
+
 it('data backup does not take a run that began before it for its own', async () => {
   const { world, cluster, disk, succeed, backup } = await openShop()
   const { systemd, backups } = cluster.machine(1)

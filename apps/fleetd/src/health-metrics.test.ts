@@ -61,14 +61,18 @@ it('has units, restarts, machines, the failure tolerance, certificate expiry and
   expect(await cluster.scrape()).toContain('\nfleet_store_failure_tolerance 0\n')
 })
 
-it('has the age of the last good backup of each application', async () => {
-  await using cluster = await openCluster()
-  const { client, clock, wait } = cluster
+/** Applies `shop`, whose database then has a backup. */
+async function applyShop({ client, clock, wait }: Awaited<ReturnType<typeof openCluster>>): Promise<void> {
   await wait(client.createSecretKey({}))
   await wait(client.setSecret('shop', { name: 'restic.env', base64: btoa('RESTIC_PASSWORD=sesame-sesame') }))
   const text = `${sleepServiceText()}\nStateDirectory=db\n[X-Fleet]\nBackup=daily\nMinReadySec=0\n`
   await wait(createFleetOps(client, { clock }).apply('shop', { 'db.service': text }))
-  await clock.advance(10_000)
+}
+
+it('has the age of the last good backup of each application', async () => {
+  await using cluster = await openCluster()
+  await applyShop(cluster)
+  await cluster.clock.advance(10_000)
   expect(await cluster.scrape()).toMatch(/\nfleet_data_backup_age_seconds{application="shop"} 1\d\n/)
 })
 
@@ -101,6 +105,7 @@ it('an agent has no client for the metrics of the whole cluster', async () => {
 
 it('serves every metric, state and kind that the alert rules and the guide name', async () => {
   await using cluster = await openCluster()
+  await applyShop(cluster)
   const text = await cluster.scrape()
   const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
   const names = [...rules.matchAll(/\bfleet_\w+/g), ...guide.matchAll(/(?<=^\| `)fleet_\w+/gm)].map(([name]) => name)

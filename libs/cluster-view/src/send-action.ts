@@ -11,10 +11,10 @@ import {
   submitUnits,
 } from '@cluster/fleet-ops'
 import {
+  adviseOnRefusedMove,
   failureEventToError,
   findUnitStates,
   findUnits,
-  adviseOnRefusedMove,
   isGlobalUnit,
   isTemplate,
   joinTruncated,

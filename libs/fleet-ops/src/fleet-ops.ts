@@ -219,8 +219,7 @@ async function transfer(
   const context = { fleet, clock, signal }
   const { unit } = await requireBackup(context, typed)
   const started = await fleet.startTransfer(unit, { ...request, kind }, signal).catch((error: unknown) => {
-    const [message = '', hint] = conflictReason(error).split(/\n */)
-    throw new FleetOpsError('fleet-ops/refused', message, { hint })
+    throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
   })
   if (started === 'no-such-unit') throw notFoundError(unit)
   return requireArrived(await runOperation(followTransfer(context, started, { timeoutMs }), onEvent))

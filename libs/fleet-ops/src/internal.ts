@@ -58,8 +58,8 @@ export {
   describeTransfer,
   failedBackup,
   failedRestore,
-  findWayWithData,
   findBackup,
+  findWayWithData,
   formatBytes,
   shortSnapshotId,
   transferUnderWay,
@@ -101,9 +101,9 @@ export {
   adviseOnRefusedMove,
   findUnitsWithData,
   leaveDataCommand,
-  wayWithData,
   stickyRemedy,
   unprotectedText,
+  wayWithData,
 } from './explain/unit-data.ts'
 export { newHomeFixes } from './explain/why.ts'
 export { quadletSuffix } from './files/quadlet-types.ts'
@@ -111,9 +111,9 @@ export { expandFileGlobs } from './files/read-unit-files.ts'
 export { isTemplate, type LineLocator } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
 export { formatAge, formatUtcMinute } from './format-age.ts'
+export { backupProblem } from './health/backup-checks.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'
-export { backupProblem } from './health/backup-checks.ts'
 export { describeRemedy, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'

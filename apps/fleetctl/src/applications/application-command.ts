@@ -30,7 +30,6 @@ import {
   renderUpdateFailure,
   runFirstBackups,
   unknownNameError,
-  withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
@@ -38,6 +37,7 @@ import { isBackupUnit } from '@cluster/rollout/internal'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
 import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'
+import { forTerminal, renderOutline } from '../print/outline.ts'
 import { hasDifferences } from './plan-text.ts'
 
 /** The flags of every command that commits and then watches. */
@@ -53,10 +53,6 @@ export const forceFlag = booleanFlag({
 
 /** Arguments with which fleetctl lists applications for shell completion. */
 export const applicationCompletionArgs = 'list-apps --quiet'
-
-/** Lines from the cluster, made fit for a terminal: machines by name, and no control characters. */
-export const forTerminal = (lines: readonly string[], machines: MachinesById): readonly string[] =>
-  lines.map((line) => escapeControlCharacters(withMachineLabels(line, machines)))
 
 /**
  * Awaits a request about an application.
@@ -142,7 +138,7 @@ export async function followApplication(
       io.stdout.write(renderLines(forTerminal(lines, machines)))
     }
     const outcome = await runOperation(watching, show).finally(progress.clear)
-    const lines = forTerminal(indented(renderApplicationOutcome(name, outcome)), machines)
+    const lines = renderOutline(renderApplicationOutcome(name, outcome), machines)
     const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : ['done', 'paused'].includes(outcome.kind)
     const { kind, status } = outcome
     if (isSuccess && !isJson) io.stdout.write(renderLines(lines))
@@ -157,7 +153,7 @@ export async function followApplication(
     if (isJson) printResultJson(context, name, isSaved ? kind : 'backup-failed', details)
     if (!isSuccess) return printErrorLines(context, ...lines)
     for (const backup of backups) {
-      const text = renderLines(forTerminal(indented(renderBackupOutcome(backup)), machines))
+      const text = renderLines(renderOutline(renderBackupOutcome(backup), machines))
       if (backup.kind !== 'saved') io.stderr.write(text)
       else if (!isJson) io.stdout.write(text)
     }
@@ -174,8 +170,6 @@ export async function followApplication(
     return printErrorLines(context, `Error watching ${name}: ${message}`, ...more, goesOn)
   }
 }
-
-const indented = ([heading = '', ...details]: readonly string[]) => [heading, ...details.map((line) => `  ${line}`)]
 
 function progressText(status: ApplicationStatus | undefined): string {
   if (status === undefined) return 'the cluster does not answer; trying again'

@@ -1,20 +1,21 @@
 /** `fleetctl status shop/`: the state of an application, and each of its instances. */
 
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
-import { isBackupUnit } from '@cluster/rollout/internal'
 import { type ApplicationInstance, describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
   backupProblem,
-  describeBackup,
   countReady,
+  describeBackup,
   instancesOf,
   machineLabel,
   readKnownMachines,
   renderApplicationOutcome,
   waitsForItself,
 } from '@cluster/fleet-ops/internal'
+import { isBackupUnit } from '@cluster/rollout/internal'
 import type { FleetContext } from '../context.ts'
-import { askAbout, forTerminal } from './application-command.ts'
+import { forTerminal } from '../print/outline.ts'
+import { askAbout } from './application-command.ts'
 
 /**
  * Returns exit code 1 if the last update has failed or is stuck, if a unit keeps restarting, or if an instance is not ready

@@ -42,8 +42,9 @@ import {
   printUsage,
   refusal,
 } from '../print/messages.ts'
+import { renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { askAboutTransfer, renderOutline, transferData } from '../shared/transfers.ts'
+import { askAboutTransfer, transferData } from '../shared/transfers.ts'
 
 const ofOneUnit = { completionsFrom: unitCompletionArgs, quadlet: 'inspect' } as const
 

@@ -32,11 +32,11 @@ import {
   leaveDataCommand,
   machineArgument,
   machineLabel,
-  withMovableData,
   pluralize,
   renderFailureReasons,
   shellQuoted,
   withDataCommand,
+  withMovableData,
 } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
@@ -50,11 +50,12 @@ import {
   requireSupportedRoute,
   unwrapOrThrow,
 } from '../print/messages.ts'
+import { forTerminal } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { failuresJson, renderLeftData } from '../print/step-progress.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
-import { printTransferOutcome, renderOutline, startTransferProgress, transferJson } from '../shared/transfers.ts'
+import { printTransferOutcome, startTransferProgress, transferJson } from '../shared/transfers.ts'
 
 type Drain = {
   readonly context: FleetContext
@@ -171,10 +172,7 @@ async function carryOut(drain: Drain): Promise<number> {
       if (event.kind === 'transferring') return progress.showTransfer(event)
       if (event.kind !== 'draining') progress.clear()
       if (event.kind === 'transfer-refused')
-        return printStderr(
-          context,
-          ...renderOutline(`Not moved: ${event.reason}`.split(/\n */), snapshot.knownMachines),
-        )
+        return printStderr(context, ...forTerminal(`Not moved: ${event.reason}`.split('\n'), snapshot.knownMachines))
       if (event.kind === 'transfer-ended') {
         transfers.push(event.outcome)
         return void printTransferOutcome(context, event.outcome, snapshot.knownMachines, flags)

@@ -8,11 +8,12 @@ import {
   renderUpdateFailure,
   requireApplicationName,
 } from '@cluster/fleet-ops/internal'
-import { applicationCompletionArgs, askAbout, forTerminal } from '../applications/application-command.ts'
+import { applicationCompletionArgs, askAbout } from '../applications/application-command.ts'
 import { renderSourceChanges } from '../applications/source-diff.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printList, printUsage, refusal } from '../print/messages.ts'
+import { forTerminal } from '../print/outline.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
 const outcomeOf = ({ outcome = 'under way', isGood, failure }: ApplicationHistoryEntry) =>

@@ -13,15 +13,12 @@ import {
   describeTransfer,
   describeTransferPlan,
   findUpMachine,
-  machineArgument,
   readKnownMachines,
   renderTransferOutcome,
   requireOneUnit,
   shellQuoted,
   unknownNameError,
-  withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import {
   printDone,
@@ -32,6 +29,7 @@ import {
   unwrapOrThrow,
   withoutRepeats,
 } from '../print/messages.ts'
+import { forTerminal, renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
 
@@ -44,17 +42,6 @@ type TransferRequest = {
   readonly timeoutMs: number | undefined
 }
 
-/** A heading with its details, for a terminal. A machine in a proposed command becomes an argument, any other a label. */
-export const renderOutline = ([heading = '', ...details]: readonly string[], machines: MachinesById) =>
-  [heading, ...details.map((line) => `  ${line}`)].map((line) =>
-    escapeControlCharacters(
-      withMachineLabels(
-        line.replace(/(?<=fleetctl .* )[\da-f]{32}\b/g, (id) => machineArgument(id, machines)),
-        machines,
-      ),
-    ),
-  )
-
 /** Awaits a request about the transfer of a unit. @throws FleetctlError with fleetd's refusal; FleetOpsError */
 export async function askAboutTransfer(
   context: FleetContext,
@@ -64,7 +51,7 @@ export async function askAboutTransfer(
 ): Promise<FleetBackup> {
   const argument = await requireOneUnit(context, typed)
   const reply = await requireSupportedRoute('move or restore data', send(argument.name)).catch((error: unknown) => {
-    throw refusal(...renderOutline(`Nothing done: ${conflictReason(error)}`.split(/\n */), machines))
+    throw refusal(...forTerminal(`Nothing done: ${conflictReason(error)}`.split('\n'), machines))
   })
   if (reply === 'no-such-unit') throw await unknownNameError(context, argument)
   return reply

@@ -2,11 +2,11 @@
 import {
   findTriggeringUnits,
   findUnitsWithData,
-  wayWithData,
   isDisruptive,
   isGlobalUnit,
   joinTruncated,
   renderQuestions,
+  wayWithData,
 } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'

@@ -6,7 +6,6 @@ import {
   failedBackup,
   failedRestore,
   findBackup,
-  transferUnderWay,
   findSimilarUnitNames,
   formatAge,
   groupBy,
@@ -15,6 +14,7 @@ import {
   listTimers,
   shellQuoted,
   storedUnitSource,
+  transferUnderWay,
 } from '@cluster/fleet-ops/internal'
 import { hashOptions } from '@cluster/unit-file'
 import {

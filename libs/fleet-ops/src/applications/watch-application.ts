@@ -46,7 +46,7 @@ export async function* watchApplication(
       outcome = checked.outcome
       if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
       const isPaused = instancesOf(status).some((each) => each.status.reason?.kind === 'paused')
-      if (outcome !== undefined || !isPaused || goal.kind === 'destroy') return outcome !== undefined
+      if (outcome !== undefined || !isPaused || goal.kind !== 'revision') return outcome !== undefined
       const { backups = [] } = await fleet.listHomes(signal)
       for (const backup of backups.filter(({ application }) => application === name)) {
         const transfer = transferUnderWay(backup)

@@ -3,12 +3,12 @@ import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser
 import { isBackupUnit } from '@cluster/rollout/internal'
 import { shellQuoted } from '../text.ts'
 import {
+  type BackupFailure,
   backupCommand,
   type DataTransfer,
   describeSnapshot,
   formatBytes,
   restoreCommand,
-  type BackupFailure,
   shortSnapshotId,
   withDataCommand,
 } from './backups.ts'

@@ -34,6 +34,8 @@ const outageMsMax = 120_000
 const staleFailureMs = 5000
 
 /**
+ * Yields the phases of a transfer, and then waits until its units are ready.
+ *
  * @param started the reply of `startTransfer`, or any set that has a transfer
  * @throws FleetApiError, after two minutes if the error may be temporary; the signal's reason on abort
  */
