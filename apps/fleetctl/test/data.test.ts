@@ -202,7 +202,7 @@ it('drain offers to move the data, and does that with --with-data', async () => 
 
     Every unit that has a machine would still have one.
 
-    db.service, fleet-backup-db.service, fleet-backup-db.timer may get another machine than shown: a unit with a budget is placed when its turn comes.
+    db.service, fleet-backup-db.service, fleet-backup-db.timer may get another machine than shown: a job or a unit with a budget is placed when its turn comes.
 
     3 units move:
       FROM	TO	UNIT
@@ -230,6 +230,16 @@ it('drain offers to move the data, and does that with --with-data', async () => 
     "
   `)
   expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 2/)])
+})
+
+it('apply offers to move the data of a unit that no longer fits its home', async () => {
+  const shop = await openShop()
+  const { world, run, succeed } = shop
+  world.files.set('shop/db.service', `${database}MachineMetadata=az=us-west-1a\n`)
+  const { output } = await run('apply --yes shop/')
+  await succeed(`${/fleetctl (move [^;]* --with-data)/.exec(output)?.[1] ?? output} --yes`)
+  await succeed('apply --yes shop/')
+  expect(served(shop)).toEqual(['m1: rows 2'])
 })
 
 it('apply --restore ends with the failure of its restore, and its remedy brings the application up', async () => {

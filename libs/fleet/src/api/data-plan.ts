@@ -11,6 +11,7 @@ import {
   matchesMetadata,
 } from '@cluster/scheduler/internal'
 import { findSharedInstanceData } from '@cluster/unit-file/internal'
+import { backupRecordOf } from '../registry/backup-records.ts'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
@@ -140,9 +141,13 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
       const first = isLost ? 'bring that machine back' : 'change the unit or the machines'
       const way =
         moves.length === 0 ? `add --force, then: fleetctl move ${name} ${to} --leave-data` : moves.join(' && ')
+      const { set, latest } = backupRecordOf(view, holders[0] ?? name)?.record ?? {}
+      const withData = isLost
+        ? latest && `; or restore its backup first: fleetctl data restore ${set?.unit} ${to}`
+        : set && `; or move it with its data first: fleetctl move ${set.unit} ${to} --with-data`
       return {
         reasons: isLost ? [`its data is on ${home}, which is lost`] : [],
-        hint: to === undefined ? first : `${first}; or, to start it without that data: ${way}`,
+        hint: to === undefined ? first : `${first}${withData ?? ''}; or, to start it without that data: ${way}`,
       }
     },
   }
