@@ -41,9 +41,9 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'home-by-unit-name',
     about: 'a renamed unit does not get the home of its data',
-    file: 'libs/scheduler/src/rules/data-homes.ts',
-    find: 'if (heirs.length === 0) return inherited',
-    replace: 'if (heirs.length >= 0) return inherited',
+    file: 'libs/fleet/src/registry/data-copies.ts',
+    find: 'machine === undefined || unused.has(unit)',
+    replace: 'machine === undefined || unused.size >= 0',
     promise: ['ARCHITECTURE.md', 'A sticky unit gets a new home although its data has one'],
     test: ['tools/simulate/test/operator.test.ts', 'the script data.renamed-unit.txt keeps every promise'],
   },
