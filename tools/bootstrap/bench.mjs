@@ -22,6 +22,11 @@ await runMain(async () => {
     throw new Refusal('dnsmasq is missing: apt-get install -y --no-install-recommends dnsmasq-base')
   }
   if (args.includes('console')) await requireNeed('chromium')
+  if (args.includes('data')) {
+    await requireNeed('restic')
+    await prepareLab()
+    await build(['@cluster/package', 'tag:layer:app'])
+  }
   if (args.includes('reaction')) await prepareLab({ withEtcd: asksForEtcd(args) })
   await build([
     '@cluster/bench',

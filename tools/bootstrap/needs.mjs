@@ -73,6 +73,7 @@ export const needs = {
     install: () => step('Unpacking etcd 3.5', process.execPath, ['tools/bootstrap/etcd35.mjs', 'true']),
     bin: `${programCache}/etcd-trixie/usr/bin`,
   },
+  restic: fromDebian(5, ['restic'], ['restic']),
   chromium: fromDebian(50, ['chromium'], ['chromium']),
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),

@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 import { agentBenchCases, benchAgents } from './agents/agents.ts'
 import { type BenchContext, reportHeading } from './bench.ts'
 import { benchConsole, consoleBenchCases } from './console/console.ts'
+import { benchData, dataBenchCases } from './data/data.ts'
 import { benchDns } from './dns/dns.ts'
 import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
@@ -61,6 +62,9 @@ reaction   how soon a unit is active after a start and after a power cut, on sys
 rollout    the time that a step of an update adds, the writes for a global unit, and the cost of health checks
   --only PART     ${rolloutBenchCases.join(', ')}
   --rounds N, --machines N, --seconds N   as above; "checks" takes at least 10 s
+data       how long move --with-data stops a unit with 1 GiB, beside restic alone; needs root and 6 GiB of disk
+  --only PART     ${dataBenchCases.join(', ')}
+  --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
   --rounds N      as above
@@ -160,6 +164,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'rollout: steps of updates, and health checks',
     parts: rolloutBenchCases,
     run: (only, numbers, context) => benchRollout({ ...numbers, parts: chosen(rolloutBenchCases, only) }, context),
+  },
+  data: {
+    title: 'data: the pause of a move, and restic alone',
+    parts: dataBenchCases,
+    run: (only, { rounds }, context) => benchData({ parts: chosen(dataBenchCases, only), rounds }, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',
