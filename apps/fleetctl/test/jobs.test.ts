@@ -295,6 +295,7 @@ it('docs/migrations.md: a migration runs first, fails, hangs, is ended, and runs
   await typeBlock('migrations:retry', { exit: 130, interruptAfterMs: 3000 })
   expect(await typeBlock('migrations:watch')).toContain('migrate.service is still running')
   await typeBlock('migrations:force')
+  expect(await jobs.type('status shop/')).toMatchObject({ exit: 1, text: expect.stringContaining('was interrupted') })
   expect(await jobs.type('status')).toMatchObject({
     exit: 1,
     text: expect.stringMatching(/migrate.service was interrupted/),

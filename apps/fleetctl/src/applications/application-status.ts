@@ -7,6 +7,7 @@ import {
   countReady,
   describeBackup,
   instancesOf,
+  jobProblems,
   machineLabel,
   readKnownMachines,
   renderApplicationOutcome,
@@ -18,8 +19,8 @@ import { forTerminal } from '../print/outline.ts'
 import { askAbout } from './application-command.ts'
 
 /**
- * Returns exit code 1 if the last update has failed or is stuck, if a unit keeps restarting, or if an instance is not ready
- * while no update is under way.
+ * Returns exit code 1 if the last update has failed or is stuck, if a unit keeps restarting, if the last run of a job has not
+ * succeeded, or if an instance is not ready while no update is under way.
  */
 export async function printApplicationStatus(
   context: FleetContext,
@@ -27,9 +28,10 @@ export async function printApplicationStatus(
   form: 'text' | 'json',
 ): Promise<number> {
   const { io, fleet, clock, signal } = context
-  const [status, machines] = await Promise.all([
+  const [status, machines, allUnits] = await Promise.all([
     askAbout(context, name, fleet.getApplication(name, signal)),
     readKnownMachines(context),
+    fleet.listUnits(signal),
   ])
   const { state, newest, good, groups } = status
   const { ready, size } = countReady(status)
@@ -39,7 +41,8 @@ export async function printApplicationStatus(
   )
   const statusOf = (unit: string) => instancesOf(status).find((each) => each.unit === unit)?.status
   const problems = backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? [])
-  const isPaused = (each: ApplicationInstance): boolean => each.status.reason?.kind === 'paused'
+  const isPaused = ({ status: { reason } }: ApplicationInstance): boolean =>
+    reason?.kind === 'paused' || reason?.kind === 'job-runs'
   const paused = instancesOf(status).filter((each) => each.role === 'regular' && !each.isReady && isPaused(each))
   // An instance goes on serving after a failed reload or fetch.
   const hasProblem = instancesOf(status).some(
@@ -47,9 +50,14 @@ export async function printApplicationStatus(
       each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined && !isPaused(each),
   )
   const isCrashing = instancesOf(status).some((each) => each.status.kind === 'restarting')
+  const own = new Set(instancesOf(status).map(({ unit }) => unit))
+  const units = allUnits.filter((unit) => own.has(unit.name) && unit.lastRuns !== undefined)
+  const states = units.length === 0 ? [] : await fleet.listStates({}, signal)
+  const badRuns = jobProblems({ units, states, applications: [status] })
   const isWell =
     !isCrashing &&
     problems.length === 0 &&
+    badRuns.length === 0 &&
     (state === 'done'
       ? ready + paused.length === size && !hasProblem
       : state !== 'halted' && state !== 'rolled-back' && !status.isStuck)
@@ -75,7 +83,7 @@ export async function printApplicationStatus(
     )
     const ofData = [
       ...backups.map((backup) => describeBackup(backup, clock.nowMs())),
-      ...problems.flatMap(({ message, next }) => [message, `  -> ${next}`]),
+      ...[...problems, ...badRuns].flatMap(({ message, next }) => [message, `  -> ${next}`]),
     ]
     const lines = [heading, ...[...details, ...waits, ...ofData].map((line) => `  ${line}`), '']
     io.stdout.write(renderLines(forTerminal(lines, machines)))

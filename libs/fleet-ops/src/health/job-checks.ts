@@ -8,7 +8,11 @@ import { jobProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 
 /** One problem for each last run that was interrupted, or that has failed and that no unit state shows any longer. */
-export function jobProblems({ units, states, applications }: ClusterFacts): readonly ClusterProblem[] {
+export function jobProblems({
+  units,
+  states,
+  applications,
+}: Pick<ClusterFacts, 'units' | 'states' | 'applications'>): readonly ClusterProblem[] {
   const hasBadRun = ({ targetState, lastRuns }: FleetUnit): boolean =>
     targetState !== 'inactive' && lastRuns?.some(({ result }) => result !== 'success') === true
   const suspects = units.filter(hasBadRun)
