@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import { systemClock as clock } from '@cluster/prelude/system'
 import type { DataFailure, DataTask } from '@cluster/rollout/internal'
 import { failureOf, readResticEnvironment, runBackup, runTask } from '@cluster/systemd/internal'
+import { version } from './version.ts'
 
 const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
 Runs restic with the variables of a restic.env. fleetd uses the commands "backup" and "task".`
@@ -51,6 +52,10 @@ async function main([command, first, ...rest]: readonly string[]): Promise<numbe
   if (command === 'backup' && first !== undefined && rest[0] !== undefined) return backup(first, rest[0])
   if (command === 'task' && first !== undefined) return task(first)
   if (command === 'restic' && first !== undefined) return restic(first, rest)
+  if (command === '--version') {
+    console.log(`fleet-data version ${version}`)
+    return 0
+  }
   console[command === '--help' ? 'log' : 'error'](usage)
   return command === '--help' ? 0 : 2
 }
