@@ -97,7 +97,8 @@ it('an update loses no request', async () => {
 })
 
 it('a change of the password that both sides use loses no request', async () => {
-  const passwordsIn = (machine: string) => sh('cat /run/credentials/*/db-password', machine)
+  // A password has no final newline, and awk adds one.
+  const passwordsIn = (machine: string) => sh('awk 1 /run/credentials/*/db-password', machine)
   const old = await passwordsIn('m1')
   await underLoadWithRetries(block('deploy:password'))
   const passwords = (await Promise.all(['m1', ...webMachines].map(passwordsIn))).join('').trim().split('\n')
