@@ -95,7 +95,8 @@ export async function* runBackup(
       }
     }
     try {
-      const order = await fleet.order(job, { kind: 'start' }, signal)
+      // An order without a machine would be carried out again after a move.
+      const order = await fleet.order(job, { kind: 'start', machineId: machine }, signal)
       const expected = { targetState: 'launched', options: [], before: state, order, originalTimeoutMs: 0 } as const
       const check = createStartOutcomeChecker(expected)
       run = { machine, lastEndMs, check: (now) => check(now, nowMs - elapsedMs) }
