@@ -192,6 +192,33 @@ it('a restore at the home keeps the old data, and the unit stays down while the 
   expect(await backup()).toMatchObject({ copies: [{ kind: 'before-restore', paths: [`${place}.before-restore`] }] })
 })
 
+it('a unit is not renamed while its data may be half replaced, and a forced successor waits for the restore', async () => {
+  const shop = await openDatabase()
+  const { cluster, faultsOf, diskOf, world, run, succeed, until } = shop
+  faultsOf(1).set('install', 'hang')
+  await shop.restore()
+  await reach(shop, 'install')
+  world.files.delete('shop/db.service')
+  world.files.set('shop/pg.service', database)
+  expect((await run('apply --yes --name shop --prune shop/')).output).toContain(
+    'db.service cannot be removed or renamed',
+  )
+  await succeed('apply --yes --name shop --prune --force --no-block shop/')
+  await until(() => cluster.machine(1).systemd.textOf('pg.service'))
+  await advance(world, 10_000)
+  expect(cluster.runsOn('pg.service')).toEqual([])
+  faultsOf(1).clear()
+  await until(() => cluster.runsOn('pg.service').includes(1))
+  expect(diskOf(1).get(place)).toBe('rows 1')
+})
+
+it('a move is refused while another unit uses its data', async () => {
+  const shop = await openDatabase()
+  shop.world.files.set('reader.service', serviceText('StateDirectory=shop/logs', `MachineID=${idOf(1)}`))
+  await shop.succeed('start reader.service')
+  await expect(shop.move()).rejects.toThrow('reader.service uses state:shop too')
+})
+
 it('a move waits for a running backup, and leaves a stopped unit stopped', async () => {
   const shop = await openDatabase()
   const { cluster, world, succeed } = shop

@@ -14,7 +14,6 @@ import {
   type DataReport,
   type DataTask,
   type DataTaskResult,
-  isPausedOn,
   isTransferring,
   type Transfer,
   taskMachineOf,
@@ -24,9 +23,11 @@ import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { runReconcileLoop } from '../reconcile-loop.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
 import { agentTtlSecondsMax } from '../registry/keys.ts'
 import type { AgentContext } from './context.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
+import { pausedUnitsOf } from './pauses.ts'
 
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
@@ -58,31 +59,32 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (matters && records.backup.size + tracked.size > 0) trigger.notify()
   })
 
-  const masked = async <Result extends DataTaskResult>(job: string, result: Result): Promise<Result> => {
-    const [{ failure }, mask] = [result, await secretSets.masker(job)]
+  const masked = async <Result extends DataTaskResult>(
+    job: string,
+    result: Result,
+    secretSet?: string,
+  ): Promise<Result> => {
+    const [{ failure }, mask] = [result, await secretSets.masker(job, secretSet)]
     return failure === undefined
       ? result
       : { ...result, failure: { ...failure, text: mask(failure.text).slice(0, 2000) } }
   }
 
   async function runTask(job: string, record: BackupRecord, transfer: Transfer, signal: AbortSignal) {
+    const { sha256 } = transfer.secret
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
-      await secretSets.install({ sha256: transfer.secret.sha256, names: [backupSecretName] }, signal)
+      await secretSets.install({ sha256, names: [backupSecretName] }, signal)
       const result = v.parse(taskResultSchema, await dataJobs.run(job, taskOf(record, transfer), signal))
-      return await masked(job, result)
+      return await masked(job, result, sha256)
     } catch (error) {
-      return await masked(job, failed(describeError(error).join(': ')))
+      return await masked(job, failed(describeError(error).join(': ')), sha256)
     }
   }
 
   /** Starts the task that this machine has now, and stops any other. Returns what there is to report about the transfer. */
-  function updateTask(
-    job: string,
-    state: Tracked,
-    record: BackupRecord | undefined,
-    runtimes: Runtimes,
-  ): DataReport['task'] {
+  function updateTask(job: string, state: Tracked, view: ClusterView, runtimes: Runtimes): DataReport['task'] {
+    const record = view.records.backup.get(job)
     const transfer = record?.transfer
     const isOurs = isTransferring(transfer) && taskMachineOf(transfer) === here.machine
     if (state.task !== undefined && !(isOurs && state.task.id === transfer.id && state.task.phase === transfer.phase)) {
@@ -91,7 +93,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     }
     if (record === undefined || !isTransferring(transfer)) return undefined
     const { id, phase } = transfer
-    const running = record.set.units.flatMap((unit) => runtimes.get(unit) ?? [])
+    const running = pausedUnitsOf(view, record, here.machine).flatMap((unit) => runtimes.get(unit) ?? [])
     const invocations = record.set.writers.flatMap((unit) => runtimes.get(unit)?.invocationId ?? [])
     const isDown = running.every(({ activeState }) => hasEnded(activeState))
     // What a unit writes after the final pass would be missing on the new machine.
@@ -100,7 +102,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       return { id, phase, result: failed('a unit was started on its machine during the move', 'run the command again') }
     if (!isOurs) return undefined
     const needsStop = phase === 'final' || phase === 'install'
-    if (state.task === undefined && (!needsStop || (isPausedOn(transfer, here.machine) && isDown))) {
+    if (state.task === undefined && (!needsStop || isDown)) {
       const task: Task = { id, phase, stop: new AbortController() }
       state.task = task
       if (phase === 'final') state.stopped = { id, invocations }
@@ -151,7 +153,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       // An earlier fleetd may have left orders, and a result that must not outlive the service.
       const state: Tracked = tracked.get(job) ?? { orders: runtimes.has(job) ? '' : undefined }
       tracked.set(job, state)
-      const task = updateTask(job, state, record, runtimes)
+      const task = updateTask(job, state, view, runtimes)
       const isHere = view.units.get(job)?.machine === here.machine
       const run = await updateService(job, state, isHere ? record : undefined, runtimes)
       await publish(job, state, { run, task }, signal)

@@ -18,7 +18,7 @@ export type RunUnitStepsOptions = {
   readonly units: UnitManager
   /** Returns the unit file to write for a load. */
   readonly content: (unit: string) => LoadableUnit | undefined
-  /** Whether the registry has moved, stopped or removed the unit since the round was planned. */
+  /** Whether the registry has moved, stopped, paused or removed the unit since the round was planned. */
   readonly isWithdrawn: (unit: string) => boolean
   readonly onDone: (step: AgentStep | ReloadTask) => void
   readonly onFailed: (step: AgentStep | ReloadTask, error: unknown) => void

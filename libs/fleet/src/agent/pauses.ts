@@ -1,16 +1,25 @@
 /** Which units are down for a backup, a move with data or a restore. Pure. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { isPausedOn } from '@cluster/rollout/internal'
+import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
-import { backupRecordOf } from '../registry/backup-records.ts'
+import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
+/** The units that a transfer keeps stopped on this machine: those of its set, and any other with one of its places. */
+export function pausedUnitsOf(view: ClusterView, { set, transfer }: BackupRecord, machine: string): readonly string[] {
+  if (transfer === undefined || !isPausedOn(transfer, machine)) return []
+  if (machine !== transfer.from && !(machine === transfer.to && isTransferring(transfer))) return set.units
+  const others = [...view.units.values()].filter((unit) => unit.machine === machine && findSharedPlace(unit, set))
+  return [...new Set([...set.units, ...others.map(({ name }) => name)])]
+}
+
 /** Why the agent must not start a unit on this machine; `undefined` if no transfer keeps it stopped. */
 export function transferPauseOf(view: ClusterView, unit: string, machine: string): UnitFailureReason | undefined {
-  const { set, transfer } = backupRecordOf(view, unit)?.record ?? {}
-  if (set === undefined || transfer === undefined || !isPausedOn(transfer, machine)) return undefined
+  const { set, transfer } =
+    [...view.records.backup.values()].find((record) => pausedUnitsOf(view, record, machine).includes(unit)) ?? {}
+  if (set === undefined || transfer === undefined) return undefined
   if (transfer.phase === 'failed') {
     const text = `waits for its data, because the restore has failed: ${transfer.failure?.text}`
     return { kind: 'paused', text, about: set.unit, hint: `try again: fleetctl data restore ${set.unit}` }
@@ -29,10 +38,10 @@ export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: str
       !hasEnded(activeState) && activeState !== 'deactivating' && !(job?.kind === 'stop' && job.result === 'running')
     )
   }
-  return [...view.records.backup.values()].flatMap(({ set, transfer }) => {
-    if (!isPausedOn(transfer, machine)) return []
-    const mustWait = transfer?.isForced !== true && set.units.some(isJobRunning)
-    return set.units.filter((unit) => needsStop(unit) && (!mustWait || /\.(?:timer|path)$/.test(unit)))
+  return [...view.records.backup.values()].flatMap((record) => {
+    const units = pausedUnitsOf(view, record, machine)
+    const mustWait = record.transfer?.isForced !== true && units.some(isJobRunning)
+    return units.filter((unit) => needsStop(unit) && (!mustWait || /\.(?:timer|path)$/.test(unit)))
   })
 }
 

@@ -166,10 +166,11 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
     /**
      * Resolves to the mask for a unit's output. It has the values of the unit's application that this machine has had since
      * fleetd started. A set that an earlier fleetd has left counts for all units until it is assigned.
+     * @param also a set to mask in any case, for a unit that is not on this machine
      */
-    async masker(unit: string): Promise<(text: string) => string> {
+    async masker(unit: string, also?: string): Promise<(text: string) => string> {
       await adopted()
-      const sets = [...maskedTexts.keys()].filter((set) => maskedUnits.get(set)?.has(unit) ?? true)
+      const sets = [...maskedTexts.keys()].filter((set) => set === also || (maskedUnits.get(set)?.has(unit) ?? true))
       return getOrCreate(masks, sets.join(), () => createSecretMask(sets.flatMap((set) => maskedTexts.get(set) ?? [])))
     },
   }

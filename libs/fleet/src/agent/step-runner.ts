@@ -13,6 +13,7 @@ import type { AgentContext } from './context.ts'
 import { runUnitSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { unitHashAndTarget } from './observe.ts'
+import { transferPauseOf } from './pauses.ts'
 import { type AgentStep, isStartOrRestart } from './round-plan.ts'
 import { targetStateOnMachine } from './target.ts'
 import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
@@ -121,7 +122,11 @@ export function createStepRunner(options: StepRunnerOptions) {
     const outcome = await runUnitSteps(ready, {
       units,
       content: (unit) => view.units.get(unit),
-      isWithdrawn: (unit) => targetStateIn(options.observed.view() ?? view, unit) !== targetStateIn(view, unit),
+      isWithdrawn(unit) {
+        const now = options.observed.view() ?? view
+        const isPaused = transferPauseOf(now, unit, options.machine().id) !== undefined
+        return isPaused || targetStateIn(now, unit) !== targetStateIn(view, unit)
+      },
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
         else if (step.kind !== 'reload-unit')

@@ -49,7 +49,7 @@ import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
-import { planInitialRestores } from './transfers.ts'
+import { planInitialRestores, transferRefusals } from './transfers.ts'
 
 /** Limit on attempts when the leader changes the application's state during a commit. */
 const attemptsMax = 10
@@ -298,12 +298,13 @@ async function planCommand(
     proposal.cause === undefined &&
     [...view.records.backup.values()].some(({ set, transfer }) => set.application === name && transfer?.isInitial)
   const unrestored = isRestore && restores.length + missing.length === 0 && !isRepeated ? [nothingToRestore] : []
+  const unsafe = isForced ? [] : transferRefusals(name, proposal, view)
   return ok({
     stored,
     view,
     proposal,
     restores,
-    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored] },
+    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored, ...unsafe] },
   })
 }
 

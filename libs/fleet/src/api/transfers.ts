@@ -2,7 +2,7 @@
 import type { FleetBackup } from '@cluster/fleet-api'
 import type { RouteInput, Routes } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { Proposal } from '@cluster/rollout'
+import type { Proposal, Refusal } from '@cluster/rollout'
 import {
   type BackupRecord,
   hasWayBack,
@@ -16,7 +16,7 @@ import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { dataName } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager/internal'
-import { backupSetOf, findDataRival, homeOfSet } from '../leader/backups/backup-queries.ts'
+import { backupSetOf, findTransferRival, homeOfSet } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
@@ -43,8 +43,14 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
   return await changeRecord(context, call, input.isDryRun, async (view, { job, record }) => {
     // The wanted revision has a corrected password even while the unit's machine is lost.
     const stored = await context.registry.applications.read(record.set.application, signal)
-    const text = revisionInstances(wantedRevision(stored), stored.application?.scale ?? {}).get(job)?.text
-    const secret = secretOf(text ?? view.units.get(job)?.text ?? '')
+    const wanted = revisionInstances(wantedRevision(stored), stored.application?.scale ?? {})
+    const leaving = leavingWriter(view, record, wanted)
+    if (leaving !== undefined && !keepsUnitsStopped(record))
+      return refuse(
+        `an update is removing or renaming ${leaving}`,
+        `wait for it: fleetctl status ${record.set.application}/`,
+      )
+    const secret = secretOf(wanted.get(job)?.text ?? view.units.get(job)?.text ?? '')
     if (secret === undefined) return noBackup(name)
     const planned = planTransfer(view, context.policy, record, input)
     const nowMs = Math.floor(context.nowMs())
@@ -97,15 +103,50 @@ function secretOf(text: string): Transfer['secret'] | undefined {
   return sha256 === undefined || version === undefined ? undefined : { sha256, version, only }
 }
 
+const keepsUnitsStopped = ({ transfer }: BackupRecord): boolean =>
+  transfer !== undefined && transfer.phase !== 'done' && !hasWayBack(transfer)
+
+const leavingWriter = (view: ClusterView, { set }: BackupRecord, wanted: ReadonlyMap<string, unknown>) =>
+  set.writers.find((unit) => view.units.has(unit) && !wanted.has(unit))
+
+/**
+ * Refuses to remove or rename a unit whose data is on its way, or half replaced. The record would go with the unit, and a
+ * successor would start on whatever is in the places.
+ */
+export function transferRefusals(application: string, { revision, scale }: Proposal, view: ClusterView): Refusal[] {
+  return [...view.records.backup.values()].flatMap((record): Refusal[] => {
+    const { set, transfer } = record
+    const isUnsafe = isTransferring(transfer) || keepsUnitsStopped(record)
+    // The unit of a failed `apply --restore` has never had data.
+    if (set.application !== application || !isUnsafe || (transfer?.isInitial && transfer.phase === 'failed')) return []
+    const unit = leavingWriter(view, record, revisionInstances(revision, scale))
+    if (unit === undefined) return []
+    const [text, hint] = isTransferring(transfer)
+      ? [
+          `its data is being ${transfer.kind === 'move' ? 'moved' : 'restored'}`,
+          'wait until that is over: fleetctl data list',
+        ]
+      : ['a failed restore may have left its data incomplete', `restore it first: fleetctl data restore ${set.unit}`]
+    return [
+      {
+        kind: 'not-possible',
+        text: `${unit} cannot be removed or renamed, because ${text}`,
+        hint: `${hint}; or add --force`,
+      },
+    ]
+  })
+}
+
 function planTransfer(
   view: ClusterView,
   policy: Policy,
-  { set, latest, lastRun, transfer: before }: BackupRecord,
+  record: BackupRecord,
   asked: Asked,
 ): Result<Omit<Transfer, 'id' | 'sinceMs' | 'secret'>, ErrorReply> {
   const { kind, snapshot: named } = asked
+  const { set, latest, lastRun, transfer: before } = record
   const { unit } = set
-  const keepsStopped = before !== undefined && before.phase !== 'done' && !hasWayBack(before)
+  const keepsStopped = keepsUnitsStopped(record)
   // A restore that cannot be canceled can be replaced, for example when its machine does not come back.
   if (isTransferring(before) && (before.phase === 'switch' || !keepsStopped)) {
     const remedy = `wait for its end, or: fleetctl data cancel ${unit}`
@@ -124,7 +165,7 @@ function planTransfer(
   if (!moved.ok) return moved
   const { to } = moved.value
   if (to === undefined) return refuse(`${unit} does not exist`, 'apply its application again')
-  const rival = findDataRival(view, set, to)
+  const rival = findTransferRival(view, set, { kind, from, to })
   if (rival !== undefined) return refuse(`${unit} cannot have its data on ${to}: ${rival}`, 'name another machine')
   const common = { kind, from, to, isForced: asked.isForced || undefined }
   if (kind === 'move') return ok({ ...common, phase: 'live' })
@@ -136,7 +177,7 @@ function planTransfer(
     wanted: named ?? latest?.id,
     snapshot,
     keepsStopped: keepsStopped || undefined,
-    isInitial: keepsStopped ? before.isInitial : undefined,
+    isInitial: keepsStopped ? before?.isInitial : undefined,
   })
 }
 

@@ -1,6 +1,9 @@
 /** Finds backup sets, their records and their transfers in a view. Pure. */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { type BackupRecord, isBackupUnit } from '@cluster/rollout/internal'
+import { type BackupRecord, type BackupSet, isBackupUnit } from '@cluster/rollout/internal'
+import type { Unit } from '@cluster/scheduler'
+import { dataOverlaps } from '@cluster/scheduler/internal'
+import { type DataPlace, dataKey } from '@cluster/unit-file/internal'
 import type { DecodedValuesByKind } from './keys.ts'
 
 type View = { readonly records: Pick<DecodedValuesByKind, 'backup'> }
@@ -21,3 +24,9 @@ export function backupRecordOf({ records }: View, unit: string): NamedBackupReco
 
 /** Whether a unit is the service of a backup, or the template of such services. */
 export const isBackupJob = (unit: string): boolean => isBackupUnit(unit) && unit.endsWith('.service')
+
+/** A place of the set that has data of this unit, or lies inside such data. A global unit owns no data. */
+export function findSharedPlace({ requirements, settings }: Unit, { places }: BackupSet): DataPlace | undefined {
+  const keys = (requirements.global ? undefined : settings?.dataKeys) ?? []
+  return places.find(({ place }) => keys.some((key) => dataOverlaps(key, dataKey(place))))?.place
+}

@@ -2,6 +2,7 @@
  * The leader's decisions about one backup set: it stores what the agents report, and takes a transfer through its phases.
  * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was.
  */
+import type { ApplicationState } from '../application.ts'
 import { factKey } from '../facts/fact.ts'
 import {
   type BackupRecord,
@@ -20,6 +21,8 @@ export type BackupObservation = {
   readonly set: BackupSet | undefined
   /** Whether any unit of the record's set exists. */
   readonly hasUnits: boolean
+  /** The state of the set's application; `undefined` if there is none. */
+  readonly applicationState: ApplicationState | undefined
   /** The machine that the unit is placed on, and its home. */
   readonly machine: string | undefined
   readonly home: string | undefined
@@ -27,7 +30,7 @@ export type BackupObservation = {
   readonly report: (machine: string) => DataReport | undefined
   /** Whether the loss of a machine is confirmed. */
   readonly isLost: (machine: string) => boolean
-  /** Whether the unit may be stopped: the transfer's step is stored, or the unit does not serve. */
+  /** Whether the unit may be stopped: the transfer's step is stored, or the unit does not serve and no job runs. */
   readonly isAdmitted: (transfer: Transfer) => boolean
   /** Why the units could not have their home on this machine; `undefined` if they could. */
   readonly objection: (machine: string) => string | undefined
@@ -48,12 +51,19 @@ export function planBackupRecord(record: BackupRecord | undefined, seen: BackupO
   const { set, hasUnits, nowMs } = seen
   if (record === undefined) return set && { set, sinceMs: nowMs, copies: [] }
   const { transfer } = record
-  const awaitsUnits = transfer?.isInitial && transfer.to === undefined && nowMs < transfer.sinceMs + initialGraceMs
-  if (!hasUnits && !awaitsUnits) return undefined
+  if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
   const next = withLastRun(record, seen)
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
+}
+
+/** Whether a unit that has yet to come could otherwise start on empty or half-replaced data. */
+function outlivesUnits(transfer: Transfer | undefined, { applicationState: state, nowMs }: BackupObservation): boolean {
+  if (!isTransferring(transfer) || state === 'destroying') return false
+  if (transfer.to !== undefined) return state !== undefined && transfer.phase === 'install' && !hasWayBack(transfer)
+  // A hook, a failed update or the lack of a leader can hold the units of `apply --restore` back for any time.
+  return nowMs < transfer.sinceMs + initialGraceMs || (state !== undefined && state !== 'done')
 }
 
 function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {

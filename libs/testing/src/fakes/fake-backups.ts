@@ -30,6 +30,10 @@ export type FakeBackups = {
   readonly faults: Map<DataTask['action'] | 'backup', DataFailure | 'hang'>
   /** The orders that the agent has written, by service. */
   readonly orders: Map<string, BackupOrders>
+  /** The tasks that run now. */
+  readonly tasks: ReadonlySet<DataTask>
+  /** Ends the present run of a backup's service with a snapshot or a failure. For a `FakeHost` that runs the service. */
+  readonly finishRun: (job: string, failure?: DataFailure) => BackupResult | undefined
   /** Deletes the orders and the results, which are in /run. */
   readonly reboot: () => void
   /** The port for fleetd. */
@@ -38,6 +42,7 @@ export type FakeBackups = {
 
 const taskMs = 1000
 
+const asideName = (place: string): string => `${place}.before-restore`
 const ownerOf = ({ application, instance = '' }: BackupSet): string => `${application}/${instance}`
 
 /** Creates the data of one machine. A run of a backup's service takes its snapshot when it has ended with success. */
@@ -46,6 +51,9 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   const faults: FakeBackups['faults'] = new Map()
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
+  const tasks = new Set<DataTask>()
+  /** The IDs of the transfers whose data is in place. */
+  const installed = new Set<string>()
   const namesOf = (set: BackupSet): readonly string[] => set.places.map(({ place }) => dataName(place))
   const shown = ({ id, atMs, bytes }: Snapshot): Snapshot => ({ id, atMs, bytes })
   const snapshotsOf = (set: BackupSet): readonly FakeSnapshot[] =>
@@ -69,18 +77,36 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       ({ id, isComplete }) => id.startsWith(wanted) && (isComplete || action === 'check'),
     )
     if (found === undefined) return { failure: { kind: 'no-snapshot', text: 'the repository has no such snapshot' } }
-    const setAside: string[] = []
-    for (const [name, content] of action === 'install' ? found.places : []) {
-      const old = disk.get(name)
-      if (old) disk.set(`${name}.before-restore`, old)
-      if (old) setAside.push(`${name}.before-restore`)
-      disk.set(name, content)
+    if (action !== 'install') return { snapshot: shown(found) }
+    if (!installed.has(task.id)) for (const [name, content] of found.places) disk.set(name, content)
+    installed.add(task.id)
+    return {
+      snapshot: shown(found),
+      setAside: namesOf(set)
+        .map(asideName)
+        .filter((name) => disk.has(name)),
     }
-    return { snapshot: shown(found), setAside }
   }
 
-  function backUp(set: BackupSet): BackupResult {
-    const [fault, endedAtMs] = [faults.get('backup'), Math.floor(clock.nowMs())]
+  /** The worst moment for a fault: the old data has left its places, and the new data has yet to come. */
+  function setAside(set: BackupSet): void {
+    for (const name of namesOf(set)) {
+      const old = disk.get(name)
+      if (old) disk.set(asideName(name), old)
+      disk.delete(name)
+    }
+  }
+
+  function finishRun(job: string, failure?: DataFailure): BackupResult | undefined {
+    const [set, invocation] = [orders.get(job)?.set, systemd.runtimeOf(job)?.invocationId]
+    if (set === undefined || invocation === undefined) return undefined
+    const result = backUp(set, failure ?? faults.get('backup'))
+    results.set(job, { invocation, result })
+    return result
+  }
+
+  function backUp(set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
+    const endedAtMs = Math.floor(clock.nowMs())
     if (typeof fault === 'object') return { endedAtMs, failure: fault }
     const snapshot = save(set, true)
     return {
@@ -101,15 +127,15 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     },
     async readResult(job) {
       const { invocationId: invocation, activeState, wasStopped } = systemd.runtimeOf(job) ?? {}
-      const set = orders.get(job)?.set
-      const isNew = invocation !== undefined && results.get(job)?.invocation !== invocation
-      if (set && isNew && activeState === 'inactive' && !wasStopped)
-        results.set(job, { invocation, result: backUp(set) })
+      if (results.get(job)?.invocation !== invocation && activeState === 'inactive' && !wasStopped) finishRun(job)
       return results.get(job)?.result
     },
     async run(_job, task, signal) {
+      if (task.action === 'install' && !installed.has(task.id)) setAside(task.set)
+      tasks.add(task)
       do await clock.sleep(taskMs, signal)
       while (faults.get(task.action) === 'hang' && !signal.aborted)
+      tasks.delete(task)
       signal.throwIfAborted()
       const fault = faults.get(task.action)
       return typeof fault === 'object' ? { failure: fault } : carryOut(task)
@@ -119,5 +145,5 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     orders.clear()
     results.clear()
   }
-  return { disk, repository, faults, orders, reboot, jobs }
+  return { disk, repository, faults, orders, tasks, finishRun, reboot, jobs }
 }

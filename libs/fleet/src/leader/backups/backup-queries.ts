@@ -1,8 +1,9 @@
 /** The questions about backup sets that the leader and the API both ask. Pure. */
-import { type BackupSet, readBackupSet } from '@cluster/rollout/internal'
+import { type BackupSet, readBackupSet, type Transfer } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import { ownHomeOf } from '@cluster/scheduler/internal'
-import { dataKey, dataName, findDataPlaces } from '@cluster/unit-file/internal'
+import { dataName } from '@cluster/unit-file/internal'
+import { findSharedPlace } from '../../registry/backup-records.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
 import { companionsOf } from '../placement/placement-queries.ts'
@@ -23,16 +24,22 @@ export function homeOfSet(view: ClusterView, { writers }: BackupSet): string | u
   return writers.map((name) => homeOf(view.units.get(name))).find((home) => home !== undefined)
 }
 
-/** Says which other unit keeps its own data in a place of the set on this machine. A restore would replace that data. */
-export function findDataRival(view: ClusterView, set: BackupSet, machine: string): string | undefined {
-  const overlaps = (one: string, other: string) =>
-    `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`)
-  for (const { name, options, settings, machine: placed } of view.units.values()) {
-    if (!settings?.keepsData || set.units.includes(name)) continue
-    if (placed !== machine && view.records.home.get(name) !== machine) continue
-    const keys = findDataPlaces(name, options).map(dataKey)
-    const shared = set.places.find(({ place }) => keys.some((key) => overlaps(key, dataKey(place))))
-    if (shared !== undefined) return `${name} uses ${dataName(shared.place)} on that machine`
+/**
+ * Says which other unit has a place of the set. On the new machine the transfer would replace that unit's data. On the old
+ * one, a move would leave it running on a copy.
+ */
+export function findTransferRival(
+  view: ClusterView,
+  set: BackupSet,
+  { kind, from, to }: Pick<Transfer, 'kind' | 'from' | 'to'>,
+): string | undefined {
+  for (const unit of view.units.values()) {
+    const place = set.units.includes(unit.name) ? undefined : findSharedPlace(unit, set)
+    if (place === undefined) continue
+    const machines = [unit.machine, view.records.home.get(unit.name)]
+    if (machines.includes(to)) return `${unit.name} uses ${dataName(place)} on that machine`
+    if (kind === 'move' && unit.targetState === 'launched' && machines.includes(from))
+      return `${unit.name} uses ${dataName(place)} too, and would stay behind`
   }
   return undefined
 }

@@ -1,5 +1,6 @@
 /** The leader keeps a record for each backup set, and carries out moves with data and restores. */
 import { isUnitReady } from '@cluster/fleet-api/browser'
+import { isExecuting } from '@cluster/fleet-api/internal'
 import {
   type BackupObservation,
   type BackupRecord,
@@ -17,7 +18,7 @@ import type { DataRecordWrite } from '../../registry/placement-codecs.ts'
 import type { LeaderContext } from '../context.ts'
 import { unitsWithOwnHome } from '../placement/data-records.ts'
 import { findMoveDestination } from '../placement/placement-queries.ts'
-import { backupSetOf, findDataRival, homeOfSet } from './backup-queries.ts'
+import { backupSetOf, findTransferRival, homeOfSet } from './backup-queries.ts'
 
 /** The loss of a machine is confirmed by time alone, so a transfer is looked at this often. */
 const transferPollMs = 1000
@@ -56,7 +57,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
       keys.some((key) => {
         if (key.kind === 'backup' || key.kind === 'data-report') return true
         if (isBusy) return keyWakesWatcher(key, 'rollout')
-        if (!['job-object', 'target-state', 'target', 'owner'].includes(key.kind)) return false
+        if (!['application', 'job-object', 'target-state', 'target', 'owner'].includes(key.kind)) return false
         return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
       }),
   })
@@ -74,24 +75,29 @@ function observeBackup(
   const stored = record?.set
   const { unit = '', units: names = [] } = stored ?? {}
   const machine = units.get(unit)?.machine
+  const isJobRunning = (name: string): boolean =>
+    units.get(name)?.settings?.isOneshot === true && unitStatesOnLiveMachines(view, name).some(isExecuting)
   return {
     set,
     hasUnits: [job, ...names].some((name) => units.has(name)),
+    applicationState: stored && records.application.get(stored.application)?.state,
     machine,
     home: stored && isTransferring(record?.transfer) ? homeOfSet(view, stored) : undefined,
     report: (id) => records.dataReport.get(`${job}/${id}`),
-    isAdmitted: ({ id }) =>
-      records.steps
-        .get(groupOf(unit))
-        ?.steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id) === true ||
-      units.get(unit)?.targetState !== 'launched' ||
-      !unitStatesOnLiveMachines(view, unit).some(isUnitReady),
+    isAdmitted({ id, isForced }) {
+      const steps = records.steps.get(groupOf(unit))?.steps ?? []
+      if (steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id)) return true
+      const isServing =
+        units.get(unit)?.targetState === 'launched' && unitStatesOnLiveMachines(view, unit).some(isUnitReady)
+      // A unit that its backup has paused is about to serve again.
+      return !isServing && (isForced === true || !names.some(isJobRunning))
+    },
     objection(to) {
       // While a machine is not registered, the scheduler's answer about it is not final.
       const mustFit = machine !== undefined && machine !== to && [machine, to].every((id) => view.machines.has(id))
       if (mustFit && findMoveDestination(view, policy, unit, { to }) === undefined)
         return `${unit} no longer fits on the new machine`
-      return stored && findDataRival(view, stored, to)
+      return record?.transfer && findTransferRival(view, record.set, { ...record.transfer, to })
     },
     hasArrived: (to) =>
       record !== undefined &&

@@ -1,0 +1,46 @@
+import { expect, it } from 'vitest'
+import type { BackupRecord, Transfer } from './backup-record.ts'
+import { type BackupObservation, planBackupRecord } from './plan-backup.ts'
+
+const recordWith = (transfer: Partial<Transfer>): BackupRecord => ({
+  set: {
+    ...{ application: 'shop', unit: 'db.service', units: ['db.service'], writers: ['db.service'] },
+    ...{ places: [], excluded: [], schedule: 'daily', mode: 'stop', keep: {}, pauseMs: 1000 },
+  },
+  sinceMs: 0,
+  copies: [],
+  transfer: {
+    ...{ id: '1', kind: 'restore', phase: 'stage', sinceMs: 0, secret: { sha256: '', version: 1, only: [] } },
+    ...transfer,
+  },
+})
+
+const initial = recordWith({ isInitial: true, keepsStopped: true })
+const atHome = recordWith({ phase: 'install', from: 'm1', to: 'm1' })
+const elsewhere = recordWith({ phase: 'install', from: 'm1', to: 'm2' })
+const hourMs = 3_600_000
+
+it.each([
+  ['apply --restore', 'is kept', undefined, 1000, initial],
+  ['apply --restore', 'is deleted', undefined, hourMs, initial],
+  ['apply --restore', 'is kept', 'rolling', hourMs, initial],
+  ['apply --restore', 'is kept', 'halted', hourMs, initial],
+  ['apply --restore', 'is deleted', 'done', hourMs, initial],
+  ['apply --restore', 'is deleted', 'destroying', 1000, initial],
+  ['a restore that replaces data at the home', 'is kept', 'done', hourMs, atHome],
+  ['a restore that replaces data at the home', 'is deleted', undefined, 1000, atHome],
+  ['a restore on another machine', 'is deleted', 'done', 1000, elsewhere],
+] as const)(
+  'without units, the record of %s %s if its application is %s after %i ms',
+  (_, fate, applicationState, nowMs, record) => {
+    const seen: BackupObservation = {
+      ...{ set: undefined, hasUnits: false, machine: undefined, home: undefined, applicationState, nowMs },
+      report: () => undefined,
+      isLost: () => false,
+      isAdmitted: () => true,
+      objection: () => undefined,
+      hasArrived: () => false,
+    }
+    expect(planBackupRecord(record, seen)).toBe(fate === 'is kept' ? record : undefined)
+  },
+)
