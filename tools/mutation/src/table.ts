@@ -1,5 +1,6 @@
 /** All planted bugs, by topic. */
 import { accessBugs } from './bugs/access.ts'
+import { dataBugs } from './bugs/data.ts'
 import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
@@ -28,6 +29,7 @@ export const plantedBugs = Object.entries({
   'stolen-machine': stolenMachineBugs,
   hosts: hostBugs,
   operator: operatorBugs,
+  data: dataBugs,
   rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),
   replication: simulated(replicationBugs, '## Invariants', 'clusters violate no invariant'),
 }).flatMap(([topic, bugs]) => bugs.map((bug) => ({ ...bug, topic })))

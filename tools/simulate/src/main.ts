@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
-import { type Mutation, operatorBugs, replicationBugs, rolloutBugs } from '@cluster/mutation'
+import { dataBugs, type Mutation, operatorBugs, replicationBugs, rolloutBugs } from '@cluster/mutation'
 import { nearestWord } from '@cluster/prelude/internal'
 import { bundleSimulation } from './bundle.ts'
 import { drawScript } from './operator/draw-script.ts'
@@ -23,8 +23,8 @@ Each seed is one run of a cluster under random faults, in virtual time. Stops at
 invariant, prints its transcript, and exits with 1. --plant puts a known bug into the code: then finding it is success.
 With several bugs, or all, they are tried one after the other, and the first seed that finds each is printed.
 --rollouts, with any of these, simulates the updates of an application instead of the store.
---operator simulates a person who runs workloads with fleetctl, and shrinks the first failure that is not a known one.
---script runs a file instead of seeds, and --find looks for one failure, also for a known one.`
+--operator simulates a person who runs workloads with fleetctl, and shrinks the first failure.
+--script runs a file instead of seeds, and --find looks for one failure.`
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
@@ -53,7 +53,7 @@ const numbers = [
   values.workers,
 ].map(Number)
 const plantedBugs = values.operator
-  ? [...operatorBugs, ...rolloutBugs]
+  ? [...operatorBugs, ...dataBugs.filter(({ test: [file] }) => file.startsWith('tools/simulate/')), ...rolloutBugs]
   : values.rollouts
     ? rolloutBugs
     : replicationBugs

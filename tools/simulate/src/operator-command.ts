@@ -1,20 +1,18 @@
-/** `npm run simulate -- --operator`: looks for a failure that is not known, shrinks it, and prints it. */
+/** `npm run simulate -- --operator`: looks for a failure, shrinks it, and prints it. */
 import { getOrCreate } from '@cluster/prelude/internal'
 import { drawScript } from './operator/draw-script.ts'
-import { knownFailures } from './oracle/known-failures.ts'
 import { failureKey } from './oracle/promises.ts'
 import { openScriptRunner, runOperatorSeeds, type ScriptRunner, shrinkFailure } from './run-operator.ts'
 import type { SeedsPlan } from './run-seeds.ts'
 
 type Search = {
   readonly bundle: string
-  /** The key of the one failure to look for, known or not. */
+  /** The key of the one failure to look for. Default: any. */
   readonly find: string | undefined
   readonly print: (line: string) => void
 }
 
-const isSought = ({ find }: Search, key: string): boolean =>
-  find === undefined ? !Object.hasOwn(knownFailures, key) : key === find
+const isSought = ({ find }: Search, key: string): boolean => find === undefined || key === find
 
 /** Runs seeds until one has a failure that is sought, and prints a table of all failures. Gives that seed. */
 export async function searchSeeds(
@@ -39,9 +37,7 @@ export async function searchSeeds(
     },
   ).finally(() => Promise.all(runners.map((runner) => runner[Symbol.asyncDispose]())))
   for (const [key, seeds] of [...seedsByKey].sort())
-    print(
-      `${Object.hasOwn(knownFailures, key) ? 'known' : 'NEW  '} ${key.padEnd(42)} ${String(seeds.length).padStart(4)} times, first in seed ${Math.min(...seeds)}`,
-    )
+    print(`${key.padEnd(42)} ${String(seeds.length).padStart(4)} times, first in seed ${Math.min(...seeds)}`)
   const seconds = (performance.now() - startMs) / 1000
   print(`${done} seeds in ${seconds.toFixed(0)} s: ${Math.round((done / seconds) * 3600)} an hour`)
   if (failed === Infinity) return undefined

@@ -7,8 +7,6 @@ import { afterAll, expect, it } from 'vitest'
 import { bundleSimulation } from '../src/bundle.ts'
 import { drawScript } from '../src/operator/draw-script.ts'
 import { scriptLines } from '../src/operator/script.ts'
-import { knownFailures } from '../src/oracle/known-failures.ts'
-import { failureKey } from '../src/oracle/promises.ts'
 import { openScriptRunner } from '../src/run-operator.ts'
 
 const bundle = await bundleSimulation(projectRoot, undefined, 'script')
@@ -24,16 +22,14 @@ async function expectNoFailure(script: string) {
   return outcome
 }
 
-it.each(sampleSeeds(80))('seed %i has only known failures', async (seed) => {
-  const unknown = (await runner.run(drawScript(seed))).failures.filter((each) => !(failureKey(each) in knownFailures))
-  expect(unknown, `npm run simulate -- --operator --seed ${seed}`).toEqual([])
+it.each(sampleSeeds(80))('seed %i keeps every promise', async (seed) => {
+  const { failures } = await runner.run(drawScript(seed))
+  expect(failures, `npm run simulate -- --operator --seed ${seed}`).toEqual([])
 })
 
 it.each(readdirSync(regressionFolder))('the script %s keeps every promise', async (file) => {
   await expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8'))
 })
-
-it('there are no known failures', () => expect(knownFailures, 'fix a new failure').toEqual({}))
 
 it('a seed gives the same run in a new worker as in one that has run others', async () => {
   await using fresh = openScriptRunner(bundle)

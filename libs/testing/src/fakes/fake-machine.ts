@@ -96,16 +96,24 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   /** The outcome of the pull of each image that a test has named. Other pulls succeed at once. */
   const pulls = new Map<string, () => Promise<string | undefined>>()
   const stopWaiters = new Set<() => void>()
+  /** The transient unit of each `pause`, by name. */
+  const pauses = new Map<string, { names: readonly string[]; activeState: string; onStopped: () => void }>()
   let graph: UnitGraph = new Map()
   let invocations = 0
   let bootMs = clock.nowMs()
 
   const jobs = createJobQueue({
     graph: () => graph,
-    activeStateOf: (name) => (machineUnits.has(name) ? 'active' : (units.get(name)?.activeState ?? 'inactive')),
+    activeStateOf: (name) =>
+      machineUnits.has(name) ? 'active' : ((units.get(name) ?? pauses.get(name))?.activeState ?? 'inactive'),
     problemOf: (name) => (machineUnits.has(name) ? undefined : units.get(name)?.read?.evaluation.loadError),
     begin: (name, phase) => {
-      const unit = units.get(name)
+      const [unit, pause] = [units.get(name), pauses.get(name)]
+      if (pause !== undefined) {
+        pause.activeState = phase === 'start' ? 'activating' : 'inactive'
+        if (phase === 'start') return pause.onStopped()
+        return jobs.changed(name, { was: 'active', is: 'inactive', hasFailed: false })
+      }
       if (unit === undefined) return void jobs.finish(name, 'failed')
       if (phase === 'start') launch(name, unit)
       else halt(name, unit)
@@ -311,6 +319,19 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     main.process.terminate()
   }
 
+  /** The units are part of a transient unit whose restart lasts until the returned function is called. */
+  function pause(names: readonly string[], onStopped: () => void): () => void {
+    const name = `pause-${++invocations}.service`
+    pauses.set(name, { names, activeState: 'active', onStopped })
+    updateGraph()
+    jobs.ask(name, 'restart')
+    return () => {
+      pauses.delete(name)
+      updateGraph()
+      jobs.forget(name)
+    }
+  }
+
   function reboot(): void {
     const before = [...units]
     for (const [name] of before) fencer.define(name, undefined)
@@ -336,14 +357,19 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
 
   /** Rebuilds the dependency graph after units were read, added or removed. */
   function updateGraph(): void {
+    const relationsOf = (name: string, { read }: FakeUnit) => {
+      const own = read?.definition?.relations ?? noDependencies
+      const held = [...pauses].flatMap(([pause, { names }]) => (names.includes(name) ? pause : []))
+      return held.length === 0 ? own : { ...own, partOf: [...own.partOf, ...held], after: [...own.after, ...held] }
+    }
     graph = new Map([
-      ...[...units].map(([name, { read }]) => [name, read?.definition?.relations ?? noDependencies] as const),
-      ...[...machineUnits.keys()].map((name) => [name, noDependencies] as const),
+      ...[...units].map(([name, unit]) => [name, relationsOf(name, unit)] as const),
+      ...[...machineUnits.keys(), ...pauses.keys()].map((name) => [name, noDependencies] as const),
     ])
   }
 
   const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, pulls, stopWaiters, jobs, fencer }
-  return { ...state, launch, settle, end, elapse, reboot, requireUnit, updateGraph }
+  return { ...state, launch, settle, end, elapse, pause, reboot, requireUnit, updateGraph }
 }
 
 type Units = { readonly units: ReadonlyMap<string, FakeUnit>; readonly machineUnits: ReadonlyMap<string, string> }

@@ -48,6 +48,11 @@ export type FakeSystemd = {
   readonly finish: (name: string) => void
   /** Starts the unit from outside the manager, as a timer, a socket connection or `systemctl start` would. */
   readonly activate: (name: string) => void
+  /**
+   * Restarts those of the units that run, from outside the manager, as a backup does. Their starts stay queued until the
+   * returned function is called.
+   */
+  readonly pause: (names: readonly string[], onStopped: () => void) => () => void
   /** Lets a timer elapse now: it gets a new stamp, and starts its unit if that is loaded. */
   readonly elapse: (name: string) => void
   /** The time from which systemd would count the missed runs of a `Persistent=true` timer. */
@@ -122,6 +127,7 @@ export function createFakeSystemd({
       requireUnit(name)
       jobs.pull(name)
     },
+    pause: machine.pause,
     elapse: (name) => machine.elapse(name, requireUnit(name)),
     timerStampOf: (name) => machine.timerStamps.get(name),
     say: (name, line) => void logs.set(name, [...(logs.get(name) ?? []), line]),

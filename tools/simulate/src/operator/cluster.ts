@@ -7,13 +7,15 @@ import {
   createManualClock,
   createModelKv,
   createTestMachine,
+  type FakeSnapshot,
   type FakeSystemd,
   type ModelKv,
   type TestMachine,
 } from '@cluster/testing'
 import { isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
+import { type BackupHost, spawnBackup } from './backup-program.ts'
 import { interceptWrite } from './intercept-write.ts'
-import type { MachineFault, Settings, Step } from './script.ts'
+import { backupPassword, type MachineFault, type Settings, type Step } from './script.ts'
 import { spawnWorkload, type WorkloadHost } from './workload.ts'
 
 export type Cluster = ReturnType<typeof createCluster>
@@ -38,11 +40,16 @@ const writesAtOnceMax = 1000
  * Machines `m1`, `m2`, … that are not started yet. All have the metadata `pool=a`, and every other one has the file
  * `/etc/odd`. The first `members` of them keep the store; with 0 it is external.
  */
-export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent']) {
+export function createCluster(
+  settings: Settings,
+  onEvent: WorkloadHost['onEvent'],
+  onSaved: (machine: string, units: readonly string[]) => void,
+) {
   const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock })
   const processes: Process[] = []
+  const repository: FakeSnapshot[] = []
   const cancelCrashes: (() => void)[] = []
   let isStoreStopped = false
 
@@ -55,21 +62,11 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
 
   function createMachine(index: number): Machine {
     const name = `m${index + 1}`
-    const host: WorkloadHost = {
-      clock,
-      machine: name,
-      disk: new Map(),
-      secretsOf: (text) =>
-        [...daemon.secrets.sets].flatMap(([id, files]) =>
-          text.includes(id) ? Array.from(files.values(), (value) => Buffer.from(value).toString()) : [],
-        ),
-      onEvent(event, process) {
-        if (event === 'start') processes.push(process)
-        onEvent(event, process)
-      },
-    }
     const hasPath = (path: string): boolean => (path === '/etc/odd' ? index % 2 === 0 : path !== '/etc/missing')
-    const systemd = createFakeSystemd({ clock, host: { spawn: (request) => spawnWorkload(host, request), hasPath } })
+    const systemd: FakeSystemd = createFakeSystemd({
+      clock,
+      host: { spawn: (request) => spawnWorkload(host, request) ?? spawnBackup(host, request), hasPath },
+    })
     const isAgent = index >= (Number(memberCount) || 3)
     const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
     const membership = { list: listMembers, add: refuse, remove: refuse }
@@ -78,6 +75,7 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
       kv: connect(),
       index,
       systemd: { ...systemd, open: () => withSlowReload(systemd.open()) },
+      repository,
       hostName: name,
       metadata: { pool: 'a' },
       config: { isAgent, agentTtlSeconds: Number(ttl), ...(isAgent && view === 'slice' && { agentView: view }) },
@@ -90,6 +88,24 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
         readLog: async function* () {},
       },
     })
+    const host: WorkloadHost & BackupHost = {
+      clock,
+      machine: name,
+      systemd,
+      backups: daemon.backups,
+      directories: new Map(),
+      disk: daemon.backups.disk,
+      paused: new Set(),
+      onSaved: (units) => onSaved(name, units),
+      secretsOf: (text) =>
+        [...daemon.secrets.sets].flatMap(([id, files]) =>
+          text.includes(id) ? Array.from(files.values(), (value) => Buffer.from(value).toString()) : [],
+        ),
+      onEvent(event, process) {
+        if (event === 'start') processes.push(process)
+        onEvent(event, process)
+      },
+    }
     const { id, zoneText } = daemon
     return {
       name,
@@ -160,7 +176,9 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
   /** All the machines get the fault at the same moment. */
   async function inject(fault: MachineFault, targets: readonly Machine[]): Promise<void> {
     const isGraceful = fault === 'shut-down' || fault === 'stop-fleetd'
-    const hit = targets.filter(({ outage }) => outage === undefined || !(isGraceful || fault === 'kill-fleetd'))
+    const hit = targets.filter(
+      ({ outage }) => outage === undefined || !(isGraceful || fault === 'kill-fleetd' || outage === 'lose-disk'),
+    )
     for (const machine of hit) {
       if (fault === 'cut' || fault === 'repair') machine.isCut = fault === 'cut'
       else
@@ -177,7 +195,7 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
       if (fault === 'repair') await startFleetd(machine)
       else if (fault === 'stop-fleetd') await daemon.stop()
       else if (fault === 'kill-fleetd') await daemon.kill()
-      else if (fault === 'power-off') await daemon.powerOff()
+      else if (fault === 'power-off' || fault === 'lose-disk') await daemon.powerOff()
       else if (fault === 'shut-down') await Promise.all([daemon.shutDown(), daemon.stop()])
     }
     updateConnections()
@@ -192,6 +210,10 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
       updateConnections()
     }
     cancelCrashes.push(interceptWrite({ connection: machine.daemon.kv, store, clock, ...step, crash }))
+  }
+
+  function repairRestic(): void {
+    for (const { daemon } of machines) daemon.backups.faults.clear()
   }
 
   /** Like a login with all members, it uses the first one that works. */
@@ -209,10 +231,19 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
     clock,
     machines,
     processes,
+    repository,
     ttlMs: Number(ttl) * 1000,
     hasQuorum,
     inject,
     crashAtWrite,
+    repairRestic,
+    breakRestic({ action, fault }: Extract<Step, { kind: 'break-restic' }>): void {
+      const failure = {
+        kind: 'unreachable',
+        text: `no answer from rest:https://shop:${backupPassword}@backups`,
+      } as const
+      for (const { daemon } of machines) daemon.backups.faults.set(action, fault === 'hang' ? fault : failure)
+    },
     /** Answers in no time, so that the oracle sees one moment. */
     client: clientOf(transport),
     /** Its requests take time, so that commands interleave, and Ctrl-C can come between two requests. */
@@ -245,6 +276,7 @@ export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent
     async endFaults(): Promise<void> {
       for (const cancel of cancelCrashes.splice(0)) cancel()
       isStoreStopped = false
+      repairRestic()
       await inject('repair', machines)
     },
     async advance(ms: number): Promise<void> {

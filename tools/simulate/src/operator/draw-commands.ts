@@ -1,6 +1,6 @@
 /** Every command of fleetctl: how the operator types it, or why it does not. A test compares both tables with fleetctl. */
 import type { Draw } from './draw.ts'
-import type { Folder } from './draw-folders.ts'
+import { type Folder, hasBackup } from './draw-folders.ts'
 import { stemOf } from './unit-files.ts'
 
 export type Vocabulary = ReturnType<typeof createVocabulary>
@@ -30,6 +30,11 @@ export function createVocabulary(draw: Draw, folder: Folder, machineCount: numbe
     secretFiles: (flag: string): string =>
       Array.from(secrets, (name) => `${flag} ${name}=values/${pick('second', 'third', 'correct', 'wrong')}`).join(' '),
     hostName,
+    /** A unit with `Backup=`, if the folder has one. */
+    savedUnit(): string {
+      const saved = folder.files.filter(hasBackup).map((each) => each.path)
+      return instanceOf(serviceOf(saved.length === 0 ? path() : pick(...saved)), pick(1, 2))
+    },
     file: (): string => instanceOf(path()),
     /** The files to start, and those that their timers start. */
     launchedFiles: (): string =>
@@ -104,6 +109,9 @@ export const drawnCommands: Readonly<Record<string, Drawn>> = {
   brake: [1, (w) => w.maybe(0.8, 'release')],
   'machine label': [6, (w) => `--yes ${w.maybe(0.1, '--dry-run')} ${anyMachine(w)} ${label(w)}`],
   'machine forget': [1, anyMachine],
+  'data backup': [1, (w) => w.savedUnit(), 'application'],
+  'data restore': [1, (w) => `--yes ${w.savedUnit()} ${w.maybe(0.5, w.hostName())}`, 'application'],
+  'data cancel': [1, (w) => w.savedUnit(), 'application'],
   diff: [1, (w) => w.folder],
   'what-if': [1, (w) => w.pick('lose --any 2', 'lose --by pool', 'add-machine', `edit ${w.file()}`)],
   why: [1, (w) => w.pick(w.unit(), w.file())],
@@ -122,8 +130,7 @@ export const drawPrediction = (w: Vocabulary): string =>
 
 /** The commands that the operator does not type, by the reason. */
 export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
-  'the oracle reads it': ['list-apps', 'list-units', 'list-unit-files', 'names list', 'engine'],
-  'the simulated applications have no Backup=': ['data list', 'data backup', 'data restore', 'data cancel'],
+  'the oracle reads it': ['list-apps', 'list-units', 'list-unit-files', 'names list', 'engine', 'data list'],
   'it neither changes nor predicts anything': [
     ...['history', 'journal', 'events', 'list-timers', 'list-machines', 'cat', 'secret list', 'secret grants'],
     ...['store status', 'doctor', 'completion', 'version', 'verify'],
@@ -138,7 +145,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
     ...['machine revoke', 'machine replace', 'machine certificates'],
   ],
   'it changes the membership of the store, which the simulation of the store covers': ['store add', 'store remove'],
-  'it needs the loss of all disks with the key, and no simulated disk is lost': ['secret recover'],
+  'it needs the loss of all disks with the key, and at most one simulated disk is lost': ['secret recover'],
   'it concerns users and roles, and no unit; the operator is root': [
     ...['auth list', 'auth login-line', 'auth credentials', 'auth end', 'auth on', 'auth off', 'auth grant'],
     ...['auth revoke', 'auth token', 'auth password', 'auth whoami', 'auth can-i'],

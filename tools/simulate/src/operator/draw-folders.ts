@@ -1,5 +1,6 @@
 /** Draws the operator's folders of unit files, and edits of them. Times are seconds, shorter than real ones. */
 import type { Draw } from './draw.ts'
+import { backupSettings } from './draw-backups.ts'
 import { stemOf } from './unit-files.ts'
 
 type Kind = 'server' | 'database' | 'job' | 'other'
@@ -21,6 +22,7 @@ const file = (path: string, kind: Kind, ...settings: readonly string[]): UnitFil
 
 /** One or two folders. */
 export function drawFolders(draw: Draw): readonly Folder[] {
+  if (draw.chance(0.2)) return [folderWithBackups(draw)]
   const [first, second] = [0, 1].map(() =>
     draw.pick(application, application, application, quadletFolder, quadletFolder, plainUnits),
   )
@@ -136,6 +138,33 @@ function quadletFolder(draw: Draw): Folder {
   ]
   return { name: 'notes/', deployment, files: files.flatMap((each) => each || []) }
 }
+
+/** A database alone, with companions, as the instances of a template, or in a container. */
+function folderWithBackups(draw: Draw): Folder {
+  const { chance, maybe, pick } = draw
+  const saved = (path: string, data: string): UnitFile =>
+    file(path, 'database', data, databaseSettings(draw), backupSettings(draw))
+  const db = saved('shop/db.service', 'StateDirectory=shop Port=5432')
+  const uploads = file('shop/files.service', 'database', 'StateDirectory=uploads Port=81 MachineOf=db.service')
+  const [dump, timer] = timedJob(draw, 'shop/dump', 'service')
+  const queue = saved('shop/queue@.service', `Replicas=${pick(2, 3)} MaxUnavailable=1 Port=auto StateDirectory=q-%i`)
+  const files = [
+    pick(
+      [db],
+      [db, uploads],
+      [db, dump && { ...dump, settings: `${dump.settings} MachineOf=db.service` }, timer],
+      [queue],
+      [db, queue],
+      [saved('shop/pg.container', 'Volume=shop:/data PublishPort=5433:80 Port=5433 WantedBy=multi-user.target')],
+    ),
+    chance(0.4) &&
+      file('shop/web@.service', 'server', 'Port=auto Replicas=2', serverSettings(draw), maybe(0.3, 'Secret=password')),
+  ]
+  return { name: 'shop/', deployment: 'apply', files: files.flat().flatMap((each) => each || []) }
+}
+
+/** Whether a file has had `Backup=` from the beginning. */
+export const hasBackup = ({ settings }: UnitFile): boolean => settings.includes('Backup=')
 
 function plainUnits(draw: Draw): Folder {
   const { chance, maybe } = draw

@@ -1,7 +1,8 @@
 /** Draws the script of a seed: a cluster, folders, their deployment, and then edits, commands and faults. Pure. */
 import { createDraw } from './draw.ts'
+import { drawBackupRound, setBackupSecret } from './draw-backups.ts'
 import { createVocabulary, drawnCommands, drawPrediction, type Vocabulary } from './draw-commands.ts'
-import { drawEdit, drawFolders, type Folder } from './draw-folders.ts'
+import { drawEdit, drawFolders, type Folder, hasBackup } from './draw-folders.ts'
 import { writeFates } from './script.ts'
 
 export function drawScript(seed: number): readonly string[] {
@@ -18,6 +19,8 @@ export function drawScript(seed: number): readonly string[] {
   // Swarm testing: each seed has its own mix, so that some have no faults and others hardly anything else.
   const [edits, commands, faults] = [pick(1, 3, 6), pick(2, 6, 9), pick(0, 2, 5)]
   const rounds = pick(3, 5, 8)
+  // The store must keep its quorum, and the data needs another machine.
+  const mayLoseDisk = () => machineCount > 1 && members !== 1 && !lines.some((line) => line.startsWith('lose-disk'))
   for (let version = 2; version < 2 + rounds; version++) {
     const folder = pick(...folders)
     const words = wordsOf(folder)
@@ -27,9 +30,14 @@ export function drawScript(seed: number): readonly string[] {
         ? [`verify fleetctl diff ${folder.name}`]
         : disturb(words, deploy(words, '--replace', maybe(0.3, words.secretFiles('--secret'))), faults)),
     ]
+    const command = () => disturb(words, drawCommand(words), faults)
+    const fault = (machine: string) => drawFault({ ...words, machine: () => machine })
+    const withData = () =>
+      drawBackupRound(words, { fault, command, update, setSecrets: setSecrets(folder), mayLoseDisk })
     const round = weighted([
+      [folder.files.some(hasBackup) ? 20 : 0, withData],
       [edits, update],
-      [commands, () => disturb(words, drawCommand(words), faults)],
+      [commands, command],
       [faults, () => drawFault(words)],
       [1, () => [`verify fleetctl ${drawPrediction(words)}`]],
       [1, () => ['remedy']],
@@ -39,16 +47,22 @@ export function drawScript(seed: number): readonly string[] {
   return [...lines, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
 }
 
-function setUp({ files, name, deployment }: Folder, words: Vocabulary): readonly string[] {
+function setSecrets({ files, name }: Folder): readonly string[] {
   const hasSecret = files.some(({ settings }) => settings.includes('Secret='))
   return [
-    ...files.map(({ path, settings }) => `write ${path} ${settings}`),
     ...(hasSecret
-      ? [
-          'fleetctl secret init',
-          `fleetctl secret set --from-file password=values/first --from-file user=values/first ${name}`,
-        ]
+      ? [`fleetctl secret set --from-file password=values/first --from-file user=values/first ${name}`]
       : []),
+    ...(files.some(hasBackup) ? [setBackupSecret(name)] : []),
+  ]
+}
+
+function setUp(folder: Folder, words: Vocabulary): readonly string[] {
+  const { files, deployment } = folder
+  const secrets = setSecrets(folder)
+  return [
+    ...files.map(({ path, settings }) => `write ${path} ${settings}`),
+    ...(secrets.length > 0 ? ['fleetctl secret init', ...secrets] : []),
     deployment === 'start-units' && words.timedFiles() !== '' ? `fleetctl load ${words.timedFiles()}` : '',
     `fleetctl ${deploy(words, '')}`,
   ]

@@ -5,6 +5,7 @@ import type { Clock } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { match } from 'ts-pattern'
 import { checkAgreement } from '../oracle/agreement.ts'
+import { checkBackupCommand, checkSaved } from '../oracle/backups.ts'
 import { checkBudget } from '../oracle/budget.ts'
 import { createDataCheck } from '../oracle/data.ts'
 import type { Command, Observation, Operator, Process, ProcessEvent } from '../oracle/observation.ts'
@@ -32,6 +33,7 @@ export type ScriptOutcome = {
 const tickMs = 500
 /** Waiting commands poll no more often than this, as over a slow link. Their requests would take most of a run. */
 const pollMsMin = 1500
+const awaitMsMax = 15_000
 const waitMsMax = 3_600_000
 /** The operator presses Ctrl-C after this time, unless the step has a `timeout`. */
 const commandTimeoutSeconds = 75
@@ -62,7 +64,10 @@ export async function runScript(lines: readonly string[], until?: string): Promi
 }
 
 function createRun(settings: Settings) {
-  const cluster = createCluster(settings, onProcessEvent)
+  const cluster = createCluster(settings, onProcessEvent, (machine, units) => {
+    log(`    ${machine} saves the data of ${units.join(' ')}`)
+    checkSaved(operator, machine, units)
+  })
   const { clock } = cluster
   const commandClock: Clock = { ...clock, sleep: (ms, signal) => clock.sleep(ms && Math.max(ms, pollMsMin), signal) }
   const beganMs = clock.nowMs()
@@ -80,7 +85,8 @@ function createRun(settings: Settings) {
     log(`    ${machine} ${unit} v${flags.version ?? 0} ${event}${event === 'end' ? ` (${status ?? 'killed'})` : ''}`)
     checkData(operator, event, process)
     if (event === 'start') checkStart(operator, process)
-    if (event !== 'stop') return
+    // `BackupMode=stop` asks for the pause, which is no step.
+    if (event !== 'stop' || process.isPaused) return
     checkWork(operator, process)
     checkServerStop(operator, process)
     void checkBudget(operator, process)
@@ -104,23 +110,26 @@ function createRun(settings: Settings) {
   async function type(step: Omit<CommandStep, 'kind'>, origin: Command['origin']): Promise<Command> {
     const argv = step.argv.map(resolveMachine)
     const isApply = argv[0] === 'start' && argv.includes('--replace') && argv.at(-1)?.endsWith('/')
-    const name = isApply ? 'apply' : argv.slice(0, /^(machine|secret)$/.test(argv[0] ?? '') ? 2 : 1).join(' ')
+    const name = isApply ? 'apply' : argv.slice(0, /^(data|machine|secret)$/.test(argv[0] ?? '') ? 2 : 1).join(' ')
     const command: Command = { name, argv, origin, startMs: clock.nowMs(), files: new Map(files) }
     commands.push(command)
     if (origin !== 'script') log(`  $ fleetctl ${argv.join(' ')}`)
     const { exit, stdout, stderr } = await execute(cluster.operatorClient, { ...step, argv })
-    Object.assign(command, { exit, endMs: clock.nowMs() })
+    Object.assign(command, { exit, endMs: clock.nowMs(), output: `${stdout}${stderr}` })
     for (const line of `${stdout}${stderr}`.split('\n')) if (line !== '') log(`  | ${line}`)
     log(`  | ${name} exits with ${exit}`)
+    checkBackupCommand(operator, command)
     await Promise.all([checkOutcome(operator, command), checkVersions(operator, command)])
     return command
   }
 
-  /** `@db` is the machine on which that unit has last started. */
-  const resolveMachine = (word: string): string =>
-    word.startsWith('@')
-      ? (cluster.processes.findLast(({ unit }) => unit.startsWith(word.slice(1)))?.machine ?? 'm1')
-      : word
+  /** `@db` is the machine on which that unit has last started, and `@db+1` the next one, round the cluster. */
+  function resolveMachine(word: string): string {
+    if (!word.startsWith('@')) return word
+    const [name = '', offset = 0] = word.slice(1).split('+')
+    const last = cluster.processes.findLast(({ unit }) => unit.startsWith(name))?.machine ?? 'm1'
+    return `m${((Number(last.slice(1)) - 1 + Number(offset)) % cluster.machines.length) + 1}`
+  }
 
   async function wait<Value>(work: Promise<Value>): Promise<Value> {
     let isOver = false
@@ -138,6 +147,7 @@ function createRun(settings: Settings) {
     nowMs: clock.nowMs,
     machines: cluster.machines,
     processes: cluster.processes,
+    snapshots: cluster.repository,
     hasQuorum: cluster.hasQuorum,
     detectionMs: 2 * cluster.ttlMs + 8000,
     commands,
@@ -206,6 +216,13 @@ const runStep = (
       const engine = await operator.wait(queryJson(operator, 'engine'))
       const leader = cluster.machines.find(({ id }) => id === engine?.machine)
       if (leader !== undefined) cluster.crashAtWrite(leader, crash)
+    })
+    .with({ kind: 'break-restic' }, cluster.breakRestic)
+    .with({ kind: 'repair-restic' }, cluster.repairRestic)
+    .with({ kind: 'await' }, async ({ action }) => {
+      const isRunning = () =>
+        cluster.machines.some(({ daemon }) => [...daemon.backups.tasks].some((task) => task.action === action))
+      for (let waitedMs = 0; waitedMs < awaitMsMax && !isRunning(); waitedMs += tickMs) await operator.sleep(tickMs)
     })
     .with({ kind: 'stop-store' }, () => cluster.setStoreStopped(true))
     .with({ kind: 'start-store' }, () => cluster.setStoreStopped(false))

@@ -8,12 +8,19 @@ import { match, P } from 'ts-pattern'
 /** `KEY=VALUE` words. An empty value removes the key in `edit`. */
 export type Settings = Readonly<Record<string, string>>
 
-const machineFaults = ['power-off', 'shut-down', 'stop-fleetd', 'kill-fleetd', 'cut', 'repair'] as const
+const machineFaults = ['power-off', 'lose-disk', 'shut-down', 'stop-fleetd', 'kill-fleetd', 'cut', 'repair'] as const
 export type MachineFault = (typeof machineFaults)[number]
 
 /** What becomes of the write at which a leader crashes. */
 export const writeFates = ['lost', 'kept', 'late'] as const
 export type WriteFate = (typeof writeFates)[number]
+
+/** What restic does: a scheduled backup, or a task of a move or a restore. */
+export const resticActions = ['backup', 'live', 'check', 'stage', 'final', 'install'] as const
+export type ResticAction = (typeof resticActions)[number]
+
+/** The password of the repository. A broken restic has it in its message. */
+export const backupPassword = 'sesame-sesame'
 
 export type Step =
   | { readonly kind: 'cluster'; readonly settings: Settings }
@@ -26,7 +33,9 @@ export type Step =
   | { readonly kind: 'fault'; readonly fault: MachineFault; readonly machines: readonly string[] }
   | { readonly kind: 'kill'; readonly unit: string }
   | { readonly kind: 'crash-leader'; readonly write: number; readonly fate: WriteFate; readonly downSeconds: number }
-  | { readonly kind: 'stop-store' | 'start-store' | 'check' | 'remedy' | 'settle' }
+  | { readonly kind: 'break-restic'; readonly action: ResticAction; readonly fault: 'fail' | 'hang' }
+  | { readonly kind: 'await'; readonly action: ResticAction }
+  | { readonly kind: 'stop-store' | 'start-store' | 'repair-restic' | 'check' | 'remedy' | 'settle' }
 
 export type CommandStep = {
   readonly kind: 'fleetctl'
@@ -88,7 +97,13 @@ const parseStep = (words: readonly string[]): Step | undefined =>
       fate,
       downSeconds: Number(down),
     }))
-    .with([P.union('stop-store', 'start-store', 'check', 'remedy', 'settle')], ([kind]) => ({ kind }))
+    .with(['break-restic', P.union(...resticActions), P.union('fail', 'hang')], ([kind, action, fault]) => ({
+      kind,
+      action,
+      fault,
+    }))
+    .with(['await', P.union(...resticActions)], ([kind, action]) => ({ kind, action }))
+    .with([P.union('stop-store', 'start-store', 'repair-restic', 'check', 'remedy', 'settle')], ([kind]) => ({ kind }))
     .otherwise(() => parseCommand(words, {}))
 
 const parseCommand = (words: readonly string[], found: Partial<CommandStep>): CommandStep | undefined =>

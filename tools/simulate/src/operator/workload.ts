@@ -9,8 +9,11 @@ import { programPath, readSetting } from './unit-files.ts'
 export type WorkloadHost = {
   readonly clock: Clock
   readonly machine: string
-  /** The machine's data directories and volumes, by name. */
-  readonly disk: Map<string, DataDirectory>
+  /** The machine's data directories and volumes, and what is in each, by the name of its place. */
+  readonly directories: Map<string, DataDirectory>
+  readonly disk: Map<string, string>
+  /** The units that a backup keeps stopped now. */
+  readonly paused: ReadonlySet<string>
   /** The values of the secrets that a unit with this text gets. */
   readonly secretsOf: (text: string) => readonly string[]
   readonly onEvent: (event: ProcessEvent, process: Process) => void
@@ -22,14 +25,16 @@ export function spawnWorkload(
   { unit, argv, text, exit }: FakeProcessRequest,
 ): FakeProcess | undefined {
   if (!argv.includes(programPath)) return undefined
-  const { clock, machine, disk, onEvent } = host
+  const { clock, machine, directories, disk, onEvent } = host
   const words = argv.slice(argv.indexOf(programPath) + 1).map((word) => word.slice('--'.length))
   const flags: WorkloadFlags = Object.fromEntries(
     Object.entries(parseSettings(words)).map(([key, value]) => [key, Number(value)]),
   )
   const volume = argv.find((word) => word.endsWith(':/data'))?.split(':')[0]
-  const name = readSetting(text, 'StateDirectory')?.replace('%i', /@(\w+)/.exec(unit)?.[1] ?? '') ?? volume
-  const data = name === undefined ? undefined : getOrCreate(disk, name, () => ({ name, isDirty: false }))
+  const state = readSetting(text, 'StateDirectory')?.replace('%i', /@(\w+)/.exec(unit)?.[1] ?? '')
+  const [name, place] = state === undefined ? [volume, `volume:${volume}`] : [state, `state:${state}`]
+  const data = name === undefined ? undefined : getOrCreate(directories, place, () => ({ name, place, written: '' }))
+  const found = disk.get(place) ?? ''
   const { start = 0, stop = 0, replay = 0, crash, work, status = 0, hang } = flags
   const isBroken = hang !== undefined || host.secretsOf(text).some((value) => value.startsWith('wrong'))
   const process: Process = {
@@ -38,9 +43,10 @@ export function spawnWorkload(
     text,
     flags,
     data,
+    found,
     isJob: work !== undefined,
     isFaulty: isBroken || crash !== undefined || status !== 0,
-    isReplaying: data?.isDirty === true && replay > 0,
+    isReplaying: /open|killed/.test(found) && replay > 0,
     startMs: clock.nowMs(),
   }
   const after = (seconds: number, act: () => void): void =>
@@ -49,10 +55,17 @@ export function spawnWorkload(
     process.status = status
     exit({ kind: 'exited', status })
   }
+  /** A database writes until its end, so only a copy from after its end has all its writes. */
+  const write = (how: 'open' | 'closed' | 'killed'): void => {
+    if (data === undefined || process.readyMs === undefined) return
+    process.written = `${how} by ${unit} of ${machine} at ${process.startMs}`
+    data.written = process.written
+    disk.set(place, process.written)
+  }
   const listen = (): void => {
     if (process.terminatedMs !== undefined) return
     Object.assign(process, { readyMs: clock.nowMs(), isReplaying: false })
-    if (data !== undefined) data.isDirty = true
+    write('open')
     onEvent('ready', process)
   }
 
@@ -62,19 +75,17 @@ export function spawnWorkload(
   if (crash !== undefined) after(crash, () => exitWith(4))
   return {
     onStop() {
-      process.stopMs = clock.nowMs()
+      Object.assign(process, { stopMs: clock.nowMs(), isPaused: host.paused.has(unit) })
       onEvent('stop', process)
     },
     terminate() {
       process.terminatedMs = clock.nowMs()
       if (process.readyMs === undefined) return after(0, () => exit({ kind: 'killed', signal: 15 }))
-      after(stop, () => {
-        if (data !== undefined) data.isDirty = false
-        exitWith(0)
-      })
+      after(stop, () => exitWith(0))
     },
     onEnded() {
       process.endMs = clock.nowMs()
+      write(process.status === 0 ? 'closed' : 'killed')
       onEvent('end', process)
     },
   }

@@ -4,6 +4,7 @@
  */
 import type { QueryOf, Session, ValueOf, ViewName } from '@cluster/cluster-view'
 import { programPath, readSetting, stemOf } from '../operator/unit-files.ts'
+import { checkDataList } from './backups.ts'
 import {
   commandsSince,
   findMachine,
@@ -25,6 +26,7 @@ export async function checkAgreement(operator: Operator): Promise<void> {
   const reports = await operator.wait(readReports(operator))
   if (reports === undefined) return
   for (const check of [checkStatus, checkUnitList, checkApplications, checkNames]) check(operator, reports)
+  await operator.wait(checkDataList(operator))
   await checkConsole(operator, reports)
 }
 

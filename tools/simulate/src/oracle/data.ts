@@ -1,5 +1,16 @@
 /** Checks each start of a database against the process that has last written its data. */
-import { commandsSince, namesUnit, type Observation, type Process, type ProcessEvent } from './observation.ts'
+import { SetMultimap } from '@cluster/prelude/internal'
+import {
+  type Command,
+  commandsSince,
+  findMachine,
+  isInFolderOf,
+  namesUnit,
+  type Observation,
+  type Process,
+  type ProcessEvent,
+} from './observation.ts'
+import { hasChosenData, recreationOf, restoresOf } from './restores.ts'
 
 export function createDataCheck() {
   /** Instances that name one directory on different machines each have their own data. */
@@ -7,19 +18,49 @@ export function createDataCheck() {
   const lastWriters = new Map<string, Process>()
   /** Since when each data set has been on its machine. */
   const homedMs = new Map<string, number>()
+  /** The restores that each data set has had. One restore is no consent to go back to its snapshot a second time. */
+  const spent = new SetMultimap<string, Command>()
+  const restoredBy = new Map<Process, Command>()
+  /** The processes that a former home has started while it was out of the cluster. Their writes are given up. */
+  const abandoned = new Set<Process>()
   return (observation: Observation, event: ProcessEvent, process: Process): void => {
-    if (process.data === undefined) return
+    const { data, found, unit, machine } = process
+    if (data === undefined || abandoned.has(process)) return
     const key = keyOf(process)
     const writer = lastWriters.get(key)
     if (event === 'ready') {
-      if (writer?.machine !== process.machine) homedMs.set(key, writer?.startMs ?? 0)
+      if (writer?.machine !== machine) homedMs.set(key, writer?.startMs ?? 0)
       lastWriters.set(key, process)
+      const restore = restoredBy.get(process)
+      if (restore !== undefined) spent.add(key, restore)
     }
     if (event !== 'start') return
     checkSingleWriter(observation, process)
-    if (writer?.data === process.data) checkFormat(observation, process, writer)
-    else if (writer !== undefined) checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
+    if (writer === undefined) return
+    const restores = restoresOf(observation, unit)
+    const open = restores.filter((each) => !spent.get(key).has(each))
+    const restore = open.find((each) => hasChosenData(observation, each, process))
+    const isUntouched = writer.data === data && found === data.written
+    const hasAllWrites = isUntouched || (writer.endMs !== undefined && found === writer.written)
+    const recreation = recreationOf(observation, process)
+    if (restore !== undefined && !(hasAllWrites && recreation === undefined)) restoredBy.set(process, restore)
+    else if (recreation !== undefined && writer.startMs < recreation.startMs)
+      observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
+    else if (hasAllWrites) checkFormat(observation, process, writer)
+    else if (
+      restores.length > 0 &&
+      writer.machine !== machine &&
+      found === data.written &&
+      isAway(observation, machine)
+    )
+      abandoned.add(process)
+    else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
+}
+
+const isAway = (observation: Observation, machine: string): boolean => {
+  const { outage, isCut } = findMachine(observation, machine) ?? {}
+  return outage !== undefined || isCut === true
 }
 
 function checkSingleWriter({ processes, report }: Observation, process: Process): void {
@@ -30,19 +71,15 @@ function checkSingleWriter({ processes, report }: Observation, process: Process)
 }
 
 function checkConsent(observation: Observation, process: Process, writer: Process, sinceMs: number): void {
-  const { foldersOf, processes, report } = observation
-  const { unit, machine, data } = process
-  // The command may name a companion of the unit.
-  const isInFolder = (word: string): boolean =>
-    [...foldersOf(word.replace('-volume', '')), word.replace('-data-home.service', '/')].some((folder) =>
-      foldersOf(unit).includes(folder),
-    )
-  if (
-    commandsSince(observation, sinceMs, 'move').some(
-      ({ argv }) => argv.includes('--leave-data') && argv.some(isInFolder),
-    )
-  )
-    return
+  const { processes, report } = observation
+  const { unit, machine, data, found } = process
+  const leaves = (command: Command): boolean =>
+    command.argv.includes('--leave-data') && isInFolderOf(observation, command, unit)
+  if (commandsSince(observation, sinceMs, 'move').some(leaves)) return
+  if (found !== data?.written) {
+    const detail = `${unit} starts on ${machine} with "${found}", but the last write was "${writer.written}"`
+    return report('data', 'wrong-copy', detail)
+  }
   const hasOtherName = processes.some(
     (each) => each.data?.name === data?.name && each.unit.split('@')[0] !== unit.split('@')[0],
   )

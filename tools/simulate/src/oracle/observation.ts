@@ -1,6 +1,6 @@
 /** All that the oracle may see: the simulated machines, and the commands with their output. It has no store. */
 import type { Session } from '@cluster/cluster-view'
-import type { FakeSystemd } from '@cluster/testing'
+import type { FakeSnapshot, FakeSystemd } from '@cluster/testing'
 import type { MachineFault, Settings } from '../operator/script.ts'
 import { readSetting, stemOf } from '../operator/unit-files.ts'
 import type { Failure, PromiseName } from './promises.ts'
@@ -10,8 +10,8 @@ export type WorkloadFlags = Readonly<
   Partial<Record<'version' | 'start' | 'stop' | 'crash' | 'hang' | 'replay' | 'work' | 'status' | 'manual', number>>
 >
 
-/** A state directory or a volume on one machine. It is dirty from the first write until a clean exit. */
-export type DataDirectory = { readonly name: string; isDirty: boolean }
+/** A state directory or a volume on one machine. `written` is the content that a process has last given it. */
+export type DataDirectory = { readonly name: string; readonly place: string; written: string }
 
 export type ProcessEvent = 'start' | 'ready' | 'stop' | 'end'
 
@@ -23,6 +23,9 @@ export type Process = {
   readonly text: string
   readonly flags: WorkloadFlags
   readonly data: DataDirectory | undefined
+  /** The content of its data at its start, and after its last write. */
+  readonly found: string
+  written?: string
   readonly isJob: boolean
   /** It will crash, fail or never listen, through no fault of the cluster. */
   readonly isFaulty: boolean
@@ -32,6 +35,8 @@ export type Process = {
   /** When its stop job began, and when it got SIGTERM, after `DrainSec=`. */
   stopMs?: number
   terminatedMs?: number
+  /** Its backup has stopped it. */
+  isPaused?: boolean
   endMs?: number
   /** Absent if it was killed. */
   status?: number
@@ -43,6 +48,7 @@ export type ObservedMachine = {
   readonly address: string
   readonly systemd: Pick<FakeSystemd, 'runtimeOf' | 'textOf' | 'crash'>
   readonly zoneText: () => string | undefined
+  readonly isCut: boolean
   readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined
   /** When it last had no fleetd that could use the store. */
   readonly disconnectedMs: number
@@ -50,7 +56,7 @@ export type ObservedMachine = {
   readonly unreachableMs: number
 }
 
-/** A command that the operator has typed. The last two fields are absent while it runs. */
+/** A command that the operator has typed. The last three fields are absent while it runs. */
 export type Command = {
   /** `drain`, `machine label` */
   readonly name: string
@@ -61,6 +67,7 @@ export type Command = {
   readonly startMs: number
   readonly endMs?: number
   readonly exit?: number
+  readonly output?: string
 }
 
 export type Observation = {
@@ -69,6 +76,8 @@ export type Observation = {
   /** All that have ever started, oldest first. */
   readonly processes: readonly Process[]
   readonly commands: readonly Command[]
+  /** The repository of the backups, oldest first. */
+  readonly snapshots: readonly FakeSnapshot[]
   readonly hasQuorum: () => boolean
   /** The cluster must know a fact after this time: an expiry, a new leader and three failed health checks. */
   readonly detectionMs: number
@@ -141,6 +150,12 @@ export const namesUnit = ({ argv }: Command, unit: string): boolean =>
 export const coversUnit = ({ foldersOf }: Observation, command: Command, unit: string): boolean =>
   namesUnit(command, unit) ||
   foldersOf(unit).some((folder) => command.argv.includes(folder) || command.argv.includes(`${folder}password`))
+
+/** Whether the command names the unit's folder, or any unit in it, which may be a companion. */
+export const isInFolderOf = ({ foldersOf }: Observation, { argv }: Command, unit: string): boolean =>
+  argv
+    .flatMap((word) => [...foldersOf(word.replace('-volume', '')), word.replace('-data-home.service', '/')])
+    .some((folder) => foldersOf(unit).includes(folder))
 
 /** Whether the command covers the unit, or one to which its text ties it. */
 export const affects = (observation: Observation, command: Command, { unit, text }: Process): boolean =>

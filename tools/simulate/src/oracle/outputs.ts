@@ -1,6 +1,6 @@
 /** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
 
-import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
+import type { ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
 import type { ClusterProblem } from '@cluster/fleet-ops'
 import type { Observation } from './observation.ts'
 
@@ -52,6 +52,22 @@ export async function queryJson<Name extends keyof Outputs>(
   const { stdout } = await query([name, '--output=json', ...operands])
   return stdout === '' ? undefined : JSON.parse(stdout)
 }
+
+type DataEntry = {
+  readonly name: string
+  readonly machine: string | null
+  readonly units: readonly string[]
+  readonly backup: FleetBackup | null
+}
+
+/** `data list`. It is not asked, and empty, in a run that has never had `Backup=`. */
+export async function queryData({ query, commands }: Observation): Promise<readonly DataEntry[]> {
+  if (!commands.some(({ files }) => [...files.values()].some((file) => file['Backup']))) return []
+  return JSON.parse((await query(['data', 'list', '--output=json'])).stdout || '[]')
+}
+
+export const isTransferring = ({ backup }: DataEntry): boolean =>
+  !['done', 'failed'].includes(backup?.transfer?.phase ?? 'done')
 
 export type ApplicationReport = ApplicationStatus & { readonly exit: number }
 

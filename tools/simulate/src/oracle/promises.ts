@@ -15,5 +15,5 @@ export type PromiseName = keyof typeof promises
 /** A broken promise. `cause` names the circumstance in which it was broken, and is the same for all its occurrences. */
 export type Failure = { readonly promise: PromiseName; readonly cause: string; readonly detail: string }
 
-/** `budget/step`: identifies a failure in the list of known ones, and while a script is shrunk. */
+/** `budget/step`: identifies a failure for `--find`, and while a script is shrunk. */
 export const failureKey = ({ promise, cause }: Pick<Failure, 'promise' | 'cause'>): string => `${promise}/${cause}`

@@ -3,8 +3,9 @@
 import type { ClusterProblem } from '@cluster/fleet-ops'
 import { splitWords } from '../operator/script.ts'
 import { checkAgreement } from './agreement.ts'
+import { checkTransfersEnd } from './backups.ts'
 import { isConnected, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
-import { isUpdating, queryJson } from './outputs.ts'
+import { isTransferring, isUpdating, queryData, queryJson } from './outputs.ts'
 
 const pollMs = 6000
 /** Longer than any update or series of reboots that a script can ask for. */
@@ -12,7 +13,7 @@ const settleMsMax = 900_000
 /** A cluster that is still busy after this time is asked for its problems. */
 const troubledMsMax = 30_000
 
-/** Waits until no command runs, no server starts or stops, and no update, step or reboot is under way. */
+/** Waits until no command runs, no server starts or stops, and no update, step, transfer or reboot is under way. */
 export async function waitForRest(operator: Operator, timeoutMs: number): Promise<boolean> {
   const { nowMs, processes, machines, commands, wait } = operator
   for (const endMs = nowMs() + timeoutMs; ; await operator.sleep(pollMs)) {
@@ -25,13 +26,13 @@ export async function waitForRest(operator: Operator, timeoutMs: number): Promis
     if (
       !isChanging &&
       commands.every(({ endMs = Infinity }) => endMs < nowMs()) &&
-      machines.every((each) => isConnected(operator, each))
+      machines.every((each) => each.outage === 'lose-disk' || isConnected(operator, each))
     ) {
-      const [applications, reboots] = await wait(
-        Promise.all([queryJson(operator, 'list-apps'), queryJson(operator, 'reboot')]),
+      const [applications, reboots, data] = await wait(
+        Promise.all([queryJson(operator, 'list-apps'), queryJson(operator, 'reboot'), queryData(operator)]),
       )
       const isBusy = applications?.some((each) => isUpdating(each) || each.groups.some(({ steps }) => steps > 0))
-      if (isBusy === false && reboots?.length === 0) return true
+      if (isBusy === false && reboots?.length === 0 && !data.some(isTransferring)) return true
     }
     if (nowMs() >= endMs) return false
   }
@@ -44,7 +45,9 @@ const readTroubles = async (operator: Operator): Promise<readonly ClusterProblem
   (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
 
 export async function checkSettles(operator: Operator): Promise<void> {
+  const repairedMs = operator.nowMs()
   const isAtRest = await settle(operator)
+  await operator.wait(checkTransfersEnd(operator, repairedMs))
   await checkAgreement(operator)
   const treated = await typeRemedies(operator)
   if (treated.length > 0 ? !(await settle(operator)) : !isAtRest) return

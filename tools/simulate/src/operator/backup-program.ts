@@ -1,0 +1,56 @@
+/** The simulated `fleet-data backup`: one pass while the units run and, with `BackupMode=stop`, one while they are paused. */
+import type { Clock } from '@cluster/prelude'
+import type { DataFailure } from '@cluster/rollout/internal'
+import type { FakeBackups, FakeProcess, FakeProcessRequest, FakeSystemd } from '@cluster/testing'
+
+export type BackupHost = {
+  readonly clock: Clock
+  readonly systemd: FakeSystemd
+  readonly backups: FakeBackups
+  /** The units that a backup keeps stopped now. */
+  readonly paused: Set<string>
+  /** Called with the units whose data a snapshot has just saved. */
+  readonly onSaved: (units: readonly string[]) => void
+}
+
+const passMs = 1000
+
+/** Gives `undefined` for any other program. */
+export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessRequest): FakeProcess | undefined {
+  if (!argv[0]?.endsWith('fleet-data')) return undefined
+  const { clock, systemd, backups, paused } = host
+  const ended = new AbortController()
+  let resume = (): void => undefined
+  const after = (ms: number, act: () => void): void =>
+    void clock.sleep(ms, ended.signal).then(() => ended.signal.aborted || act())
+
+  function finish(failure?: DataFailure): void {
+    const isSaved = backups.finishRun(unit, failure)?.snapshot !== undefined
+    if (isSaved) host.onSaved(backups.orders.get(unit)?.set.writers ?? [])
+    exit({ kind: 'exited', status: isSaved ? 0 : 1 })
+  }
+
+  after(passMs, () => {
+    const { set, starting = [] } = backups.orders.get(unit) ?? {}
+    const fault = backups.faults.get('backup')
+    if (set === undefined || typeof fault === 'object') return finish()
+    const hang = (): void => after(set.pauseMs, () => finish({ kind: 'pause-limit', text: 'restic does not answer' }))
+    if (set.mode === 'live') return fault === 'hang' ? hang() : finish()
+    if (starting.length > 0) return finish({ kind: 'not-ready', text: `${starting.join(' ')} is not ready` })
+    for (const name of set.writers) paused.add(name)
+    const release = systemd.pause(set.writers, () => fault === 'hang' || after(passMs, finish))
+    resume = () => {
+      for (const name of set.writers) paused.delete(name)
+      release()
+    }
+    hang()
+  })
+  return {
+    terminate: () => after(0, () => exit({ kind: 'killed', signal: 15 })),
+    onEnded() {
+      ended.abort('ended')
+      // In a reboot, the fake systemd is still forgetting its units.
+      queueMicrotask(resume)
+    },
+  }
+}
