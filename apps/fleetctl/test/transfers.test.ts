@@ -217,6 +217,8 @@ it('a move is refused while another unit uses its data', async () => {
   shop.world.files.set('reader.service', serviceText('StateDirectory=shop/logs', `MachineID=${idOf(1)}`))
   await shop.succeed('start reader.service')
   await expect(shop.move()).rejects.toThrow('reader.service uses state:shop too')
+  await shop.succeed('stop --yes reader.service')
+  await shop.move()
 })
 
 it('a move waits for a running backup, and leaves a stopped unit stopped', async () => {

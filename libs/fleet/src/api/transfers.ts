@@ -7,6 +7,7 @@ import {
   type BackupRecord,
   hasWayBack,
   isTransferring,
+  isUpdating,
   revisionInstances,
   type Transfer,
   wantedRevision,
@@ -44,7 +45,7 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
     // The wanted revision has a corrected password even while the unit's machine is lost.
     const stored = await context.registry.applications.read(record.set.application, signal)
     const wanted = revisionInstances(wantedRevision(stored), stored.application?.scale ?? {})
-    const leaving = leavingWriter(view, record, wanted)
+    const leaving = isUpdating(stored.application?.state) ? leavingWriter(view, record, wanted) : undefined
     if (leaving !== undefined && !keepsUnitsStopped(record))
       return refuse(
         `an update is removing or renaming ${leaving}`,
@@ -166,7 +167,11 @@ function planTransfer(
   const { to } = moved.value
   if (to === undefined) return refuse(`${unit} does not exist`, 'apply its application again')
   const rival = findTransferRival(view, set, { kind, from, to })
-  if (rival !== undefined) return refuse(`${unit} cannot have its data on ${to}: ${rival}`, 'name another machine')
+  if (rival !== undefined)
+    return refuse(
+      `${unit} cannot have its data on ${to}: ${rival}`,
+      'stop that unit if it would stay behind, or else name another machine',
+    )
   const common = { kind, from, to, isForced: asked.isForced || undefined }
   if (kind === 'move') return ok({ ...common, phase: 'live' })
   const known = [latest ?? [], lastRun?.snapshots ?? []].flat().filter(({ id }) => id.startsWith(named ?? ''))
