@@ -75,6 +75,24 @@ it.each<readonly [string, readonly Spec[], readonly string[]]>([
     ],
     ['ended: status 7', 'restarted by systemd', 'ready', 'restarted by systemd', 'ready again'],
   ],
+  [
+    'the pause of a backup',
+    [
+      ['active', { invocation: '1' }],
+      ['deactivating', { invocation: '1', reason: { kind: 'paused', text: 'is paused' } }],
+      ['failed', { invocation: '1', reason: { kind: 'paused', text: 'is paused' } }],
+      ['active', { invocation: '2' }],
+    ],
+    ['ready', 'is paused', 'ready again'],
+  ],
+  [
+    'a failed job that is reset before its next run',
+    [
+      ['failed', { invocation: '1', reason }],
+      ['inactive', { invocation: '1', reason: { kind: 'refused', text: 'systemd could not start it' } }],
+    ],
+    ['ended: status 7'],
+  ],
   ['a unit that cannot be loaded', [['inactive', { reason }]], ['failed: status 7']],
 ])('%s', (_, specs, texts) => expect(textsOf(specs)).toEqual(texts))
 

@@ -35,10 +35,11 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
   const isReported = reported !== undefined && reported.invocation === invocation
   // While a unit starts again, its state still has the reason of the run before.
   const isOwnReason = isDown || (isUp && job !== undefined && !['done', 'running'].includes(job.result))
+  // Before a new start, the agent resets a failed unit. systemd then forgets why it has failed, but nothing has happened.
+  const isReset = isReported && before?.state.activeState === 'failed' && activeState === 'inactive'
   if (
-    reason !== undefined &&
-    hasEnded(activeState) &&
-    (job?.result === 'running' || reason.kind === 'secret-withheld')
+    reason?.kind === 'paused' ||
+    (reason !== undefined && hasEnded(activeState) && (job?.result === 'running' || reason.kind === 'secret-withheld'))
   ) {
     // The agent postpones the start. Every move has the two short waits that are left out.
     const isNews = reason.text !== earlier.reason?.text && !['still-elsewhere', 'comes-along'].includes(reason.kind)
@@ -49,7 +50,8 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     // A unit that has ended on one machine brings the reason to its next one, where nothing has happened.
     const isInherited = report.hasEnded === true && invocation === undefined && job === undefined
     if (isShuttingDown && reason.kind === 'stopped') events.push({ fact: { kind: 'stopped', isShutdown: true } })
-    else if (!isInherited) events.push({ fact: { kind, reason: brief(reason) }, lastLine: reason.log?.at(-1) })
+    else if (!isInherited && !(isReset && reason.kind === 'refused'))
+      events.push({ fact: { kind, reason: brief(reason) }, lastLine: reason.log?.at(-1) })
     reported = { invocation, text: reason.text }
   } else if (reason === undefined && isDown && !isReported && job?.result !== 'running') {
     const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
