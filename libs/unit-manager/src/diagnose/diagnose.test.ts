@@ -601,3 +601,13 @@ it.each<[Partial<UnitRuntimeState>, string]>([
     `/usr/bin/web ${text}`,
   ),
 )
+
+it('a failed start by hand is over when a timer has run the oneshot with success', () => {
+  const runtime: UnitRuntimeState = { ...inactive, job: { kind: 'start', result: 'failed' }, result: 'success' }
+  const reasonAfter = (status: number) =>
+    diagnose('a.service', '[Service]\nType=oneshot\nExecStart=/bin/dump\n', {
+      ...runtime,
+      exit: { kind: 'exited', status },
+    })
+  expect([reasonAfter(0), reasonAfter(1)?.kind]).toEqual([undefined, 'refused'])
+})

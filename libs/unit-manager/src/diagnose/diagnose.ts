@@ -247,7 +247,9 @@ function endReason(subject: Subject): UnitFailureReason | undefined {
     return reason('condition', 'it was skipped: the command of ExecCondition= says that it need not run', line)
   }
   if (unmetCondition !== undefined) return conditionReason(lines, unmetCondition)
-  if (job !== undefined && job.result !== 'done') return jobReason(subject, job.result)
+  // The job is the last one that fleetd has asked for. A timer may have run the unit since.
+  const hasSucceededSince = job?.result === 'failed' && exit?.kind === 'exited' && exit.status === 0
+  if (job !== undefined && job.result !== 'done' && !hasSucceededSince) return jobReason(subject, job.result)
   // Between two automatic restarts, a unit is inactive for an instant, with the result of its failed run.
   const failure = wasStopped === true ? undefined : runReason(subject)
   if (failure !== undefined || job === undefined) return failure
