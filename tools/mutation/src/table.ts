@@ -7,6 +7,7 @@ import { hostBugs } from './bugs/hosts.ts'
 import { invariantBugs } from './bugs/invariants.ts'
 import { operatorBugs } from './bugs/operator.ts'
 import { replicationBugs } from './bugs/replication.ts'
+import { resticBugs } from './bugs/restic.ts'
 import { rolloutBugs } from './bugs/rollout.ts'
 import { secretBugs } from './bugs/secrets.ts'
 import { stolenMachineBugs } from './bugs/stolen-machine.ts'
@@ -28,6 +29,7 @@ export const plantedBugs = Object.entries({
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
   hosts: hostBugs,
+  restic: resticBugs,
   operator: operatorBugs,
   data: dataBugs,
   rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),

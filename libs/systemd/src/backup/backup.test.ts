@@ -90,6 +90,7 @@ describe("restic's errors", () => {
     ],
     ['wrong-password', 'Fatal: wrong password or no key found'],
     ['repository-full', 'Save(<data/1>) returned error, retrying after 1s: write /a: no space left on device\nsignal'],
+    ['repository-full', 'Fatal: unable to save snapshot: Write: sftp: "Failure" (SSH_FX_FAILURE)'],
     ['locked', 'unable to create lock in backend: repository is already locked exclusively by PID 7 on node2'],
     ['failed', 'Fatal: pack 1234 does not exist'],
   ])('%s: %j', (kind, output) => expect(classify(output).kind).toBe(kind))

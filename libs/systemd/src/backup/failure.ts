@@ -29,9 +29,11 @@ export type RepositoryAccess = {
 export const setSecretCommand = ({ set }: RepositoryAccess): string =>
   `fleetctl secret set ${set.application}/restic.env < restic.env`
 
-/** Whether restic says that a disk or a quota is used up. */
+/** Whether restic says that a disk or a quota is used up. OpenSSH's sftp has no code for that, and fails the write. */
 export const saysFull = (message: string): boolean =>
-  /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(message)
+  /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(
+    message,
+  ) || /Write: sftp: "Failure"/.test(message)
 
 const unreachable =
   /dial tcp|no such host|connection (?:refused|reset|timed out|closed)|timeout|no route to host|network is unreachable|unable to start the sftp session|x509:|tls:|unexpected EOF|response.*\b50[234]\b/i
@@ -58,9 +60,8 @@ export function classifyResticError(lines: readonly string[], access: Repository
   const isAtOpening = /unable to open (?:config file|repo)|repository does not exist|create repository at/.test(output)
   // Only the first line counts: the others repeat the repository's address, which may contain any word.
   if (isAtOpening && absent.test(said) && !unreachable.test(said) && !/executable file not found/.test(said)) {
-    const location = /following location\?\n(.+)/.exec(output)?.[1] ?? 'the address in restic.env'
     const hint = `check RESTIC_REPOSITORY and its mount; to begin a new repository, ${restic('init')}`
-    return { kind: 'no-repository', text: `there is no repository at ${location}`, hint }
+    return { kind: 'no-repository', text: 'there is no repository at the address in restic.env', hint }
   }
   if (isAtOpening || unreachable.test(said) || /retrying after/.test(said)) {
     const hint = `check the address and the keys in restic.env; to try them, ${restic('snapshots')}`

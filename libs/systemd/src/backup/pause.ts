@@ -143,7 +143,8 @@ export async function whilePaused<Value>(
     throw error instanceof DataFailureError || !signal.aborted ? error : signal.reason
   } finally {
     gate.stdout.resume()
-    gate.stdin.destroy()
+    // A shutdown ends the gate even if a child of restic has kept its descriptor.
+    gate.stdin.end(() => gate.stdin.destroy())
     await closed
   }
 }

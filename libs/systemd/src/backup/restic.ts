@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Stream } from 'node:stream'
 import type { Clock } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
 import type { BackupSet } from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { type CommandResult, runCommand, systemPath } from './command.ts'
@@ -33,13 +33,17 @@ export type ResticOptions = {
 
 const defaultCache = '/var/cache/fleet-data'
 
+/** A new version of the secret deletes the old file, and a run must not change its repository half-way. */
+const environmentTexts = new Map<string, string>()
+
 /** The variables of `restic.env`. Throws `restic-missing` and `not-configured`. */
 export function readResticEnvironment(access: RepositoryAccess): Readonly<Record<string, string>> {
   if (!systemPath.split(':').some((directory) => existsSync(`${directory}/restic`))) {
     const hint = `on ${access.hostName}: apt-get install restic`
     throw new DataFailureError({ kind: 'restic-missing', text: `restic is not installed on ${access.hostName}`, hint })
   }
-  const parsed = parseResticEnvironment(readFileSync(access.environmentFile, 'utf8'))
+  const { environmentFile: path } = access
+  const parsed = parseResticEnvironment(getOrCreate(environmentTexts, path, () => readFileSync(path, 'utf8')))
   if (parsed.ok) return { RESTIC_CACHE_DIR: defaultCache, ...parsed.value }
   const hint = `correct it: ${setSecretCommand(access)}`
   throw new DataFailureError({ kind: 'not-configured', text: parsed.error, hint })

@@ -1,0 +1,53 @@
+/** Bugs against the promises of `fleet-data`, which runs restic on the machines. */
+import type { PlantedBug } from '../planted-bug.ts'
+
+const source = 'libs/systemd/src/backup'
+const [readme, tests] = ['libs/systemd/README.md', `${source}/backup.test.ts`]
+
+export const resticBugs: readonly PlantedBug[] = [
+  {
+    name: 'restore-overwrites-earlier-copy',
+    about: 'a second restore uses the name of the first copy again',
+    file: `${source}/swap.ts`,
+    find: 'inspect(aside) !== undefined; count++',
+    replace: 'count < 1; count++',
+    promise: [readme, 'never overwrites or deletes data'],
+    test: [tests, 'loses no file, wherever the power fails'],
+  },
+  {
+    name: 'swap-repeats-a-rename',
+    about: 'after a power cut, the restored data is set aside like the old data',
+    file: `${source}/swap.ts`,
+    find: " || (kind === 'set-aside' && occupant !== undefined)",
+    replace: '',
+    promise: [readme, 'continues after a power cut'],
+    test: [tests, 'loses no file, wherever the power fails'],
+  },
+  {
+    name: 'bind-volume-saved-empty',
+    about: 'the mount point of a bind volume is saved, which is empty during the pause',
+    file: `${source}/storage.ts`,
+    find: 'if (device === undefined) return',
+    replace: "if (device === undefined || type === 'none') return",
+    promise: [readme, 'the device of a bind volume'],
+    test: [tests, 'a volume with the options'],
+  },
+  {
+    name: 'backup-interrupts-replay',
+    about: 'a backup stops a database that has not passed its health check yet',
+    file: `${source}/pause.ts`,
+    find: '[...busy, ...unready]',
+    replace: 'busy',
+    promise: [readme, 'waits for running jobs and for units that are starting'],
+    test: [tests, 'unready, it waits for'],
+  },
+  {
+    name: 'backup-displaces-the-same-day',
+    about: 'a backup of damaged data makes restic forget the good one of the same day',
+    file: `${source}/snapshots.ts`,
+    find: ' && Date.parse(each.time) < nowMs - dayMs',
+    replace: '',
+    promise: [readme, 'every snapshot of the last 24 hours'],
+    test: [tests, 'keeps the last day'],
+  },
+]
