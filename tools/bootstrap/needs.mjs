@@ -77,6 +77,7 @@ export const needs = {
   chromium: fromDebian(50, ['chromium'], ['chromium']),
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),
+  postgresql17: fromCondaForge(20, 'pg_upgrade', 'postgresql=17'),
   traefik: fromCondaForge(15, 'traefik', 'traefik'),
   actionlint: fromCondaForge(15, 'actionlint', 'actionlint'),
   // The suite installs Verdaccio and its packages from npm by itself.

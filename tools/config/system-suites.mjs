@@ -109,6 +109,7 @@ export const systemSuites = [
   installed('secret-delivery', 'containers', 'shop'),
   ...[
     'container-updates',
+    'data-faults',
     'docker',
     'files',
     'name-docker',
@@ -118,6 +119,7 @@ export const systemSuites = [
     'quadlet-folders',
     'writing-units',
   ].map((name) => installed(name, 'containers')),
+  { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
   cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),
   containers('docker', 'classic examples failure-scenarios overlay'),
@@ -127,6 +129,7 @@ export const systemSuites = [
   onDebian13(installed('podman', 'containers')),
   onDebian13(installed('name-podman', 'containers')),
   onDebian13(installed('docker', 'containers')),
+  onDebian13(installed('data-faults', 'containers'), 'the first backup|cannot be read|unreachable|keeps owners'),
   onDebian13(installed('secret-delivery', 'containers'), 'with podman'),
   onDebian13(installed('stack', 'shop'), 'Caddy takes its certificate'),
   onDebian13(installed('name-setup', 'shop'), 'with systemd-resolved'),

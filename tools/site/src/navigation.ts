@@ -15,6 +15,7 @@ const guides: Outline = {
   Start: ['tutorial', 'getting-started', 'demonstration', 'when-not'],
   Applications: [
     'deploying',
+    'databases',
     'writing-units',
     'migrations',
     'jobs',

@@ -1,0 +1,72 @@
+/** What the tests of backups share: a cluster with restic, whose first machine keeps the store and the repositories. */
+import { until } from '../src/until.ts'
+import { type GuideLab, openPackagedCluster } from './guide.ts'
+import { installPackages } from './names-lab.ts'
+
+/** The machines that run the units. */
+export const workers = ['m2', 'm3'] as const
+
+export const hostName = (machine: string): string => machine.replace('m', 'node')
+
+/** The secret of an application whose repository is on `m1`, reached by sftp. */
+export const resticEnvironment = (application: string, password = 'correct#horse'): string =>
+  `RESTIC_REPOSITORY=sftp:172.30.0.11:/home/restic/${application}\nRESTIC_PASSWORD=${password}\n`
+
+/** Three machines with podman, restic and these Debian packages. `m1` is cordoned. */
+export async function openDataCluster(...packages: string[]): Promise<GuideLab> {
+  const cluster = await openPackagedCluster({ members: 1, agents: 2, engine: 'podman' })
+  const { sh } = cluster
+  const machines = ['m1', ...workers]
+  try {
+    const withoutDefaultDatabase =
+      'mkdir /etc/postgresql-common; echo create_main_cluster = false > /etc/postgresql-common/createcluster.conf'
+    for (const machine of machines) await sh(machine, withoutDefaultDatabase)
+    await installPackages(cluster, machines, 'restic', ...packages)
+    const key = await sh(
+      'm1',
+      `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic
+      echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
+      mkdir -p /home/restic /run/sshd; systemd-run --quiet --unit repository /usr/sbin/sshd -D
+      fleetctl secret init > /dev/null; fleetctl cordon node1 > /dev/null`,
+    )
+    const settings =
+      'IdentityFile /etc/ssh/restic\nStrictHostKeyChecking no\nLogLevel ERROR\nKexAlgorithms curve25519-sha256'
+    await Promise.all(
+      machines.map((machine) =>
+        sh(
+          machine,
+          `(umask 077; printf %s '${key}' > /etc/ssh/restic); echo '${settings}' > /etc/ssh/ssh_config.d/restic.conf
+          echo 'nameserver 172.30.0.1' > /etc/resolv.conf; fleetctl names setup`,
+        ),
+      ),
+    )
+    return cluster
+  } catch (error) {
+    await cluster[Symbol.asyncDispose]()
+    throw error
+  }
+}
+
+/** Writes files below /home, which survives a power cut. */
+export const writeFiles = ({ sh }: GuideLab, machine: string, files: Readonly<Record<string, string>>) =>
+  sh(
+    machine,
+    Object.entries(files)
+      .map(
+        ([path, text]) =>
+          `mkdir -p "$(dirname /home/${path})"; cat > /home/${path} <<'END_OF_FILE'\n${text.trim()}\nEND_OF_FILE`,
+      )
+      .join('\n'),
+  )
+
+/** Runs a script in /home of `m1`, and gives its exit code and all its output. */
+export async function attempt({ lab }: GuideLab, script: string) {
+  const { code, stdout } = await lab.exec('m1', ['bash', '-ec', `exec 2>&1; cd /home\n${script}`], {
+    timeoutMs: 300_000,
+  })
+  return { code, output: stdout }
+}
+
+/** Waits until a script succeeds on a machine, and gives its output. */
+export const untilSucceeds = ({ sh }: GuideLab, machine: string, script: string): Promise<string> =>
+  until(() => sh(machine, script), { what: `${machine}: ${script}`, is: () => true, timeoutMs: 120_000 })

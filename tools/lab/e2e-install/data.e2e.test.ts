@@ -1,0 +1,242 @@
+/** docs/databases.md on packaged machines: PostgreSQL as a service and in a container, under a stream of inserts. */
+import { cpSync, realpathSync, rmSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { runOrThrow } from '../src/command.ts'
+import { machinesRunning } from '../src/unit-on-machine.ts'
+import { until } from '../src/until.ts'
+import {
+  attempt,
+  hostName,
+  openDataCluster,
+  resticEnvironment,
+  untilSucceeds,
+  workers,
+  writeFiles,
+} from './data-lab.ts'
+import type { GuideLab } from './guide.ts'
+
+const blocks = readMarkedBlocks('databases.md')
+const block = (mark: string): string => blocks.get(mark) ?? 'false'
+
+let cluster: GuideLab
+const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machine, `cd /home\n${script}`)
+const otherThan = (machine: string): string => workers.find((each) => each !== machine) ?? ''
+
+/** The guide's database, and one in a Quadlet volume. The lab has no image of PostgreSQL, so that mounts the machine's. */
+const databases = { db: 5432, ledger: 5433 }
+type Database = keyof typeof databases
+const both = <Value>(work: (name: Database) => Promise<Value>) => Promise.all([work('db'), work('ledger')])
+
+const files = {
+  'store/db.service': block('file:store/db.service'),
+  'store/start-db': block('file:store/start-db'),
+  'restic.env': resticEnvironment('store'),
+  'store/web@.service': `[Service]
+ExecStart=/bin/busybox httpd -f -p \${PORT} -h \${FLEET_FILES}/site
+[X-Fleet]
+Replicas=2
+File=site
+Port=http:auto
+Secret=db-password
+MinReadySec=1
+DrainSec=0`,
+  'store/site/cgi-bin/count': `#!/bin/sh
+printf 'Content-Type: text/plain\\r\\n\\r\\n'
+PGPASSWORD=$(cat $CREDENTIALS_DIRECTORY/db-password) psql -h db.cluster.internal -U postgres -Atc 'select count(*) from rows'`,
+  'books/ledger.volume': '[Volume]',
+  'books/passwd': 'postgres:x:999:999::/data:/bin/sh',
+  'books/start': `bin=/usr/lib/postgresql/15/bin
+[ -d /data/15 ] || { $bin/initdb -D /data/15 -A trust; echo 'host all all samenet trust' >> /data/15/pg_hba.conf; }
+exec $bin/postgres -D /data/15 -h '*' -p 5433 -k ''`,
+  'books/ledger.container': `[Container]
+Image=docker.io/library/busybox
+Exec=/bin/sh -e /start
+User=999
+Network=host
+PodmanArgs=--stop-signal=SIGINT
+Volume=ledger.volume:/data
+Volume=./start:/start:ro
+Volume=./passwd:/etc/passwd:ro
+Volume=/usr:/usr:ro
+Volume=/usr/lib:/lib:ro
+Volume=/usr/lib64:/lib64:ro
+[Service]
+Restart=always
+[X-Fleet]
+Port=5433
+HealthCheck=exec /usr/lib/postgresql/15/bin/pg_isready -h 127.0.0.1 -p 5433
+Backup=daily`,
+  /** Runs one statement on whichever machine has the database, also under another name. */
+  ask: `PGCONNECT_TIMEOUT=2 PGPASSWORD=$(cat /home/db-password) exec /usr/lib/postgresql/15/bin/psql -XqAt -U postgres \\
+-h 172.30.0.12,172.30.0.13 -p "$1" -v ON_ERROR_STOP=1 -f -`,
+  /** PostgreSQL prints a number only after its row is committed. */
+  insert: `while sleep 1; do
+  while echo 'insert into rows default values returning id;'; do sleep 0.1; done | sh /home/ask $1 >> /home/acknowledged-$1
+done`,
+}
+
+const ask = (name: Database, statement: string): Promise<string> =>
+  untilSucceeds(cluster, 'm1', `echo '${statement}' | sh /home/ask ${databases[name]}`)
+
+const acknowledged = async (name: Database): Promise<readonly string[]> =>
+  (await sh(`cat acknowledged-${databases[name]}`)).match(/^\d+$/gm) ?? []
+
+/** Waits for further inserts, and checks that the database has each row that it has ever acknowledged. */
+async function expectEveryRow(name: Database): Promise<void> {
+  const before = (await acknowledged(name).catch(() => [])).length
+  const is = ({ length }: readonly string[]) => length > before + 5
+  const ids = await until(() => acknowledged(name), { what: `new rows in ${name}`, everyMs: 1000, is })
+  const stored = new Set((await ask(name, 'select id from rows')).split('\n'))
+  expect(ids.filter((id) => !stored.has(id))).toEqual([])
+  // A database that has lost its last rows gives their numbers out again.
+  expect(new Set(ids).size).toBe(ids.length)
+}
+
+const homeOf = async (unit: string): Promise<string> =>
+  (
+    await until(() => machinesRunning(cluster.lab, `${unit}.service`), {
+      what: `one ${unit}`,
+      is: ({ length }) => length === 1,
+    })
+  ).join()
+
+beforeAll(async () => {
+  cluster = await openDataCluster('postgresql-15')
+  await writeFiles(cluster, 'm1', files)
+}, 900_000)
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () =>
+    console.error((await attempt(cluster, 'fleetctl status || fleetctl events | tail -n 30')).output),
+  ),
+)
+
+it('the first apply starts the database, creates the repository and makes a backup', async () => {
+  await sh('chmod +x store/site/cgi-bin/count; fleetctl cordon node3')
+  const [printed] = await Promise.all([
+    sh(`exec 2>&1\n${block('db:apply')}`),
+    sh(
+      `echo '${resticEnvironment('books')}' | fleetctl secret set --yes books/restic.env; fleetctl apply --yes books/`,
+    ),
+  ])
+  expect(printed).toContain('db.service is backed up')
+  await sh('fleetctl uncordon node3')
+  expect(await untilSucceeds(cluster, 'm1', `cd /home; ${block('db:connect')}`)).toContain('PostgreSQL 15')
+  await both(async (name) => {
+    await ask(name, 'create table rows (id serial primary key)')
+    await sh(`systemd-run --unit insert-${name} -p IgnoreSIGPIPE=no sh /home/insert ${databases[name]}`)
+    await expectEveryRow(name)
+  })
+})
+
+it('every acknowledged row survives a move with data', async () => {
+  await Promise.all([sh(block('db:move')), sh('fleetctl move --yes ledger node3 --with-data')])
+  expect(await both(homeOf)).toEqual(['m3', 'm3'])
+  await both(expectEveryRow)
+  expect(await sh('fleetctl data list 2>&1')).toMatch(/db\.service: a copy was left behind on .*node2/)
+})
+
+it('every acknowledged row survives a drain, which keeps the copies that the machine had', async () => {
+  await sh(block('db:drain'))
+  expect(await both(homeOf)).toEqual(['m2', 'm2'])
+  await both(expectEveryRow)
+  await sh('ls /var/lib/store.before-restore/15 /var/lib/containers/storage/volumes/*/_data.before-restore/15', 'm2')
+})
+
+it('every acknowledged row survives a rename of the unit', async () => {
+  await Promise.all([
+    sh('mv store/db.service store/main.service; fleetctl apply --yes --prune store/'),
+    sh(`mv books/ledger.container books/journal.container; echo ReadyTimeoutSec=15 >> books/journal.container
+      fleetctl apply --yes --prune books/`),
+  ])
+  expect([await homeOf('main'), await homeOf('journal')]).toEqual(['m2', 'm2'])
+  await both(expectEveryRow)
+  await sh(
+    'mv store/main.service store/db.service; echo ReadyTimeoutSec=15 >> store/db.service; fleetctl apply --yes --prune store/',
+  )
+  await expectEveryRow('db')
+})
+
+it('every acknowledged row survives a power cut, and neither a deadline nor a backup cuts the slow replay short', async () => {
+  // The replay asks the archive for the log first, and that takes 40 s, once for each start.
+  await sh(
+    `for data in /var/lib/store/15 /var/lib/containers/storage/volumes/*/_data/15; do
+      echo "hot_standby = off
+        restore_command = 'test %f != 00000002.history || test -e slept-\\$(sed -n 3p postmaster.pid) || { touch slept-\\$(sed -n 3p postmaster.pid); sleep 40; }; false'" >> $data/postgresql.auto.conf
+      touch $data/recovery.signal; chown --reference $data $data/recovery.signal
+    done`,
+    'm2',
+  )
+  await cluster.lab.kill('m2')
+  await cluster.lab.boot('m2')
+  await untilSucceeds(cluster, 'm2', 'ls /var/lib/store/15/slept-*; systemctl cat fleet-backup-db')
+  await sh('systemctl start fleet-backup-db', 'm2')
+  expect(await sh('journalctl -u fleet-backup-db', 'm2')).toContain('Waiting until db.service is ready')
+  await both(expectEveryRow)
+  const replays = await sh('ls /var/lib/store/15/slept-* /var/lib/containers/storage/volumes/*/_data/15/slept-*', 'm2')
+  expect(replays.trim().split('\n')).toHaveLength(2)
+})
+
+it('after the loss of the machine, one command restores the database, and the old machine starts nothing', async () => {
+  await sh('systemctl stop insert-db insert-ledger')
+  await Promise.all([sh(block('db:backup')), sh('fleetctl data backup journal')])
+  const counts = await both((name) => ask(name, 'select count(*) from rows'))
+  await cluster.lab.kill('m2')
+  await untilSucceeds(cluster, 'm1', 'test "$(fleetctl list-machines --no-legend | grep -c node2)" = 0')
+  await Promise.all([sh(block('db:restore')), sh('fleetctl data restore --yes journal')])
+  expect(await both((name) => ask(name, 'select count(*) from rows'))).toEqual(counts)
+
+  await cluster.lab.boot('m2')
+  await untilSucceeds(cluster, 'm1', 'fleetctl status')
+  expect(
+    await sh("systemctl list-units --all --no-legend 'db*' 'journal.*' 'fleet-backup-*'; ls /var/lib/store", 'm2'),
+  ).toBe('15\n')
+  expect(await sh('fleetctl data list 2>&1')).toMatch(/db\.service: a copy was left behind on .*node2/)
+  await sh('fleetctl destroy --yes --have-backup-password books/')
+})
+
+it('after the loss of the machine with its disk, the web instances find the restored database by name', async () => {
+  const home = await homeOf('db')
+  const count = await ask('db', 'insert into rows default values; select count(*) from rows')
+  await sh(block('db:backup'))
+  await cluster.lab.kill(home)
+  for (const folder of ['disk', 'containers'])
+    rmSync(`${cluster.lab.names.runtimeFolder}/${home}/${folder}`, { recursive: true })
+  await untilSucceeds(cluster, 'm1', `test "$(fleetctl list-machines --no-legend | grep -c ${hostName(home)})" = 0`)
+  await sh(block('db:restore'))
+  const askWeb = (instance: number): Promise<string> =>
+    sh(
+      `port=$(tr '\\0' '\\n' < /proc/$(systemctl show -P MainPID web@${instance})/environ | sed -n 's/^PORT=//p')
+      curl -sf http://127.0.0.1:$port/cgi-bin/count`,
+      otherThan(home),
+    )
+  for (const instance of [1, 2])
+    await until(() => askWeb(instance), { what: `web@${instance}`, is: (text) => text === count })
+})
+
+it('a major upgrade keeps the rows', async () => {
+  const home = await homeOf('db')
+  const count = await ask('db', 'select count(*) from rows')
+  // Debian has one major version in each release, so the second one is conda-forge's. It finds its files by their prefix.
+  const prefix = dirname(dirname(realpathSync((await runOrThrow('sh', ['-c', 'command -v pg_upgrade'])).trim())))
+  cpSync(prefix, `${cluster.downloads}/17`, { recursive: true, verbatimSymlinks: true })
+  await sh(
+    `mkdir -p ${prefix} /usr/lib/postgresql/17
+    for at in ${prefix} /usr/lib/postgresql/17; do mount --bind /root/download/17 $at; done`,
+    home,
+  )
+  await sh(block('db:upgrade'))
+  expect(await ask('db', 'select count(*) from rows; show server_version')).toMatch(new RegExp(`^${count}17\\.`))
+})
+
+it('without the application, restic alone gives the data back, and apply --restore the database', async () => {
+  const home = await homeOf('db')
+  const count = await ask('db', 'insert into rows default values; select count(*) from rows')
+  await sh(`${block('db:backup')}\nfleetctl destroy --yes --have-backup-password store/`)
+  await sh('rm -r /var/lib/store', home)
+  expect(await sh(block('db:restic'))).toMatch(/^15\n17\n/m)
+  await sh(block('db:apply-restore'))
+  expect(await ask('db', 'select count(*) from rows')).toBe(count)
+})
