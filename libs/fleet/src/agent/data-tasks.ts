@@ -176,7 +176,8 @@ const failed = (text: string, hint?: string): { readonly failure: DataFailure } 
   failure: { kind: 'failed', text: text.slice(0, 2000), hint },
 })
 
-function ordersOf(
+/** What the service of a set has to know. `all` are the records of the whole cluster. */
+export function ordersOf(
   { set, latest }: BackupRecord,
   runtimes: Runtimes,
   readHealth: ReadUnitHealth,
@@ -184,7 +185,8 @@ function ordersOf(
 ): BackupOrders {
   const starting = set.writers.filter((unit) => {
     const runtime = runtimes.get(unit)
-    return runtime?.activeState === 'active' && readHealth(unit, runtime).health?.status === 'starting'
+    // A replay that outlasts ReadyTimeoutSec= counts as failing, and so does one after the crash of a child process.
+    return runtime?.activeState === 'active' && (readHealth(unit, runtime).health?.status ?? 'passing') !== 'passing'
   })
   const siblings = [...all].filter((other) => other.set.application === set.application)
   const mayCreateRepository = latest === undefined && siblings.every((other) => other.latest === undefined)

@@ -49,8 +49,10 @@ export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: str
 export function backupPauseOf(view: ClusterView, unit: string, runtimes: Runtimes): UnitFailureReason | undefined {
   const { job = '', record } = backupRecordOf(view, unit) ?? {}
   if (record?.set.mode !== 'stop' || unit === job || runtimes.get(job)?.activeState !== 'activating') return undefined
-  const { activeState = '', wasStopped, job: own } = runtimes.get(unit) ?? {}
-  const isDown = activeState === 'deactivating' || (hasEnded(activeState) && wasStopped === true)
+  const { activeState = '', wasStopped, exit, invocationId, job: own } = runtimes.get(unit) ?? {}
+  // As the queued start begins, systemd forgets how the last run has ended, an instant before the state changes.
+  const isResuming = exit === undefined && invocationId !== undefined
+  const isDown = activeState === 'deactivating' || (hasEnded(activeState) && (wasStopped === true || isResuming))
   const isWanted = view.units.get(unit)?.targetState === 'launched' && own?.kind !== 'stop'
   return isDown && isWanted ? { kind: 'paused', text: 'is paused for its backup', about: job } : undefined
 }

@@ -40,7 +40,7 @@ const failureKinds = [
   'unreadable-files',
   'no-space',
   'pause-limit',
-  /** A unit with data has not become ready since its start, so it is not stopped. */
+  /** A unit with data has not been ready for an hour, so it is not stopped. */
   'not-ready',
   // The leader ends a transfer for these reasons.
   'canceled',
@@ -85,7 +85,7 @@ export type BackupOrders = {
   readonly mayCreateRepository: boolean
   /** The wait before it does so. The sets of an application take turns, because two `restic init` at once corrupt it. */
   readonly createAfterMs?: number | undefined
-  /** The units that run, and have not passed their health check since their start. They may be replaying a log. */
+  /** The writers that run, and do not pass their health check. They may be replaying a log. */
   readonly starting: readonly string[]
 }
 

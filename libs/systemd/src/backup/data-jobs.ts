@@ -1,7 +1,8 @@
 /** fleetd's end of the backups. Its sandbox can neither read the data nor mount, so `fleet-data` runs as a unit. */
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
-import { createKeyedSerialQueue, tryOrUndefined } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, messageOf, tryOrUndefined } from '@cluster/prelude/internal'
 import type { DataJobs } from '@cluster/rollout'
 import type { BackupResult, DataTask, DataTaskResult } from '@cluster/rollout/internal'
 import * as v from 'valibot'
@@ -61,9 +62,9 @@ async function runTask(program: readonly string[], job: string, task: DataTask, 
   const stop = (): void => void child.stdin.destroy()
   signal.addEventListener('abort', stop)
   child.stdin.on('error', () => undefined).write(`${JSON.stringify(task)}\n`)
-  await new Promise((resolve) =>
-    child.on('error', (error) => resolve((output.stderr += error.message))).on('close', resolve),
-  )
+  await once(child, 'close').catch((error: unknown) => {
+    output.stderr += messageOf(error)
+  })
   signal.removeEventListener('abort', stop)
   signal.throwIfAborted()
   const text = `fleet-data has ended without a result: ${output.stderr.trim().slice(-500) || 'it was killed'}`

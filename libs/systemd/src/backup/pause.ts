@@ -41,7 +41,7 @@ export const parseServiceStates = (output: string): readonly ServiceState[] =>
 /** A running job is waited for without a limit, and a start, which may be replaying a log, for an hour. */
 export type Obstacle = { readonly kind: 'job' | 'start'; readonly unit: string }
 
-/** Why the units must not be stopped now. `starting` are those that have yet to pass their health check. */
+/** Why the units must not be stopped now. `starting` are those that do not pass their health check. */
 export function findObstacle(set: BackupSet, states: readonly ServiceState[], starting: readonly string[]) {
   const busy = states.filter(
     ({ activeState, subState }) => activeState === 'activating' && !subState.startsWith('auto-restart'),
@@ -81,8 +81,12 @@ export async function waitUntilStoppable(context: DataContext, readStarting: () 
       say(`Waiting until ${unit} ${kind === 'job' ? 'has ended' : 'is ready'}.`)
     last = { ...obstacle, sinceMs: kind === last?.kind ? last.sinceMs : clock.monotonicMs() }
     if (kind === 'start' && clock.monotonicMs() - last.sinceMs > startWaitMs) {
-      const text = `${unit} has not become ready within an hour, and a backup never interrupts a start`
-      throw new DataFailureError({ kind: 'not-ready', text, hint: `see what it is doing: fleetctl journal ${unit}` })
+      const text = `${unit} has not been ready for an hour; it may be replaying a log, so a backup does not stop it`
+      throw new DataFailureError({
+        kind: 'not-ready',
+        text,
+        hint: `wait for it, or to save its data as it is: fleetctl stop ${unit}`,
+      })
     }
     await clock.sleep(1000, signal)
   }

@@ -42,6 +42,15 @@ export const resticBugs: readonly PlantedBug[] = [
     test: [tests, 'unready, it waits for'],
   },
   {
+    name: 'backup-interrupts-long-replay',
+    about: 'a backup stops a database whose replay has outlasted ReadyTimeoutSec=',
+    file: 'libs/fleet/src/agent/data-tasks.ts',
+    find: "?? 'passing') !== 'passing'",
+    replace: "?? 'passing') === 'starting'",
+    promise: ['docs/databases.md', 'no backup stops it'],
+    test: ['libs/fleet/src/agent/data-tasks.test.ts', 'a backup must not stop'],
+  },
+  {
     name: 'backup-displaces-the-same-day',
     about: 'a backup of damaged data makes restic forget the good one of the same day',
     file: `${source}/snapshots.ts`,

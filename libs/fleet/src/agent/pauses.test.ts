@@ -1,0 +1,28 @@
+import type { UnitRuntimeState } from '@cluster/unit-manager'
+import { expect, it } from 'vitest'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { backupPauseOf } from './pauses.ts'
+
+const [unit, job] = ['db.service', 'fleet-backup-db.service']
+
+// Only the parts that the function reads.
+const view = {
+  units: new Map([[unit, { targetState: 'launched' }]]),
+  records: { backup: new Map([[job, { set: { mode: 'stop', units: [unit, job] } }]]) },
+} as unknown as ClusterView
+
+const inactive: UnitRuntimeState = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', hash: '' }
+const exit = { kind: 'exited', status: 0 } as const
+
+it.each<readonly [string, Partial<UnitRuntimeState>, string | undefined]>([
+  ['was stopped', { invocationId: '1', exit, wasStopped: true }, 'paused'],
+  ['is about to start again', { invocationId: '2' }, 'paused'],
+  ['has ended by itself', { invocationId: '1', exit }, undefined],
+  ['has never run', {}, undefined],
+])('during its backup, a unit that %s', (_, state, kind) => {
+  const runtimes = new Map([
+    [unit, { ...inactive, ...state }],
+    [job, { ...inactive, activeState: 'activating' }],
+  ])
+  expect(backupPauseOf(view, unit, runtimes)?.kind).toBe(kind)
+})
