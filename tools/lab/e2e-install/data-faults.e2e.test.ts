@@ -130,7 +130,9 @@ describe('the first backup', () => {
 
 describe('a backup fails, and leaves no snapshot', () => {
   let before: number
-  beforeAll(async () => void (before = await countSnapshots()))
+  beforeAll(async () => {
+    before = await countSnapshots()
+  })
   afterAll(async () => expect(await countSnapshots()).toBe(before))
 
   it('if a place is missing, or has lost its files', async () => {
@@ -143,7 +145,11 @@ describe('a backup fails, and leaves no snapshot', () => {
 
   it('if a file cannot be read', async () => {
     await onHome('touch /var/lib/counter/private')
-    await beforeRestic('m2', 'backup*', 'restic="setpriv --bounding-set -dac_override,-dac_read_search $restic"')
+    await beforeRestic(
+      'm2',
+      'backup*',
+      'restic="setpriv --inh-caps -all --bounding-set -dac_override,-dac_read_search $restic"',
+    )
     expect(await backUp()).toEqual(failure(/restic could not read \/var\/lib\/private\/counter\/(link|private)/))
     await untilRunning('m2')
   })
@@ -182,7 +188,7 @@ describe('a backup fails, and leaves no snapshot', () => {
     await hangInPause()
     await untilSucceeds(cluster, 'm1', 'test "$(fleetctl list-units 2>&1 | grep -c paused)" = 2')
     expect((await attempt(cluster, 'fleetctl status')).output).not.toMatch(
-      /(counter|files)\.service.* (stopped|failed|not running)/,
+      /^(counter|files)\.service.* (stopped|failed|not running)/m,
     )
     await onHome(`systemctl kill --kill-who=main --signal=KILL ${job}`)
     await untilRunning('m2')

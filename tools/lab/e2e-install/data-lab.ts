@@ -6,8 +6,6 @@ import { installPackages } from './names-lab.ts'
 /** The machines that run the units. */
 export const workers = ['m2', 'm3'] as const
 
-export const hostName = (machine: string): string => machine.replace('m', 'node')
-
 /** The secret of an application whose repository is on `m1`, reached by sftp. */
 export const resticEnvironment = (application: string, password = 'correct#horse'): string =>
   `RESTIC_REPOSITORY=sftp:172.30.0.11:/home/restic/${application}\nRESTIC_PASSWORD=${password}\n`

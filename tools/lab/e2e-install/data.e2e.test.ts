@@ -6,15 +6,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
 import { machinesRunning } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
-import {
-  attempt,
-  hostName,
-  openDataCluster,
-  resticEnvironment,
-  untilSucceeds,
-  workers,
-  writeFiles,
-} from './data-lab.ts'
+import { attempt, openDataCluster, resticEnvironment, untilSucceeds, workers, writeFiles } from './data-lab.ts'
 import type { GuideLab } from './guide.ts'
 
 const blocks = readMarkedBlocks('databases.md')
@@ -102,6 +94,9 @@ const homeOf = async (unit: string): Promise<string> =>
     })
   ).join()
 
+const untilWaiting = () =>
+  untilSucceeds(cluster, 'm1', '(fleetctl status || true) | grep "^db.service waits.* is down"')
+
 beforeAll(async () => {
   cluster = await openDataCluster('postgresql-15')
   await writeFiles(cluster, 'm1', files)
@@ -164,7 +159,7 @@ it('every acknowledged row survives a power cut, and neither a deadline nor a ba
   await sh(
     `for data in /var/lib/store/15 /var/lib/containers/storage/volumes/*/_data/15; do
       echo "hot_standby = off
-        restore_command = 'test %f != 00000002.history || test -e slept-\\$(sed -n 3p postmaster.pid) || { touch slept-\\$(sed -n 3p postmaster.pid); sleep 40; }; false'" >> $data/postgresql.auto.conf
+        restore_command = 'test -e slept-\\$(sed -n 3p postmaster.pid) || { touch slept-\\$(sed -n 3p postmaster.pid); sleep 40; }; false'" >> $data/postgresql.auto.conf
       touch $data/recovery.signal; chown --reference $data $data/recovery.signal
     done`,
     'm2',
@@ -177,6 +172,7 @@ it('every acknowledged row survives a power cut, and neither a deadline nor a ba
   await both(expectEveryRow)
   const replays = await sh('ls /var/lib/store/15/slept-* /var/lib/containers/storage/volumes/*/_data/15/slept-*', 'm2')
   expect(replays.trim().split('\n')).toHaveLength(2)
+  expect(await sh('fleetctl events')).not.toContain('Recover=')
 })
 
 it('after the loss of the machine, one command restores the database, and the old machine starts nothing', async () => {
@@ -184,7 +180,7 @@ it('after the loss of the machine, one command restores the database, and the ol
   await Promise.all([sh(block('db:backup')), sh('fleetctl data backup journal')])
   const counts = await both((name) => ask(name, 'select count(*) from rows'))
   await cluster.lab.kill('m2')
-  await untilSucceeds(cluster, 'm1', 'test "$(fleetctl list-machines --no-legend | grep -c node2)" = 0')
+  await untilWaiting()
   await Promise.all([sh(block('db:restore')), sh('fleetctl data restore --yes journal')])
   expect(await both((name) => ask(name, 'select count(*) from rows'))).toEqual(counts)
 
@@ -204,7 +200,7 @@ it('after the loss of the machine with its disk, the web instances find the rest
   await cluster.lab.kill(home)
   for (const folder of ['disk', 'containers'])
     rmSync(`${cluster.lab.names.runtimeFolder}/${home}/${folder}`, { recursive: true })
-  await untilSucceeds(cluster, 'm1', `test "$(fleetctl list-machines --no-legend | grep -c ${hostName(home)})" = 0`)
+  await untilWaiting()
   await sh(block('db:restore'))
   const askWeb = (instance: number): Promise<string> =>
     sh(
