@@ -21,8 +21,13 @@ const exceptions: Readonly<Record<string, number>> = {
   // The original fleetd, Go's HTTP server, systemd, docker and podman.
   'libs/fleet-api/src/put-unit.ts': 1,
   'libs/fleet-api/src/route-caller.ts': 1,
-  'libs/unit-manager/src/diagnose/container-errors.ts': 9,
+  'libs/unit-manager/src/diagnose/container-errors.ts': 10,
   'libs/unit-manager/src/diagnose/diagnose.ts': 8,
+  // restic 0.14, which has no exit codes for its failures, and `volume inspect`.
+  'libs/systemd/src/backup/failure.ts': 13,
+  'libs/systemd/src/backup/places.ts': 1,
+  'libs/systemd/src/backup/restic.ts': 1,
+  'libs/systemd/src/backup/restore.ts': 1,
   // Node, OpenSSL, valibot and age.
   'apps/fleetctl/src/print/messages.ts': 1,
   'apps/fleetd/src/machine-key.ts': 1,
