@@ -185,7 +185,7 @@ it('after the loss of the machine, one command restores the database, and the ol
   expect(await both((name) => ask(name, 'select count(*) from rows'))).toEqual(counts)
 
   await cluster.lab.boot('m2')
-  await untilSucceeds(cluster, 'm1', 'fleetctl status')
+  await untilSucceeds(cluster, 'm1', '(fleetctl status || true) | grep "^3 machines"')
   expect(
     await sh("systemctl list-units --all --no-legend 'db*' 'journal.*' 'fleet-backup-*'; ls /var/lib/store", 'm2'),
   ).toBe('15\n')
