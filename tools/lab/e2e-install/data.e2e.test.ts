@@ -187,7 +187,7 @@ it('after the loss of the machine, one command restores the database, and the ol
   await cluster.lab.boot('m2')
   await untilSucceeds(cluster, 'm1', '(fleetctl status || true) | grep "^3 machines"')
   expect(
-    await sh("systemctl list-units --all --no-legend 'db*' 'journal.*' 'fleet-backup-*'; ls /var/lib/store", 'm2'),
+    await sh("systemctl list-units --all --no-legend 'db.*' 'journal.*' 'fleet-backup-*'; ls /var/lib/store", 'm2'),
   ).toBe('15\n')
   expect(await sh('fleetctl data list 2>&1')).toMatch(/db\.service: a copy was left behind on .*node2/)
   await sh('fleetctl destroy --yes --have-backup-password books/')
