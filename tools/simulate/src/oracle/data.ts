@@ -38,6 +38,8 @@ export function createDataCheck() {
     checkSingleWriter(observation, process)
     if (writer === undefined) return
     const restores = restoresOf(observation, unit)
+    const isFormerHome = restores.length > 0 && writer.machine !== machine && found === data.written
+    if (isFormerHome && isAway(observation, machine)) return void abandoned.add(process)
     const open = restores.filter((each) => !spent.get(key).has(each))
     const restore = open.find((each) => hasChosenData(observation, each, process))
     const isUntouched = writer.data === data && found === data.written
@@ -47,13 +49,6 @@ export function createDataCheck() {
     else if (recreation !== undefined && writer.startMs < recreation.startMs)
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (hasAllWrites) checkFormat(observation, process, writer)
-    else if (
-      restores.length > 0 &&
-      writer.machine !== machine &&
-      found === data.written &&
-      isAway(observation, machine)
-    )
-      abandoned.add(process)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
 }
