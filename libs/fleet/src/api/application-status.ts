@@ -182,7 +182,10 @@ function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {
 function isStuck({ state, newest, groups }: ApplicationStatus, { states }: ClusterView, nowMs: number): boolean {
   if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
     return false
+  // A group that is through must not hide the wait of another for longer than that one's own deadline.
+  const longestWaitMs = Math.max(...groups.map(({ waitsFor, readyTimeoutMs }) => (waitsFor ? readyTimeoutMs : 0)))
   return groups.every(({ steps, waitsFor, readyTimeoutMs, instances }) => {
+    const recentMs = Math.min(readyTimeoutMs, longestWaitMs)
     const isBusy = ({ unit, machine = '', status, role }: ApplicationInstance): boolean =>
       status.kind === 'pulling' ||
       (role === 'spare' &&
@@ -190,7 +193,7 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
         status.kind !== 'waiting' &&
         status.endedBy === undefined &&
         machine !== '') ||
-      (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
+      (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < recentMs)
     if (waitsFor?.kind === 'job' || (waitsFor?.kind === 'instance' && waitsFor.blocker.state === 'running'))
       return false
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
