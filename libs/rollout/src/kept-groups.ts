@@ -52,14 +52,19 @@ export function findDataTakeovers(
   const groups = stored.revisions.get(to)?.groups ?? []
   const names = new Set(groups.map(({ name }) => name))
   const byGroup = groupBy(units, ([unit]) => groupOf(unit))
-  const later = newestFirst(stored).flatMap(({ number, revision }) => (number > to ? revision.groups : []))
+  const isWanted = (name: string) => byGroup.get(name)?.some(([, { targetState }]) => targetState !== 'inactive')
+  const later = newestFirst(stored).flatMap(({ number, revision }) => (number > to ? [revision.groups] : []))
   return groups.flatMap((group) => {
-    const present = byGroup.get(group.name) ?? []
-    if (present.some(([, { targetState }]) => targetState !== 'inactive')) return []
+    // An operator may have started the group again beside its successor. It then waits for the data to be free.
+    const candidates = isWanted(group.name)
+      ? later.flatMap((all) =>
+          all.some(({ name }) => name === group.name) ? [] : all.filter(({ name }) => isWanted(name)),
+        )
+      : later.flat()
     const places = placesOf(group)
-    const writer = later.find((other) =>
+    const writer = candidates.find((other) =>
       other.name === group.name
-        ? present.length === 0
+        ? !byGroup.has(group.name)
         : places.length > 0 && !names.has(other.name) && placesOf(other).some((place) => places.includes(place)),
     )
     if (writer === undefined || !isDowngrade(optionsOf(writer), optionsOf(group))) return []
