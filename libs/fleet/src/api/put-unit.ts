@@ -22,7 +22,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeUnitSubmit, refuseOwnedUnit } from './units.ts'
+import { authorizeUnitSubmit, refuseOwnedUnit, refuseSupersededUnit } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -84,6 +84,9 @@ async function writeUnit(
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
     const before = unit?.targetState
+    const isRevived = before === 'inactive' && targetState.value !== 'inactive'
+    const refusal = isRevived ? await refuseSupersededUnit(context, call, stored) : undefined
+    if (refusal !== undefined) return err(refusal)
     const action = before === 'launched' && targetState.value === 'loaded' ? 'stop' : verbs[targetState.value]
     if (before !== targetState.value) noteRequest('unit', name, action === 'submit' ? 'unload' : action)
     await registry.api.setTargetState(name, targetState.value, unit, signal)

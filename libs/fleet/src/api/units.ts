@@ -1,6 +1,7 @@
 /** Listing, reading and destroying units. Source: docs/rules/fleet.md §8. */
 
 import type { FleetUnit } from '@cluster/fleet-api'
+import { groupOf } from '@cluster/rollout/internal'
 import { byteLength, parseFleetName } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import {
@@ -10,7 +11,7 @@ import {
   unitStatesOnLiveMachines,
 } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { AccessCheck, RouteHandler } from './context.ts'
+import type { AccessCheck, ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { pagedReply, valuesByKeyOrder } from './pages.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -100,6 +101,27 @@ export async function refuseOwnedUnit(
     : ''
   const remedy = `change its directory and run "fleetctl apply"${scale}`
   return errorReply(409, `${name} belongs to the application ${owner}: ${remedy}`)
+}
+
+/**
+ * Refuses to start a unit whose data an unfinished update has given to its successor. It would take the data back at the
+ * next boot, although the successor may have converted it.
+ */
+export async function refuseSupersededUnit(
+  { registry, readView }: ApiContext,
+  { name, signal }: RouteRequest,
+  stored: ClusterView | undefined,
+): Promise<ErrorReply | undefined> {
+  const owner = stored?.records.owner.get(name)
+  if (owner === undefined || stored?.units.get(name)?.settings?.sticky !== true) return undefined
+  const { application, revisions } = await registry.applications.read(owner, signal)
+  if (application === undefined || !['rolling', 'paused', 'halted'].includes(application.state)) return undefined
+  const groups = revisions.get(application.revisions.at(-1)?.number ?? 0)?.groups
+  if (groups === undefined || groups.some((group) => group.name === groupOf(name))) return undefined
+  const { units, records } = await readView(1, signal)
+  const [successor] = [...records.unitData].find(([unit, data]) => data.successorOf === name && units.has(unit)) ?? []
+  if (successor === undefined) return undefined
+  return errorReply(409, `${successor} has taken over the data of ${name}; to go back: fleetctl rollback ${owner}/`)
 }
 
 /**

@@ -12,6 +12,18 @@ export const operatorBugs: readonly PlantedBug[] = [
     test: ['tools/simulate/test/operator.test.ts', 'the script versions.late-crash.txt keeps every promise'],
   },
   {
+    name: 'started-predecessor-downgrades',
+    about: 'the predecessor of a renamed unit can be started, and takes the data back at the next boot',
+    file: 'libs/fleet/src/api/put-unit.ts',
+    find: 'const refusal = isRevived ?',
+    replace: 'const refusal = false ?',
+    promise: ['docs/deploying.md', '`rollback` does not downgrade a unit with data unasked'],
+    test: [
+      'tools/simulate/test/operator.test.ts',
+      'the script data.downgrade-of-started-predecessor.txt keeps every promise',
+    ],
+  },
+  {
     name: 'replay-restarted',
     about: 'a database that replays its log is restarted after ReadyTimeoutSec=',
     file: 'libs/rollout/src/planner/instances.ts',
