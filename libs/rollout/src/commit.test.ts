@@ -263,6 +263,14 @@ describe('a rollback of units with data', () => {
     expect(back(name)).toMatchObject({ value: { revision: content(db(1), web(1)) } })
   })
 
+  it('is refused while the earlier name of a unit is launched beside its successor', () => {
+    const shop = deployed([db(1), web(1)])
+    const before = [...shop.units]
+    shop.deploy(content(withData('pg.service', 2), web(2)))
+    const units = new Map([...before, ...shop.units])
+    expect(proposeRollback(shop.stored(), units, 1)).toMatchObject({ error: { kind: 'needs-downgrade' } })
+  })
+
   it('refuses a name that the application has never had', () =>
     expect(deployed([db(1)], [db(2)]).back('bd.service')).toMatchObject({ error: { kind: 'not-possible' } }))
 
