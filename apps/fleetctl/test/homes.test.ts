@@ -129,7 +129,7 @@ it('instances cannot be scaled onto one directory, unless Conflicts= gives each 
   const world = await worldWith({ 'shop/q@.service': withData('q', 'Replicas=1') })
   await run(world, 'apply shop/')
   const refusal = await run(world, 'scale q@ 3', 1)
-  expect(refusal).toMatch(/q@1.service and q@2.service would both use state:q[^]*q-%i/)
+  expect(refusal).toMatch(/q@1.service and q@2.service would both use state:q.*q-%i/s)
   const text = withData('q', 'Replicas=3', /Conflicts=\S+/.exec(refusal)?.[0] ?? '')
   world.files.set('shop/q@.service', text)
   await run(world, 'apply shop/')

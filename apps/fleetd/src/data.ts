@@ -1,11 +1,10 @@
 /** The entry point of fleet-data, which runs restic for backups, moves and restores. See docs/backups.md. */
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
 import { systemClock as clock } from '@cluster/prelude/system'
 import type { DataFailure, DataTask } from '@cluster/rollout/internal'
-import { failureOf, readResticEnvironment, runBackup, runTask } from '@cluster/systemd/internal'
+import { failureOf, runBackup, runResticForOperator, runTask } from '@cluster/systemd/internal'
 import { version } from './version.ts'
 
 const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
@@ -43,15 +42,11 @@ async function task(job: string): Promise<number> {
   return result.failure === undefined ? 0 : 1
 }
 
-function restic(environmentFile: string, words: readonly string[]): number {
-  const variables = readResticEnvironment({ ...common, environmentFile, set: { application: 'APP' } })
-  return spawnSync('restic', words, { stdio: 'inherit', env: { ...process.env, ...variables } }).status ?? 1
-}
-
 async function main([command, first, ...rest]: readonly string[]): Promise<number> {
   if (command === 'backup' && first !== undefined && rest[0] !== undefined) return backup(first, rest[0])
   if (command === 'task' && first !== undefined) return task(first)
-  if (command === 'restic' && first !== undefined) return restic(first, rest)
+  if (command === 'restic' && first !== undefined)
+    return runResticForOperator({ ...common, environmentFile: first }, rest)
   if (command === '--version') {
     console.log(`fleet-data version ${version}`)
     return 0

@@ -92,7 +92,7 @@ export const secretRoutes = {
   }),
   /** Like `setSecret`, for values that belong together: all of them take effect, or none. */
   setSecrets: route('POST', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
-    summary: 'Store up to 16 values, and commit one revision if units name them',
+    summary: 'Store up to 16 values of 90 KiB in all, and commit one revision if units name them',
     name: applicationName,
     isIdempotent: true,
     timeoutMs,
@@ -108,7 +108,6 @@ export const secretRoutes = {
       },
       invalidList,
     ),
-    bodyBytesMax: 2 * 1024 * 1024,
     reply: wireObject({
       secrets: v.array(wireObject({ name: text, ...versionFields })),
       plan: withOpenApiDescription('Absent if no unit names one of them, or if they are staged', v.optional(plan)),

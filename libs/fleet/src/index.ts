@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 export type { CheckpointStorage } from './agent/checkpoint.ts'
+export type { DataJobs } from './agent/data-jobs-port.ts'
 export type { FileSetStorage } from './agent/file-sets.ts'
 export type { SecretSetStorage } from './agent/secret-sets.ts'
 export type { AuthorityPort } from './api/authority-port.ts'

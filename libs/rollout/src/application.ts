@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { revisionCauseSchema } from './facts/cause.ts'
 import type { Stored } from './facts/fact.ts'
 import { instanceFailureSchema } from './facts/failure.ts'
+import type { Revision } from './revision.ts'
 
 /** All states of an application. `done`, `rolled-back` and `halted` last until the next commit. */
 const applicationStates = ['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'destroying'] as const
@@ -86,3 +87,10 @@ export const withLastRecord = (application: Application, change: Partial<Revisio
     at === all.length - 1 ? { ...record, ...change } : record,
   ),
 })
+
+/** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
+export type StoredApplication = {
+  readonly name: string
+  readonly application: Application | undefined
+  readonly revisions: ReadonlyMap<number, Revision>
+}

@@ -1,6 +1,6 @@
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { describe, expect, it } from 'vitest'
-import type { Application, RevisionRecord } from './application.ts'
+import type { Application, RevisionRecord, StoredApplication } from './application.ts'
 import {
   type ApplyOptions,
   commitProposal,
@@ -11,7 +11,6 @@ import {
   proposeRollback,
   proposeScale,
   proposeSecretChange,
-  type StoredApplication,
 } from './commit.ts'
 import { type PlanCluster, planProposal } from './plan.ts'
 import type { Revision, RevisionGroup } from './revision.ts'

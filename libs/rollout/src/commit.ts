@@ -5,7 +5,7 @@
 
 import { err, ok, type Result } from '@cluster/prelude'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import type { Application, RevisionRecord } from './application.ts'
+import type { Application, RevisionRecord, StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'
 import { describeInstanceFailure } from './facts/failure.ts'
@@ -15,13 +15,6 @@ import type { Revision, RevisionGroup } from './revision.ts'
 import { tiedGroups, wantedRecord } from './revision-instances.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
-
-/** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
-export type StoredApplication = {
-  readonly name: string
-  readonly application: Application | undefined
-  readonly revisions: ReadonlyMap<number, Revision>
-}
 
 /** Why a command is refused. Programs match on `kind`. */
 export type Refusal = {

@@ -3,7 +3,7 @@
  * the state of a cluster gives the next steps within each group's budget.
  * @packageDocumentation
  */
-export type { Application, ApplicationState, RevisionRecord, UpdateFailure } from './application.ts'
+export type { Application, ApplicationState, RevisionRecord, StoredApplication, UpdateFailure } from './application.ts'
 export { unavailableLimit } from './budget.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
 export type { SourceProblem } from './build/problem.ts'
@@ -16,9 +16,7 @@ export {
   proposeRollback,
   proposeScale,
   type Refusal,
-  type StoredApplication,
 } from './commit.ts'
-export type { DataJobs } from './data/data-job.ts'
 export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
 export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
 export type { RebootEvent } from './facts/reboot-event.ts'

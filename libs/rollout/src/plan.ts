@@ -10,7 +10,8 @@ import {
   readBackupSettings,
   readRequirements,
 } from '@cluster/unit-file/internal'
-import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
+import type { StoredApplication } from './application.ts'
+import { type Proposal, type Refusal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'

@@ -1,8 +1,8 @@
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { secretSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
-import type { Application } from './application.ts'
-import { missingSecretRefusals, proposeRollback, proposeSecretChange, type StoredApplication } from './commit.ts'
+import type { Application, StoredApplication } from './application.ts'
+import { missingSecretRefusals, proposeRollback, proposeSecretChange } from './commit.ts'
 import type { Revision } from './revision.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions, secretSetOf } from './secret-binding.ts'
 

@@ -17,9 +17,9 @@ export { isReplacing } from './rules/conflict.ts'
 export {
   deriveConstraints,
   indexCompanions,
+  leavesByStep,
   ownHomeOf,
   replacedMachineId,
-  leavesByStep,
   runsWithBudget,
 } from './rules/constraints.ts'
 export { areKeptApart, belongsToPeer, dataOverlaps, findInheritedData } from './rules/data-homes.ts'

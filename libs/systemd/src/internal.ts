@@ -5,7 +5,7 @@
 export { runBackup } from './backup/backup-run.ts'
 export { createDataJobs } from './backup/data-jobs.ts'
 export { failureOf } from './backup/failure.ts'
-export { readResticEnvironment } from './backup/restic.ts'
+export { runResticForOperator } from './backup/restic.ts'
 export { runTask } from './backup/task-run.ts'
 export { readHostUnits, takeOverHostUnit } from './host-units.ts'
 export { stopOrphanedContainers } from './orphaned-containers.ts'

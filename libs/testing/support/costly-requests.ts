@@ -129,7 +129,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   getBlob: fixed({ name: hashOf(0) }),
   putBlob: () => [{ name: hashOf(0), body: { base64: 'AAAA'.repeat(349_525) } }],
   setSecret: () => [{ body: { name: 'a', base64: 'AAAA'.repeat(21_845), only: times(16, (at) => `k${at}=v`) } }],
-  setSecrets: () => [{ body: { secrets: times(16, (at) => ({ name: `a${at}`, base64: 'AAAA'.repeat(21_845) })) } }],
+  setSecrets: () => [{ body: { secrets: times(16, (at) => ({ name: `a${at}`, base64: 'AAAA'.repeat(1920) })) } }],
   removeSecret: fixed({ query: 'secret=a' }),
   recoverSecretKey: () => [{ body: { key: `AGE-SECRET-KEY-1${'Q'.repeat(58)}\n`.repeat(1000) } }],
   requestReboots: () => [{ body: { machineIDs: times(3000, (at) => `m${at}`) } }],

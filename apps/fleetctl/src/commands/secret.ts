@@ -130,7 +130,7 @@ const set = defineFleetSubcommand('secret', {
     'Reads up to 64 KiB of any bytes from stdin, a final newline included, or asks at a terminal. The units that name\n' +
     'the secret are updated as by "apply"; if they fail, they get the earlier value back, and the new one is deleted.\n' +
     'The same value again changes nothing. It works before the first "apply", too.\n' +
-    'With --from-file, up to 16 values change in one revision, and a failure takes all of them back.\n' +
+    'With --from-file, up to 16 values (90 KiB in all) change in one revision; a failure takes all of them back.\n' +
     'It asks before it replaces a value. If the new one comes from a pipe or a file, that needs --yes.',
   examples: [
     { line: 'fleetctl secret set shop/db-password', about: 'Asks for the value' },

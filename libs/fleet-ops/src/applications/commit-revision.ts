@@ -16,7 +16,7 @@ export type CommitOptions = ApplyOptions & {
   readonly isRestore?: boolean | undefined
   /** Remove the units that the revision no longer has. */
   readonly mayPrune?: boolean | undefined
-  /** New values of up to 16 secrets, by name; text is encoded as UTF-8. They take effect with the revision, or not at all. */
+  /** New values of up to 16 secrets and 90 KiB, by name; text is encoded as UTF-8. They take effect with the revision, or not at all. */
   readonly secrets?: Readonly<Record<string, string | Uint8Array>> | undefined
 }
 

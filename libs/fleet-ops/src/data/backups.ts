@@ -96,3 +96,17 @@ export const describeCopy = ({ kind, machine, paths = [], atMs }: FleetBackup['c
   kind === 'left-behind'
     ? `a copy was left behind on ${machine}, ${formatAge(nowMs - atMs)} ago`
     : `a restore has set the earlier data aside on ${machine}, ${formatAge(nowMs - atMs)} ago: ${paths.join(', ')}`
+
+/** The progress of `runBackup`, before each pause. `isEarlierRun`: a run that began before the call has to end first. */
+export type BackupEvent = { readonly kind: 'backing-up'; readonly unit: string; readonly isEarlierRun: boolean }
+
+/** How `runBackup` has ended. `unit` has the `Backup=`. After a timeout, a run that has begun goes on. */
+export type BackupOutcome = { readonly unit: string } & (
+  | {
+      readonly kind: 'saved'
+      readonly snapshot: NonNullable<FleetBackup['latest']>
+      readonly excluded: readonly string[]
+    }
+  | { readonly kind: 'failed'; readonly failure: BackupFailure }
+  | { readonly kind: 'timeout' }
+)

@@ -1,8 +1,8 @@
 /** The outcomes of backups and transfers as the errors of `FleetOps`. */
 import type { FleetBackup } from '@cluster/fleet-api/browser'
 import { FleetOpsError, type FleetOpsErrorCode } from '../errors.ts'
+import type { BackupOutcome } from './backups.ts'
 import { renderBackupOutcome, renderTransferOutcome } from './outcome-text.ts'
-import type { BackupOutcome } from './run-backup.ts'
 import type { TransferOutcome } from './transfer.ts'
 
 /** The last line of an outcome is its remedy. */

@@ -3,7 +3,9 @@ import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser
 import { isBackupUnit } from '@cluster/rollout/internal'
 import { shellQuoted } from '../text.ts'
 import {
+  type BackupEvent,
   type BackupFailure,
+  type BackupOutcome,
   backupCommand,
   type DataTransfer,
   describeSnapshot,
@@ -12,7 +14,6 @@ import {
   shortSnapshotId,
   withDataCommand,
 } from './backups.ts'
-import type { BackupEvent, BackupOutcome } from './run-backup.ts'
 import type { TransferOutcome } from './transfer.ts'
 
 /** One sentence, then details and the next command. */

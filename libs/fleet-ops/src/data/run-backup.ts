@@ -9,21 +9,14 @@ import type { NameContext } from '../units/resolve-names.ts'
 import { poll } from '../wait/poll.ts'
 import { createStartOutcomeChecker, type StartOutcome } from '../wait/start-outcome.ts'
 import { deriveUnitFailureReason, isActiveOrChanging } from '../wait/unit-status.ts'
-import { type BackupFailure, failedRestore, findBackup, restoreCommand, transferUnderWay } from './backups.ts'
-
-/** The progress of `runBackup`, before each pause. `isEarlierRun`: a run that began before the call has to end first. */
-export type BackupEvent = { readonly kind: 'backing-up'; readonly unit: string; readonly isEarlierRun: boolean }
-
-/** How `runBackup` has ended. `unit` has the `Backup=`. After a timeout, a run that has begun goes on. */
-export type BackupOutcome = { readonly unit: string } & (
-  | {
-      readonly kind: 'saved'
-      readonly snapshot: NonNullable<FleetBackup['latest']>
-      readonly excluded: readonly string[]
-    }
-  | { readonly kind: 'failed'; readonly failure: BackupFailure }
-  | { readonly kind: 'timeout' }
-)
+import {
+  type BackupEvent,
+  type BackupOutcome,
+  failedRestore,
+  findBackup,
+  restoreCommand,
+  transferUnderWay,
+} from './backups.ts'
 
 type Limit = { readonly timeoutMs?: number | undefined }
 
@@ -145,7 +138,6 @@ export async function* runFirstBackups(
   if (jobs.length === 0) return []
   let backups: readonly FleetBackup[] = []
   yield* poll<never>(context, {
-    // biome-ignore lint/correctness/useYield: this wait is too short for progress
     async *attempt() {
       const homes = await context.fleet.listHomes(context.signal)
       backups = jobs.flatMap((job) => findBackup(homes, job) ?? [])

@@ -2,7 +2,7 @@
 import type { ApplicationInstance, ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import type { UnitFailureKind } from '@cluster/unit-file'
-import type { BackupEvent } from '../data/run-backup.ts'
+import type { BackupEvent } from '../data/backups.ts'
 import type { TransferEvent } from '../data/transfer.ts'
 import type { WaitProgressEvent } from '../wait/poll-units.ts'
 

@@ -14,21 +14,24 @@ import type { DecodedValuesByKind } from './keys.ts'
 type UnitWithOptions = Unit & { readonly options: readonly UnitOption[] }
 
 /** The parts of a `ClusterView` that these functions read. */
-export type DataView = {
+export type DataCopiesView = {
   readonly units: ReadonlyMap<string, UnitWithOptions>
   readonly machines: ReadonlyMap<string, unknown>
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
   readonly records: DecodedValuesByKind
 }
 
-const companions = new WeakMap<DataView['units'], ReturnType<typeof indexCompanions>>()
+const companions = new WeakMap<DataCopiesView['units'], ReturnType<typeof indexCompanions>>()
 
 /** A unit and the units that are tied to it by `MachineOf=`, in either direction and transitively. */
-export const withCompanions = ({ units }: Pick<DataView, 'units'>, unit: string): readonly string[] =>
+export const withCompanions = ({ units }: Pick<DataCopiesView, 'units'>, unit: string): readonly string[] =>
   getOrCreate(companions, units, () => indexCompanions(units))(unit)
 
 /** The data of all units, also of destroyed ones. @param unused the units that have written nothing */
-export function listDataCopies({ home, dataLocations, unitData }: DataView['records'], unused: ReadonlySet<string>) {
+export function listDataCopies(
+  { home, dataLocations, unitData }: DataCopiesView['records'],
+  unused: ReadonlySet<string>,
+) {
   return [...unitData].flatMap(([unit, { current, former = [] }]): readonly DataCopy[] => {
     const machine = home.get(unit) ?? dataLocations.get(unit)?.machines.at(-1)
     return [
@@ -39,14 +42,14 @@ export function listDataCopies({ home, dataLocations, unitData }: DataView['reco
 }
 
 /** The units whose home binds nothing: see `firstStartOf`. */
-export const findUnusedHomes = (view: DataView): ReadonlySet<string> =>
+export const findUnusedHomes = (view: DataCopiesView): ReadonlySet<string> =>
   new Set([...view.records.unitData.keys()].filter((unit) => firstStartOf(view, unit) === 'failed'))
 
 /**
  * How the first start of a unit and its companions has gone at their home; `undefined` once one of them may have written
  * data. Only `failed` releases the home, and it needs a machine's report: silence may hide a running database.
  */
-export function firstStartOf(view: DataView, name: string): 'pending' | 'failed' | undefined {
+export function firstStartOf(view: DataCopiesView, name: string): 'pending' | 'failed' | undefined {
   const { units, machines, states, records } = view
   const storedOf = (unit: string) => {
     const { firstStart } = records.unitData.get(unit) ?? {}

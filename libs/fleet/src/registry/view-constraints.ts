@@ -4,7 +4,7 @@ import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
 import { isMachineLacking } from '@cluster/unit-file/internal'
 import type { Cordon, MachineObject } from './codec.ts'
 import {
-  type DataView,
+  type DataCopiesView,
   failureOf,
   findUnusedHomes,
   firstStartOf,
@@ -13,7 +13,7 @@ import {
 } from './data-copies.ts'
 
 /** The parts of a `ClusterView` that the facts come from. */
-type ClusterView = Omit<DataView, 'machines'> & {
+type ClusterView = Omit<DataCopiesView, 'machines'> & {
   readonly unitTexts: ReadonlyMap<string, { readonly text: string }>
   readonly machines: ReadonlyMap<string, MachineObject & { readonly isLeavingForReboot?: true | undefined }>
   readonly cordons: ReadonlyMap<string, Cordon>
@@ -23,7 +23,7 @@ type ClusterView = Omit<DataView, 'machines'> & {
 export type NamedMove = NonNullable<PlacementFacts['moves']>[number]
 
 /** Whether a machine has a unit of that name itself, or lacks something that the unit needs for its first start. */
-export function isRefusedBy(view: DataView, unit: string, machine: string): boolean {
+export function isRefusedBy(view: DataCopiesView, unit: string, machine: string): boolean {
   const state = view.states.get(unit)?.get(machine)
   return (
     state?.report?.reason?.kind === 'name-taken' || (isMachineLacking(failureOf(state)) && isFirstStart(view, unit))
@@ -31,7 +31,7 @@ export function isRefusedBy(view: DataView, unit: string, machine: string): bool
 }
 
 /** Of a unit without a home, only its application tells that it has never run. */
-function isFirstStart(view: DataView, unit: string): boolean {
+function isFirstStart(view: DataCopiesView, unit: string): boolean {
   const { home, owner, application } = view.records
   const homed = withCompanions(view, unit).filter((name) => home.has(name))
   if (homed.length > 0) return homed.every((name) => firstStartOf(view, name) === 'failed')

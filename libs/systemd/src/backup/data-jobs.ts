@@ -3,8 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { createKeyedSerialQueue, messageOf, tryOrUndefined } from '@cluster/prelude/internal'
-import type { DataJobs } from '@cluster/rollout'
-import type { BackupResult, DataTask, DataTaskResult } from '@cluster/rollout/internal'
+import type { BackupOrders, BackupResult, DataTask, DataTaskResult } from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { runCommand } from './command.ts'
 import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
@@ -12,18 +11,19 @@ import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
 const runningSchema = v.object({ pid: v.number(), atMs: v.number() })
 
 /**
+ * Implements `DataJobs` of `@cluster/fleet`.
  * @param program the command line that starts `fleet-data`
  * @param directory for tests; the program itself always uses /run/fleet/data
  */
-export function createDataJobs(program: readonly string[], directory?: string): DataJobs {
+export function createDataJobs(program: readonly string[], directory?: string) {
   const enqueue = createKeyedSerialQueue()
   return {
-    async writeOrders(job, orders) {
+    async writeOrders(job: string, orders: BackupOrders | undefined): Promise<void> {
       const files = jobFiles(job, directory)
       if (orders !== undefined) return writeJson(files.orders, orders)
       for (const path of [files.orders, files.result, files.running]) rmSync(path, { force: true })
     },
-    async readResult(job) {
+    async readResult(job: string): Promise<unknown> {
       const files = jobFiles(job, directory)
       const running = v.parse(v.optional(runningSchema), readJson(files.running))
       if (running === undefined || existsSync(`/proc/${running.pid}`)) return readJson(files.result)
@@ -31,7 +31,8 @@ export function createDataJobs(program: readonly string[], directory?: string): 
       const failure = { kind: 'failed', text: 'the backup was killed', hint } as const
       return { endedAtMs: running.atMs, failure } satisfies BackupResult
     },
-    run: (job, task, signal) => enqueue(job, () => runTask(program, job, task, signal)),
+    run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>
+      enqueue(job, () => runTask(program, job, task, signal)),
   }
 }
 

@@ -1,4 +1,5 @@
 /** Runs restic, 0.14 or newer, on the repository of one application. */
+import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Stream } from 'node:stream'
@@ -37,7 +38,7 @@ const defaultCache = '/var/cache/fleet-data'
 const environmentTexts = new Map<string, string>()
 
 /** The variables of `restic.env`. Throws `restic-missing` and `not-configured`. */
-export function readResticEnvironment(access: RepositoryAccess): Readonly<Record<string, string>> {
+function readResticEnvironment(access: RepositoryAccess): Readonly<Record<string, string>> {
   if (!systemPath.split(':').some((directory) => existsSync(`${directory}/restic`))) {
     const hint = `on ${access.hostName}: apt-get install restic`
     throw new DataFailureError({ kind: 'restic-missing', text: `restic is not installed on ${access.hostName}`, hint })
@@ -47,6 +48,12 @@ export function readResticEnvironment(access: RepositoryAccess): Readonly<Record
   if (parsed.ok) return { RESTIC_CACHE_DIR: defaultCache, ...parsed.value }
   const hint = `correct it: ${setSecretCommand(access)}`
   throw new DataFailureError({ kind: 'not-configured', text: parsed.error, hint })
+}
+
+/** Runs restic on this process's terminal with the variables of `restic.env`, and gives its exit code. */
+export function runResticForOperator(access: Omit<RepositoryAccess, 'set'>, words: readonly string[]): number {
+  const variables = readResticEnvironment({ ...access, set: { application: 'APP' } })
+  return spawnSync('restic', words, { stdio: 'inherit', env: { ...process.env, ...variables } }).status ?? 1
 }
 
 /** Its arguments are pairs of a source and a mount point, `--`, and the command. */

@@ -1,6 +1,6 @@
 /** restic and the machines' data in memory. A place holds one text, and a pass or a restore takes one second. */
+import type { DataJobs } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
-import type { DataJobs } from '@cluster/rollout'
 import type {
   BackupOrders,
   BackupResult,

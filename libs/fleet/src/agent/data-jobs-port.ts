@@ -1,0 +1,14 @@
+import type { BackupOrders, DataTask } from '@cluster/rollout/internal'
+
+/** The machine's means to back up and restore data. `job` is the name of a backup's service. */
+export type DataJobs = {
+  /** Replaces the orders of a service atomically; `undefined` deletes them and its last result. */
+  readonly writeOrders: (job: string, orders: BackupOrders | undefined) => Promise<void>
+  /** The result of the service's last run since the boot, as parsed JSON; `undefined` if there is none. */
+  readonly readResult: (job: string) => Promise<unknown>
+  /**
+   * Ends any task of this job that an earlier fleetd has left running, and runs this one. The signal stops it.
+   * @returns a `DataTaskResult` as parsed JSON, also if the program cannot be started
+   */
+  readonly run: (job: string, task: DataTask, signal: AbortSignal) => Promise<unknown>
+}
