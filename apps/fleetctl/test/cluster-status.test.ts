@@ -31,7 +31,7 @@ it('status names what waits and why, cordons and the brake, each with the next c
 it.each([
   ['missing-trigger', ['failed']],
   ['at-most-one', ['waiting']],
-  ['condition', []],
+  ['condition', ['failed']],
 ] as const)('status of a unit that its machine has not started: %s', async (kind, kinds) => {
   const world = await readOnlyRunningWorld()
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }

@@ -113,5 +113,5 @@ it('why has the halt of an update, also for a unit that the update has not reach
   const troublesOf = async (line: string) => JSON.parse((await type(world, `${line} --json`)).stdout).troubles
   const [halt] = await troublesOf('status')
   expect([halt.code, await troublesOf('why web@1')]).toEqual(['halted', [halt]])
-  expect((await type(world, 'why web@1')).stdout).toContain('fleetctl rollback shop/')
+  expect((await type(world, 'why web@1')).stdout).toContain('fleetctl apply --retry shop/')
 })

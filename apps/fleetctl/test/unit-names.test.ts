@@ -74,7 +74,7 @@ const changing: Readonly<Record<string, RegExp>> = {
   'restart --yes': /^(?!wipe.service)/,
   reload: /www|db/,
 }
-const withOwnTest = ['cat', 'list-timers', 'what-if remove', 'destroy --yes', 'scale', 'console']
+const withOwnTest = ['cat', 'list-timers', 'what-if remove', 'destroy --yes', 'scale', 'console', 'data list']
 const lines = [...Object.keys({ ...printing, ...changing }), ...needingOneUnit, ...needingApplication, ...withOwnTest]
 
 const withoutNames = {
@@ -126,6 +126,17 @@ describe('a unit, a template, a pattern and an application', () => {
     })
     await done(world, `${command} d*`)
   })
+
+  it.each(['data backup', 'data restore --dry-run', 'data cancel'])(
+    'are the same candidates for %s',
+    async (command) => {
+      const world = await shared()
+      await forEachName(world, async (name, units) => {
+        const expected = units.length > 1 ? `Name one of them: ${units.join(', ')}` : `${units[0]} has no `
+        expect((await type(world, `${command} ${name}`)).stderr).toContain(expected)
+      })
+    },
+  )
 
   it.each(needingApplication)('are told apart by %s', async (command) => {
     const world = await shared()

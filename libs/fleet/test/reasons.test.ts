@@ -84,9 +84,10 @@ describe('the reason is published within a second', () => {
   })
 
   it.each([
-    ['flaps', `${sleepServiceText()}\n[Service]\nRestart=always`],
-    ['is started by its timer all the time', '[Service]\nType=oneshot\nExecStart=/bin/true'],
-  ])('of a unit that %s, but no more than once a second', async (_what, text) => {
+    ['flaps', `${sleepServiceText()}\n[Service]\nRestart=always`, 2],
+    // The third key is the leader's record of its runs.
+    ['is started by its timer all the time', '[Service]\nType=oneshot\nExecStart=/bin/true', 3],
+  ])('of a unit that %s, but no more than once a second', async (_what, text, keysPerState) => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
     await cluster.put('flaps.service', text)
@@ -98,8 +99,8 @@ describe('the reason is published within a second', () => {
       systemd.activate('flaps.service')
       await cluster.clock.advance(100)
     }
-    // Two keys for each state, and what a machine writes in ten seconds in which nothing happens.
-    expect((await revisionOf()) - before).toBeLessThan(2 * (10 + 5) + 15)
+    // The keys of each state, and what a machine writes in ten seconds in which nothing happens.
+    expect((await revisionOf()) - before).toBeLessThan(keysPerState * (10 + 5) + 15)
   })
 })
 

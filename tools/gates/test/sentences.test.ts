@@ -45,6 +45,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/replica/src/transport/handshake.ts': 2,
   'libs/unit-manager/src/container-cleanup.ts': 3,
   'libs/unit-manager/src/unit-ports.ts': 1,
+  'tools/simulate/src/oracle/restores.ts': 1,
   // Typography, redaction and the user's search, which work with any wording.
   'apps/console/src/ui/event-list.tsx': 2,
   'apps/fleetctl/src/print/lint-report.ts': 1,

@@ -21,7 +21,7 @@ export const dataBugs: readonly PlantedBug[] = [
     file: 'libs/rollout/src/data/plan-backup.ts',
     find: "enter('install', { snapshot, skipped })",
     replace: "enter('switch', { snapshot, skipped })",
-    promise: [decision, 'The home changes last'],
+    promise: ['ARCHITECTURE.md', 'changes a home before a complete copy is there'],
     test: script('data.move-and-restore'),
   },
   {
