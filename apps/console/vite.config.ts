@@ -10,6 +10,16 @@ const playgroundEntry: Plugin = {
   transformIndexHtml: { order: 'pre', handler: (html) => html.replace('src/main.tsx', 'src/playground/main.tsx') },
 }
 
+/** The API's schemas carry the texts of the OpenAPI document. No browser reads them, and they are 6 KB of the worker. */
+const withoutOpenApiTexts: Plugin = {
+  name: 'without-openapi-texts',
+  transform: {
+    filter: { id: /fleet-api\/src\/[\w-]*(?:schema|routes)\.ts$/ },
+    handler: (code) =>
+      code.replace(/(withOpenApiDescription\(\s*|\bsummary: )(?:'[^'\\\n]*'|"[^"\\\n]*")(?=,)/g, "$1''"),
+  },
+}
+
 /** The entry imports the app on demand, so that the worker starts first. The app's files must not wait for that. */
 const preloadApp: Plugin = {
   name: 'preload-app',
@@ -33,7 +43,7 @@ export default defineConfig(({ mode }) => ({
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
   worker: {
     format: 'es',
-    plugins: () => [licences.worker],
+    plugins: () => [withoutOpenApiTexts, licences.worker],
     rolldownOptions: {
       checks: { ineffectiveDynamicImport: false },
       // The client loads the watch on demand, but the first screen always needs it.
