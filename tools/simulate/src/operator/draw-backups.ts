@@ -1,11 +1,6 @@
 /** Draws what the operator does with the data of a folder that has `Backup=`, and faults that are aimed at it. */
-import type { Draw } from './draw.ts'
 import type { Vocabulary } from './draw-commands.ts'
 import { backupPassword, resticActions, writeFates } from './script.ts'
-
-/** Most schedules never elapse in a run, which keeps it cheap. */
-export const backupSettings = ({ pick, maybe }: Draw): string =>
-  `Backup=${pick('daily', 'daily', '*:*:7/45')} BackupPauseSec=${pick(10, 20, 60)} ${maybe(0.25, 'BackupMode=live')}`
 
 export const setBackupSecret = (folder: string): string =>
   `echo 'RESTIC_PASSWORD=${backupPassword}' | fleetctl secret set --yes ${folder}restic.env`

@@ -1,6 +1,5 @@
 /** Draws the operator's folders of unit files, and edits of them. Times are seconds, shorter than real ones. */
 import type { Draw } from './draw.ts'
-import { backupSettings } from './draw-backups.ts'
 import { stemOf } from './unit-files.ts'
 
 type Kind = 'server' | 'database' | 'job' | 'other'
@@ -162,6 +161,10 @@ function folderWithBackups(draw: Draw): Folder {
   ]
   return { name: 'shop/', deployment: 'apply', files: files.flat().flatMap((each) => each || []) }
 }
+
+/** Most schedules never elapse in a run, which keeps it cheap. */
+const backupSettings = ({ pick, maybe }: Draw): string =>
+  `Backup=${pick('daily', 'daily', '*:*:7/45')} BackupPauseSec=${pick(10, 20, 60)} ${maybe(0.25, 'BackupMode=live')}`
 
 /** Whether a file has had `Backup=` from the beginning. */
 export const hasBackup = ({ settings }: UnitFile): boolean => settings.includes('Backup=')

@@ -73,7 +73,8 @@ function checkConsent(observation: Observation, process: Process, writer: Proces
   if (commandsSince(observation, sinceMs, 'move').some(leaves)) return
   if (found !== data?.written) {
     const detail = `${unit} starts on ${machine} with "${found}", but the last write was "${writer.written}"`
-    return report('data', 'wrong-copy', detail)
+    report('data', 'wrong-copy', detail)
+    return
   }
   const hasOtherName = processes.some(
     (each) => each.data?.name === data?.name && each.unit.split('@')[0] !== unit.split('@')[0],
