@@ -161,8 +161,8 @@ it.each(
         const line = `${method} ${path} ${body}`
         if (refusedRequests.has(line)) continue
         const status = await statusOf(method, path, body)
-        // It may replace and release its own claim, and has none.
-        const expected = /\/claims\/db.service\/0+2\b/.test(path) && status === 404 ? 404 : 401
+        // It may replace and release its own claim, and delete its own report. It has neither.
+        const expected = /\/(?:claims|data-reports)\/db.service\/0+2\b/.test(path) && status === 404 ? 404 : 401
         expect(status, line).toBe(expected)
         refusedRequests.add(line)
       }
