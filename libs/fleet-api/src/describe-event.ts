@@ -101,7 +101,7 @@ const interruptionTexts = {
   rebooted: 'its machine went down during the run',
 }
 
-/** What has cut the run of a oneshot off, as a sentence. */
+/** The cause of an interrupted run of a oneshot, as a sentence. */
 export const describeInterruption = (cause: JobResult['cause'] = 'stopped'): string => interruptionTexts[cause]
 
 const reboot = (detail: string): Sentence => [': ', 'reboot', detail]

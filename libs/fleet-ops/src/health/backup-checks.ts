@@ -67,7 +67,7 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
 }
 
 /**
- * What is wrong with the backups of one set, if anything.
+ * The problem of one backup set, if it has one.
  * @param healthOf the status of a unit of the set
  */
 export function backupProblem(

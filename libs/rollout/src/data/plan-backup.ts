@@ -146,7 +146,7 @@ const pauseLimit: DataFailure = {
   hint: 'see whether the repository answers, or raise BackupPauseSec= and apply again',
 }
 
-/** What has changed in the cluster so that the transfer must not go on. */
+/** The failure with which the leader ends a transfer because the cluster has changed; `undefined` if it may go on. */
 function findObstacle(
   { set }: BackupRecord,
   transfer: Transfer,
