@@ -63,14 +63,16 @@ it('containers: a unit that restarts for ever keeps its reason during the next r
 
 it('containers: a disk that is full while the image is fetched; with room the next start works', async () => {
   const downloads = isDocker ? '/var/lib/docker/tmp' : '/var/tmp'
-  await onM1(`${forgetAgent}; mount -t tmpfs -o size=4k full ${downloads} && echo > ${downloads}/filler`)
+  // No other test has this image. A container that one leaves behind would keep its layers on the machine.
+  const image = 'docker.io/library/memcached'
+  await onM1(`mount -t tmpfs -o size=4k full ${downloads} && echo > ${downloads}/filler`)
   try {
-    expect((await start(agent)).code).toBe(1)
+    expect(await start(image)).toMatchObject({ code: 1 })
     await untilSaid(/the disk for containers is full/)
   } finally {
     await onM1(`umount --lazy ${downloads}`)
   }
-  expect(await start(agent)).toMatchObject({ code: 0 })
+  expect(await start(image)).toMatchObject({ code: 0 })
 })
 
 it('containers: a name or a port that is taken; the stranger runs on', async () => {

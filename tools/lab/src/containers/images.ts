@@ -62,6 +62,10 @@ const images: Readonly<Record<string, Image>> = {
     program: ['usr/bin/redis-server', greeter(6379, '+PONG')],
     config: { Cmd: ['redis-server'], ExposedPorts: { '6379/tcp': {} } },
   },
+  'library/memcached': {
+    program: ['usr/bin/memcached', greeter(11211, 'VERSION 1')],
+    config: { Cmd: ['memcached'], ExposedPorts: { '11211/tcp': {} } },
+  },
   'datadog/docker-dd-agent': {
     program: ['usr/bin/agent', `trap 'exit 0' TERM INT\n: "\${API_KEY?}"\nsleep infinity & wait`],
     config: { Cmd: ['agent'] },
