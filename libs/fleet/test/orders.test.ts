@@ -124,6 +124,20 @@ describe('an order is carried out', () => {
     expect(cluster.runsOn('g.service')).toEqual([0, 1, 2])
   })
 
+  it.each(['start', 'restart'])('unless the unit has been stopped since: no %s after a reboot', async (kind) => {
+    const cluster = await start({ size: 1 })
+    await cluster.put('a.service', sleepServiceText())
+    await cluster.clock.advance(10)
+    idIn(await give(cluster, 'a.service', { kind }))
+    await cluster.clock.advance(10)
+    await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
+    await cluster.clock.advance(10)
+    await cluster.machine(0).powerOff()
+    await cluster.machine(0).start()
+    await cluster.clock.advance(20_000)
+    expect(cluster.machine(0).systemd.runtimeOf('a.service')).toMatchObject({ activeState: 'inactive' })
+  })
+
   it('once, whatever becomes of fleetd', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)

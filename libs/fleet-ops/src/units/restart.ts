@@ -60,8 +60,12 @@ export async function* restartUnits(
       : 'no-steps'
     if (outcome === 'failed') return false
     if (outcome === 'done') continue
-    for (const [at, unit] of units.entries()) {
-      const { name, stored } = unit
+    for (const [at, planned] of units.entries()) {
+      const { name } = planned
+      // Another client may have stopped the unit during the restarts before it.
+      const stored = (index + at > 0 && (await context.fleet.getUnit(name, context.signal))) || planned.stored
+      if (isSkipped(stored)) continue
+      const unit = { ...planned, stored }
       if (!isRestartable(stored)) {
         yield { kind: 'not-restartable', unit: name, stored }
         hasFailed = true

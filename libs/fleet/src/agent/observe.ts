@@ -133,11 +133,13 @@ export function pendingUnitCommands(
       managed.dispatch(name, { type: 'order-inherited', order: inherited })
     }
     if (targetState !== 'loaded' && targetState !== 'launched') continue
-    const { dueOrder, takenOrder = '' } = managed.get(name)
+    const { dueOrder, takenOrder = '', lifecycle } = managed.get(name)
     const stored = view.orders
       .get(name)
       ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isCommandTimePlausible(id, nowMs))
     const order = stored === undefined ? dueOrder : { ...stored, unit: name }
+    // An order must not undo a later stop, for example when a reboot has made the agent forget that it took the order.
+    if (order?.whileLaunched && targetState !== 'launched' && lifecycle.kind !== 'launched') continue
     if (order !== undefined && order.id > takenOrder) due.set(name, order)
   }
   for (const [name, { dueOrder }] of managed.entries()) {

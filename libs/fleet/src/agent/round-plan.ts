@@ -3,13 +3,14 @@
  * one-time start, stop or restart), and postpones the starts that must wait. Pure.
  */
 
-import type { OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
+import type { UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
+import type { StoredUnitCommand } from '../registry/codec.ts'
 import type { NameTable } from '../registry/name-store.ts'
 import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/ready-instances.ts'
 import type { AtMostOneClaims } from './claims.ts'
@@ -30,7 +31,7 @@ export type AgentStep = UnitTask & {
   readonly keepsRun?: true
 }
 
-export type PendingUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string; readonly unit: string }
+export type PendingUnitCommand = StoredUnitCommand & { readonly unit: string }
 
 export type AgentRoundPlan = {
   readonly steps: readonly AgentStep[]

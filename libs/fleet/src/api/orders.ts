@@ -32,12 +32,13 @@ export const postUnitCommand: RouteHandler<'order'> = async (
     if (objection !== undefined) return errorReply(409, objection)
     const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
-    if (kind === 'restart') await cancelPendingStop(registry, stored, unit)
+    const hasCancelledStop = kind === 'restart' && (await cancelPendingStop(registry, stored, unit))
     if (restartsWholeGroup(input, unit))
       return (await storeRequest(registry, name, { kind: 'restart', order: id })) ?? id
     const key = registry.api.keys.order(name, machine)
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
-    const given = await key.put({ id, kind }, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
+    const order = { id, kind, whileLaunched: hasCancelledStop || unit.targetState === 'launched' || undefined }
+    const given = await key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     if (given.ok) return id
   }
   return errorReply(409, `others give orders to ${name} all the time: try again`)

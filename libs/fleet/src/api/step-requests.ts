@@ -54,10 +54,14 @@ export async function isLedByOriginal(registry: Registry, signal: AbortSignal): 
   return machine?.ok === true && machine.value.agentKeys === undefined
 }
 
-/** A restart that overtakes a stop cancels it. Otherwise the unit would run although its target state says that it should not. */
-export async function cancelPendingStop({ api }: Registry, view: ClusterView, unit: RegistryUnit): Promise<void> {
-  if (unit.targetState === 'loaded' && unitCurrentState(view, unit) === 'launched')
-    await api.setTargetState(unit.name, 'launched', unit)
+/**
+ * A restart that overtakes a stop cancels it. Otherwise the unit would run although its target state says that it should not.
+ * @returns whether there was such a stop
+ */
+export async function cancelPendingStop({ api }: Registry, view: ClusterView, unit: RegistryUnit): Promise<boolean> {
+  const isStopping = unit.targetState === 'loaded' && unitCurrentState(view, unit) === 'launched'
+  if (isStopping) await api.setTargetState(unit.name, 'launched', unit)
+  return isStopping
 }
 
 /** The leader changes a request at most twice before it deletes it. */

@@ -287,14 +287,20 @@ export function decodeUnitState(value: string): Decoded<UnitState> {
 }
 
 /** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */
-export type StoredUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string }
+export type StoredUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & {
+  readonly id: string
+  /** The unit was launched when the order was given, so a later stop overrides the order. */
+  readonly whileLaunched?: boolean | undefined
+}
 
 /** Encodes the value of `job/N/order` and `job/N/order-ID`. */
-export const encodeUnitCommand = ({ id, kind }: StoredUnitCommand): string => renderGoJson({ id, kind })
+export const encodeUnitCommand = ({ id, kind, whileLaunched }: StoredUnitCommand): string =>
+  renderGoJson({ id, kind, whileLaunched })
 
 const orderSchema = caseInsensitiveObjectSchema({
   id: v.custom<string>((id) => typeof id === 'string' && isUnitCommandId(id), '"id" is missing or no time'),
   kind: v.picklist(['start', 'stop', 'restart', 'reload'], '"kind" is none of start, stop, restart, reload'),
+  whileLaunched: v.optional(v.boolean()),
 })
 
 export const decodeUnitCommand = (value: string): Decoded<StoredUnitCommand> => parseStoredJson(orderSchema, value)

@@ -123,7 +123,7 @@ export function createRolloutWriter(
       case 'target-state':
         return await setTargetState(write)
       case 'restart': {
-        const order = encodeUnitCommand({ id: write.order, kind: 'restart' })
+        const order = encodeUnitCommand({ id: write.order, kind: 'restart', whileLaunched: true })
         const isOlder = (text: string | undefined): boolean => {
           const stored = decodeUnitCommand(text ?? '')
           return !stored.ok || view.orders.get(write.unit)?.some(({ id }) => id === stored.value.id) === true
