@@ -44,6 +44,22 @@ const invocationOf = ({ systemd }: TestMachine, unit: string) => systemd.runtime
 const startsOf = ({ systemd }: TestMachine, unit: string): number =>
   systemd.calls().filter((call) => call === `start ${unit}` || call === `restart ${unit}`).length
 
+it('a unit that fails while a new fleetd waits for the store is reported at once', async () => {
+  const cluster = await start({ size: 1 })
+  const machine = cluster.machine(0)
+  await cluster.put('a.service', sleepServiceText())
+  await cluster.clock.advance(2000)
+  await machine.kill()
+  const started = machine.start()
+  machine.kv.setUnavailable(true)
+  await cluster.clock.advance(200)
+  machine.systemd.crash('a.service')
+  machine.kv.setUnavailable(false)
+  await cluster.clock.advance(3000)
+  await started
+  expect(await stateOf(cluster, 'a.service')).toMatchObject({ systemdActiveState: 'failed' })
+})
+
 describe('a unit that was started outside fleet', () => {
   it('goes on when fleetd is restarted, killed or upgraded', async () => {
     const cluster = await start({ size: 1 })

@@ -89,15 +89,14 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
   }
   const systemdListener: Controller = {
     async run(signal) {
-      // The machine has just registered, so the agent can begin to act.
-      agent.notify()
-      for await (const _names of units.changes(signal)) {
+      const readAgain = (): void => {
         runtimeCache.invalidate()
-        timerStamps.notify()
-        dataTasks.notify()
-        healthMonitor.notify()
-        publisher.notify()
-        agent.notify()
+        for (const loop of [timerStamps, dataTasks, healthMonitor, publisher, agent]) loop.notify()
+      }
+      // The machine has just registered, so the agent can begin to act. Units may have changed since it first read them.
+      readAgain()
+      for await (const _names of units.changes(signal)) {
+        readAgain()
         handover.onUnitsChanged(signal).catch(events.agentFailed)
       }
     },
