@@ -101,3 +101,21 @@ it('a stop in a shutdown is no failure', () => {
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', machine: 'm', hash: '', report }
   expect(deriveRunEvents(undefined, state, true).events).toEqual([{ fact: { kind: 'stopped', isShutdown: true } }])
 })
+
+it.each([
+  ['active', 'first', ['succeeded']],
+  ['active', 'second', []],
+  ['activating', 'second', []],
+])(
+  'a unit that was %s in the first boot, and is inactive in the %s, has the events %j',
+  (activeState, bootId, kinds) => {
+    const idle = { loadState: 'loaded', activeState: 'inactive', subState: '', machine: 'm', hash: '', report: {} }
+    const { memory } = deriveRunEvents(undefined, {
+      ...idle,
+      activeState,
+      bootId: 'first',
+      report: { invocation: '1' },
+    })
+    expect(deriveRunEvents(memory, { ...idle, bootId }).events.map(({ fact }) => fact.kind)).toEqual(kinds)
+  },
+)

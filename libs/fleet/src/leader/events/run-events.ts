@@ -54,7 +54,9 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
       events.push({ fact: { kind, reason: brief(reason) }, lastLine: reason.log?.at(-1) })
     reported = { invocation, text: reason.text }
   } else if (reason === undefined && isDown && !isReported && job?.result !== 'running') {
-    const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
+    // After a power cut, a unit is inactive until its next start. That says nothing about how its run has ended.
+    const wasRunning =
+      before !== undefined && before.state.bootId === state.bootId && !hasEnded(before.state.activeState)
     const isStop = report.hasEnded !== true && (job?.kind === 'stop' || state.report === undefined)
     if (wasRunning || (isNewRun && invocation !== undefined)) {
       const kind = activeState === 'failed' ? 'failed' : isStop ? 'stopped' : 'succeeded'
