@@ -119,7 +119,11 @@ export const isUnitRunning = ({ activeState }: Pick<State, 'activeState'>): bool
   activeState === 'active' || activeState === 'reloading'
 
 /** Whether the unit executes its start commands, and is in no restart loop. For a oneshot, that is its run. */
-export const isExecuting = ({ activeState, subState, report }: State): boolean =>
+export const isExecuting = ({
+  activeState,
+  subState,
+  report,
+}: Pick<State, 'activeState' | 'subState' | 'report'>): boolean =>
   activeState === 'activating' && !subState.includes('auto-restart') && report?.restartLoop === undefined
 
 /** The reasons with which an agent delays a start. Such a unit is waiting, not failed. */

@@ -1,7 +1,7 @@
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { backupPauseOf } from './pauses.ts'
+import { backupPauseOf, unitsToPause } from './pauses.ts'
 
 const [unit, job] = ['db.service', 'fleet-backup-db.service']
 
@@ -25,4 +25,19 @@ it.each<readonly [string, Partial<UnitRuntimeState>, string | undefined]>([
     [job, { ...inactive, activeState: 'activating' }],
   ])
   expect(backupPauseOf(view, unit, runtimes)?.kind).toBe(kind)
+})
+
+it.each([
+  ['waits for a job that runs', 'start', {}, []],
+  ['stops a job that waits for its restart', 'auto-restart', {}, [unit]],
+  ['stops a job that keeps restarting', 'start', { restartLoop: {} }, [unit]],
+])('a move with data %s', (_, subState, report, stopped) => {
+  const record = { set: { units: [unit] }, transfer: { kind: 'move', phase: 'final', from: 'm1', to: 'm2' } }
+  const moving = {
+    units: new Map([[unit, { settings: { isOneshot: true } }]]),
+    states: new Map([[unit, new Map([['m1', { report }]])]]),
+    records: { backup: new Map([[job, record]]) },
+  } as unknown as ClusterView
+  const runtimes = new Map([[unit, { ...inactive, activeState: 'activating', subState }]])
+  expect(unitsToPause(moving, runtimes, 'm1')).toEqual(stopped)
 })

@@ -1,5 +1,6 @@
 /** Which units are down for a backup, a move with data or a restore. Pure. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
+import { isExecuting } from '@cluster/fleet-api/internal'
 import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
@@ -30,8 +31,12 @@ export function transferPauseOf(view: ClusterView, unit: string, machine: string
 
 /** The units that the agent must stop now for a transfer. While a job of a set runs, only its timers and paths are stopped. */
 export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: string): readonly string[] {
-  const isJobRunning = (unit: string): boolean =>
-    runtimes.get(unit)?.activeState === 'activating' && view.units.get(unit)?.settings?.isOneshot === true
+  const isJobRunning = (unit: string): boolean => {
+    const [runtime, report] = [runtimes.get(unit), view.states.get(unit)?.get(machine)?.report]
+    return (
+      view.units.get(unit)?.settings?.isOneshot === true && runtime !== undefined && isExecuting({ ...runtime, report })
+    )
+  }
   const needsStop = (unit: string): boolean => {
     const { activeState = 'inactive', job } = runtimes.get(unit) ?? {}
     return (
