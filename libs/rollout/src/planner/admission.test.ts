@@ -15,7 +15,7 @@ type Facts = {
   readonly isForced?: boolean
   /** web@3 is a spare. */
   readonly hasSpare?: boolean
-  readonly spareWait?: StepWait
+  readonly holdWait?: StepWait
   /** The steps of db.service: in the store, and planned earlier in this round. */
   readonly stored?: readonly Step[]
   readonly planned?: readonly Step[]
@@ -23,7 +23,7 @@ type Facts = {
 }
 
 /** Three instances run on m1, m2 and m3, and db.service on m1. Asks for restarts of web@1 and web@2. */
-function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], planned, ...facts }: Facts) {
+function admit({ budget = '1', isForced, hasSpare, holdWait, stored = [], planned, ...facts }: Facts) {
   const { observation, put, pass, steps } = createFakeCluster()
   for (const number of [1, 2, 3])
     put(`web@${number}`, group('web@', 'v1', `MaxUnavailable=${budget}`, 'MinReadySec=0'), { machine: `m${number}` })
@@ -52,7 +52,7 @@ function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], plann
     }
     return { instance, step, isForced }
   })
-  const input = { group: 'web@.service', instances, steps: [], spares, spareWait }
+  const input = { group: 'web@.service', instances, steps: [], spares, holdWait }
   return admitSteps(round, input, candidates).admitted.map(({ step }) => step)
 }
 
@@ -99,7 +99,7 @@ describe('a spare', () => {
   ])('stands in for no instance while %s', (_, facts) => expect(admit({ ...spare, ...facts })).toEqual([]))
 
   it('is awaited although the budget allows a step', () =>
-    expect(admit({ spareWait: { kind: 'spare-starting' } })).toEqual([]))
+    expect(admit({ holdWait: { kind: 'spare-starting' } })).toEqual([]))
 })
 
 it('an instance that moves with another unit takes no step of its own', () =>

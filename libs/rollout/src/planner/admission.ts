@@ -18,7 +18,7 @@ export type AdmissionInput = {
   readonly steps: readonly Step[]
   readonly spares: readonly Instance[]
   /** Set while a spare has not passed, or a crash holds the update: only instances that are down take a step then. */
-  readonly spareWait: StepWait | undefined
+  readonly holdWait: StepWait | undefined
   /** The instances above the count of another group, if the caller knows them better than that group's stored `spares`. */
   readonly surplusOf?: ((group: string) => readonly string[] | undefined) | undefined
 }
@@ -39,7 +39,7 @@ export type Ledger = {
 
 /** The candidates that may begin now, instances that are down first, and why the first of the others has to wait. */
 export function admitSteps(round: Round, input: AdmissionInput, candidates: readonly Candidate[]) {
-  const { group, spareWait } = input
+  const { group, holdWait } = input
   const admitted: Candidate[] = []
   let waitsFor: StepWait | undefined
   if (candidates.length === 0) return { admitted, waitsFor }
@@ -79,7 +79,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const { instance, step } = candidate
     if (input.steps.length + admitted.length >= stepsMax) return { kind: 'step-limit', count: stepsMax }
     if (moving.has(instance.key)) return { kind: 'companion', unit: instance.unit.name }
-    const own = isDown(instance) ? undefined : (spareWait ?? objection(group, [instance], candidate))
+    const own = isDown(instance) ? undefined : (holdWait ?? objection(group, [instance], candidate))
     if (own !== undefined) return own
     const interrupts = interruptedUnits(round, instance, step)
     const hit = [

@@ -117,7 +117,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
       instances,
       steps: [...going.values()],
       spares,
-      spareWait: demands.holdWait ?? spareWait,
+      holdWait: demands.holdWait ?? spareWait,
       surplusOf: demands.surplusOf,
     },
     candidates,
