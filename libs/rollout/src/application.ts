@@ -42,6 +42,8 @@ const revisionRecordSchema = v.object({
   failure: v.optional(updateFailureSchema),
   /** The groups that had been started by hand before this revision. A rollback leaves them as they are. */
   takenOver: v.optional(v.array(v.string())),
+  /** A finished update has since removed one of its units with data, or retired one of its secrets. Only `rollback` returns to it. */
+  needsManualRollback: v.optional(v.literal(true)),
 })
 
 /** One line of an application's history. */
@@ -87,6 +89,10 @@ export const withLastRecord = (application: Application, change: Partial<Revisio
     at === all.length - 1 ? { ...record, ...change } : record,
   ),
 })
+
+/** The revision to which a failed update returns by itself; `undefined` if such an update halts. */
+export const automaticRollbackTarget = ({ revisions, good }: Application): number | undefined =>
+  revisions.some(({ number, needsManualRollback }) => number === good && needsManualRollback) ? undefined : good
 
 /** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
 export type StoredApplication = {

@@ -2,7 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { applicationSchema, isUpdating } from './application.ts'
+export { applicationSchema, automaticRollbackTarget, isUpdating } from './application.ts'
 export { fitsBudget } from './budget.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.ts'

@@ -62,6 +62,8 @@ export function createFakeCluster() {
   const sick = new Set<string>()
   /** The units that systemd restarts once, in the next second. `crashes-after-N` does so N seconds after each start. */
   const crashing = new Set<string>()
+  /** The jobs whose run does not end. */
+  const working = new Set<string>()
   const timers: Timers = new Map()
   /** The starts and stops of processes: `start web@1 v2`, `stop web@4`. */
   const log: string[] = []
@@ -190,7 +192,7 @@ export function createFakeCluster() {
       ? 'unready'
       : version.startsWith('dies')
         ? 'failed'
-        : isSick
+        : isSick || working.has(unit.name)
           ? 'unready'
           : isJob(text)
             ? 'succeeded'
@@ -207,6 +209,7 @@ export function createFakeCluster() {
       status,
       order,
       problem,
+      isExecuting: working.has(unit.name),
       isAlive: status === 'ready' || status === 'unready',
       restarts: isNew ? 0 : before.restarts + Number(hasCrashed),
       invocation: isNew || hasCrashed ? `${state.nowMs}` : before.invocation,
@@ -260,6 +263,7 @@ export function createFakeCluster() {
     requests,
     sick,
     crashing,
+    working,
     timers,
     application,
     commit,

@@ -319,6 +319,39 @@ describe('a failed update', () => {
   })
 })
 
+describe('a renamed job', () => {
+  const upgrade = group('upgrade', 'v1', '[Service]\nType=oneshot')
+  function clusterInRun() {
+    const cluster = clusterWith(job('v1'))
+    cluster.working.add('migrate.service')
+    cluster.commit([job('v2')])
+    expect(cluster.pass(5)).toEqual(['start migrate v2'])
+    return cluster
+  }
+
+  it('starts when the run under its old name has ended', () => {
+    const cluster = clusterInRun()
+    cluster.commit([upgrade])
+    expect([cluster.pass(200), cluster.waitsFor('migrate')?.kind]).toEqual([[], 'job'])
+    cluster.working.clear()
+    expect([cluster.pass(30), cluster.application().state]).toEqual([['start upgrade v1', 'stop migrate'], 'done'])
+  })
+
+  it('starts when --force has stopped that run', () => {
+    const cluster = clusterInRun()
+    cluster.commit([upgrade], { isForced: true })
+    expect([cluster.pass(1), cluster.pass(30)]).toEqual([['stop migrate'], ['start upgrade v1']])
+  })
+
+  it('does not run again under its old name in a rollback', () => {
+    const cluster = clusterWith(job('v1'))
+    expect(cluster.apply(group('upgrade', 'dies', '[Service]\nType=oneshot'))).toEqual([
+      'start upgrade dies',
+      'stop upgrade',
+    ])
+  })
+})
+
 describe('a skipped unit', () => {
   it('fails the update with its first instance', () => {
     const cluster = clusterWith(web('v1'))
@@ -452,11 +485,15 @@ describe('a revision that is done', () => {
   it.each([
     ['removed a unit with data', [api('v1'), group('db', 'v1', 'Sticky=yes')]],
     ['replaced the value of a secret', [api('v1', 'Secret=password@1')]],
-  ])('stays the good one if it has %s', (_, before) => {
+  ])('gives way too if it has %s, but a failed update then halts', (_, before) => {
     const cluster = clusterWith(...before)
     cluster.apply(api('crashes-after-40', 'Secret=password@2'))
     cluster.pass(100)
-    expect(cluster.application()).toMatchObject({ state: 'done', good: 2 })
+    expect(cluster.application()).toMatchObject({ state: 'done', good: 1, revisions: [{}, { failure: {} }] })
+    expect([...cluster.apply(api('dies', 'Secret=password@2')), ...cluster.pass(5)]).toEqual(['start api dies'])
+    expect(cluster.application()).toMatchObject({ state: 'halted', good: 1 })
+    cluster.apply(api('v4', 'Secret=password@2'))
+    expect(cluster.apply(api('dies', 'Secret=password@2'))).toEqual(['start api dies', 'start api v4'])
   })
 
   it('is not good while its stopped units are untried', () => {

@@ -1,7 +1,7 @@
 /** The API's reads and writes of applications. */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
 import type { Application, Revision, StoredApplication } from '@cluster/rollout'
-import { wantedRecord } from '@cluster/rollout/internal'
+import { automaticRollbackTarget, wantedRecord } from '@cluster/rollout/internal'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { application as codec } from './application-codecs.ts'
@@ -63,7 +63,7 @@ export function createApplicationStore(kv: Kv, keyspace: Keyspace, blobs: BlobSt
       await forEachLimited((await kv.range(keyspace.applications, signal)).entries, 8, async ({ key, value }) => {
         const [meaning, decoded] = [keyspace.parse(key), codec.decode(value)]
         if (meaning.kind !== 'application' || !decoded.ok) return
-        const numbers = [wantedRecord(decoded.value)?.number, decoded.value.good]
+        const numbers = [wantedRecord(decoded.value)?.number, automaticRollbackTarget(decoded.value)]
         const { revisions } = await withRevisions(meaning.application, decoded.value, { numbers, signal })
         for (const { groups } of revisions.values())
           for (const { name } of groups) owners.set(name, meaning.application)

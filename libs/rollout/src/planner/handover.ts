@@ -1,14 +1,16 @@
-/** Orders the groups of an update between which data changes hands, so that it never has two writers. */
+/** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
+import { createsResource } from '@cluster/quadlet/internal'
 import { findDataKeys } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
 import type { GroupProgress } from './group-progress.ts'
-import type { StoredUnit } from './observation.ts'
+import type { StoredUnit, UnitText } from './observation.ts'
 import type { Round } from './round.ts'
+import { isJob } from './unit-text.ts'
 
 /** What a group waits for before it gets its goal. */
 export type Handover = {
-  /** The units that leave, and still hold its data or its port. They are unloaded first. */
+  /** The units that leave, and still hold its data or its port, or have yet to finish a job. They are unloaded first. */
   readonly predecessors: readonly StoredUnit[]
   /** The groups that stay, and give up data that it takes. They are updated first. */
   readonly givers: readonly string[]
@@ -16,19 +18,20 @@ export type Handover = {
 
 /** The handovers that are not over, by the group that takes. @param leaving the groups that the update removes */
 export function findHandovers(
-  { cluster }: Round,
+  round: Round,
   application: string,
   groups: readonly GroupProgress[],
   leaving: readonly string[],
 ): ReadonlyMap<string, Handover> {
+  const { cluster } = round
   const active = (groups.length === 0 ? [] : leaving)
     .flatMap((group) => [...cluster.unitsOf(group)].filter((name) => cluster.owner(name) === application))
     .flatMap((name) => cluster.unit(name) ?? [])
     .filter(({ name, targetState }) => targetState !== 'inactive' || cluster.isLoaded(name))
   const wanted = groups.flatMap(({ goal }) =>
-    [...(goal?.targetState === 'launched' ? goal.instances : [])].map(([name, { hash, options }]) => {
+    [...(goal?.targetState === 'launched' ? goal.instances : [])].map(([name, text]) => {
       const stored = cluster.unit(name)
-      return { name, hash, options, running: stored?.targetState === 'launched' ? stored : undefined }
+      return { ...text, name, running: stored?.targetState === 'launched' ? stored : undefined }
     }),
   )
   const changed = wanted.filter(({ hash, running }) => running?.hash !== hash)
@@ -38,6 +41,8 @@ export function findHandovers(
     return had.filter((data) => !kept.includes(data)).map((data) => ({ data, group: groupOf(name) }))
   })
   const predecessorsOf = createPredecessorFinder(active)
+  // Nothing tells a renamed job from a new one, and the update waits for the jobs that it removes in any case.
+  const jobs = active.filter((unit) => isUserJob(unit) && isUnfinished(round, unit))
   const handovers = new Map<string, Handover>()
   for (const unit of active.length + givenUp.length === 0 ? [] : changed) {
     const group = groupOf(unit.name)
@@ -49,6 +54,7 @@ export function findHandovers(
       predecessors: [
         ...(before?.predecessors ?? []),
         ...predecessorsOf(unit, unit.running).flatMap((name) => cluster.unit(name) ?? []),
+        ...(isUserJob(unit) ? jobs : []),
       ],
       givers: [
         ...(before?.givers ?? []),
@@ -57,4 +63,18 @@ export function findHandovers(
     })
   }
   return handovers
+}
+
+/** The oneshots that create a volume, a network or an image do not count. */
+const isUserJob = (text: UnitText): boolean => isJob(text) && !createsResource(text.options)
+
+/** Whether a job runs, is about to, or is being stopped. One that has ended stays, or a rollback would run it again. */
+function isUnfinished({ cluster }: Round, unit: StoredUnit): boolean {
+  if (unit.targetState !== 'launched') return unit.targetState === 'inactive'
+  const runs = [...cluster.machinesOf(unit)].flatMap((machine) => cluster.run(unit.name, machine) ?? [])
+  if (runs.some(({ isExecuting }) => isExecuting)) return true
+  // A job that has not begun is unloaded at once, and its followers would lose their machine.
+  const follows = (other: string) => cluster.unit(other)?.requirements.machineOf.includes(unit.name)
+  const isDue = runs.some(({ status, isPaused }) => !isPaused && (status === 'unready' || status === 'held'))
+  return isDue && !cluster.companionsOf(unit.name).some(follows)
 }

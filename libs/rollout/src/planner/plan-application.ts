@@ -6,7 +6,13 @@
  */
 
 import { groupBy } from '@cluster/prelude/internal'
-import { type Application, type RevisionRecord, type UpdateFailure, withLastRecord } from '../application.ts'
+import {
+  type Application,
+  automaticRollbackTarget,
+  type RevisionRecord,
+  type UpdateFailure,
+  withLastRecord,
+} from '../application.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { createPredecessorFinder, homeUnitOf } from '../renames.ts'
 import type { Revision } from '../revision.ts'
@@ -209,7 +215,9 @@ function readContents(
     if (revision === undefined) return undefined
     parsed.set(number, parseRevision(revision, application.scale))
   }
-  const [last, good] = [[...parsed.values()].at(-1), parsed.get(application.good ?? -1)]
+  // A halted update creates the missing units of the good revision, which is a rollback of those units.
+  const goodNumber = application.state === 'halted' ? automaticRollbackTarget(application) : application.good
+  const [last, good] = [[...parsed.values()].at(-1), parsed.get(goodNumber ?? -1)]
   // Without its good revision, a rollback would take every unit for one that has to go.
   return last === undefined || (good === undefined && isBack(application)) ? undefined : { last, good }
 }
@@ -307,7 +315,8 @@ function fail(application: Application, contents: Contents, group: string, failu
   if (application.state === 'rolling-back') {
     return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
   }
-  if (good === undefined || !mayRollBack(application, contents, group) || wouldRunTwice(application, contents)) {
+  const hasWayBack = good !== undefined && automaticRollbackTarget(application) !== undefined
+  if (!hasWayBack || !mayRollBack(application, contents, group) || wouldRunTwice(application, contents)) {
     return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
   }
   // The failed revision may have changed the target states of these groups, or begun to remove them.
@@ -330,6 +339,6 @@ function finish(
   const { revisions, scale, good } = withLastRecord(application, { outcome: state })
   if (state === 'rolled-back') return { state, revisions, good, scale, unitsToStart: [] }
   const kept = Object.entries(scale).filter(([group]) => contents.last.groups.has(group))
-  const verdict = beginProbation(round, application, contents, groups)
-  return { state, revisions, ...verdict, scale: Object.fromEntries(kept), unitsToStart: [] }
+  const verdict = beginProbation(round, { ...application, revisions }, contents, groups)
+  return { state, ...verdict, scale: Object.fromEntries(kept), unitsToStart: [] }
 }

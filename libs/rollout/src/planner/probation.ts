@@ -14,7 +14,7 @@ import { isJob, needsStep, settingsOf } from './unit-text.ts'
 /** Lower than in an update, because this verdict stops nothing, and is taken back if the revision recovers. */
 const crashesMax = 2
 
-type Verdict = Pick<Application, 'good' | 'probation' | 'crashes'>
+type Verdict = Pick<Application, 'revisions' | 'good' | 'probation' | 'crashes'>
 
 /** The good revision at the end of an update, and what remains to be proven. */
 export function beginProbation(
@@ -25,16 +25,25 @@ export function beginProbation(
 ): Verdict {
   const newest = revisions.at(-1)
   // The operator has rejected the revision that a rollback leaves.
-  if (newest?.cause.kind === 'rollback') return { good: newest.number }
+  if (newest?.cause.kind === 'rollback') return { revisions, good: newest.number }
   const changed = groups.filter(hasNewProcess)
   const untried = changed.filter((group) => isUntried(round, group))
   const watched = changed.filter((group) => untried.includes(group) || (group.goal && !isJob(group.goal.text)))
-  const fallback = contents.good === undefined || removesData(contents.good, contents.last) ? undefined : good
+  const fallback = contents.good === undefined ? undefined : good
   const probation = { groups: watched.map(({ name }) => name), fallback }
-  if (untried.length > 0 || (crashes !== undefined && fallback !== undefined))
-    return { good: fallback, probation, crashes }
-  const mayFallBack = fallback !== undefined && !retiresSecret(contents.good, contents.last)
-  return mayFallBack && watched.length > 0 ? { good: newest?.number, probation, crashes } : { good: newest?.number }
+  const isDoubtful = untried.length > 0 || (crashes !== undefined && fallback !== undefined)
+  if (!isDoubtful && (fallback === undefined || watched.length === 0)) return { revisions, good: newest?.number }
+  const needsManualRollback =
+    contents.good !== undefined &&
+    (removesData(contents.good, contents.last) || (!isDoubtful && retiresSecret(contents.good, contents.last)))
+  return {
+    revisions: revisions.map((record) =>
+      record.number === good && needsManualRollback ? { ...record, needsManualRollback } : record,
+    ),
+    good: isDoubtful ? fallback : newest?.number,
+    probation,
+    crashes,
+  }
 }
 
 /** The application's next record, if its probation has news, and the monotonic time at which the probation may end. */
@@ -89,16 +98,19 @@ const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
   ([...group.instanceNames].some((unit) => cluster.unit(unit)?.targetState !== 'launched') ||
     group.instances.some(({ run }) => run?.status === 'stopped'))
 
-/** A return to the earlier revision would start the removed unit again, on data that a successor may have changed. */
+/** An automatic rollback would start the removed unit again, on data that a successor may have changed. */
 const removesData = (good: ParsedRevision, last: ParsedRevision): boolean =>
   [...good.groups.values()].some(
     ({ name, text }) => !last.groups.has(name) && (settingsOf(text).sticky === true || !settingsOf(text).autoRollback),
   )
 
-/** The value of a secret is deleted as soon as the good revision no longer names it. */
-function retiresSecret(good: ParsedRevision | undefined, last: ParsedRevision): boolean {
-  const versionsOf = (revision: ParsedRevision | undefined) =>
-    [...(revision?.groups.values() ?? [])]
+/**
+ * A value may be deleted as soon as the good revision no longer names it, and an automatic rollback would need it.
+ * `rollback` does not, because it binds the earlier texts to the present values.
+ */
+function retiresSecret(good: ParsedRevision, last: ParsedRevision): boolean {
+  const versionsOf = (revision: ParsedRevision) =>
+    [...revision.groups.values()]
       .flatMap(({ text, instances }) => [...new Set([text, ...instances.values()])])
       .flatMap((text) => settingsOf(text).secrets.map(({ name, version }) => `${name}@${version}`))
   const kept = new Set(versionsOf(last))
