@@ -4,6 +4,7 @@ import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, expect, it, onTestFailed } from 'vitest'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
+import { untilProblems } from './remedy.ts'
 
 const page = readMarkedBlocks('reboots.md')
 const members = ['m1', 'm2', 'm3']
@@ -12,6 +13,8 @@ const agent = 'm4'
 let cluster: GuideLab
 
 const attempt = (machine: string, script: string) => cluster.sh(machine, script).catch(() => undefined)
+/** The exit status says nothing about reboots: on a busy host, the members rightly report slow flushes. */
+const readStatus = async () => (await cluster.lab.exec('m1', ['fleetctl', 'status'])).stdout
 const bootIdOf = (machine: string) => attempt(machine, 'cat /proc/sys/kernel/random/boot_id')
 const queueOn = async (machine: string): Promise<readonly FleetReboot[] | undefined> =>
   JSON.parse((await attempt(machine, 'fleetctl reboot --output json')) ?? 'null') ?? undefined
@@ -65,7 +68,7 @@ it('reboot --all reboots each machine once, the leader last, and the database st
   printStateOnFailure()
   const machines = [...members, agent]
   const before = await Promise.all(machines.map(bootIdOf))
-  const leader = /node(\d) places units/.exec(await cluster.sh('m1', 'fleetctl status'))?.[1]
+  const leader = /node(\d) places units/.exec(await readStatus())?.[1]
   await cluster.sh('m1', 'fleetctl cordon node4')
   // On the leader, the command sees all other reboots.
   const printed = await cluster.sh(`m${leader}`, `{ ${page.get('reboot:all')?.trim()}; } 2>&1`)
@@ -134,7 +137,9 @@ systemctl daemon-reload`,
   await cluster.sh('m1', 'fleetctl reboot --yes --no-block node4 && fleetctl reboot --yes --no-block node2')
   const queue = await untilQueue('the absence', ([first]) => first?.waitsFor?.kind === 'boot')
   expect(queue).toMatchObject([{ state: 'cleared' }, { state: 'wanted', waitsFor: { kind: 'slots-taken' } }])
-  expect(await cluster.sh('m1', 'fleetctl status')).toContain('node4: reboot (cleared)')
+  expect(await readStatus()).toContain('node4: reboot (cleared)')
+  const problems = await untilProblems(cluster, 'm1', 'an answer', () => true)
+  expect(problems.filter(({ kind }) => kind !== 'store')).toEqual([])
   await cluster.sh('m1', 'fleetctl reboot --cancel node2 && fleetctl machine revoke --yes node4')
   await untilQueue('the freed slot', ({ length }) => length === 0)
 }, 400_000)
