@@ -1,6 +1,7 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
 
 import { err } from '@cluster/prelude'
+import { isPathWithin } from '@cluster/prelude/internal'
 import { isQuadletFile, type LocalFile } from '@cluster/quadlet'
 import { holdsPrivateKey, localPathsOf, renderSeedScript, shippedOwner } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
@@ -94,12 +95,9 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
       localPathsOf({ text: source.replaceAll(' ', '\\x20') }, context.place),
     ),
   )
-  const isData = (path: string): boolean => data.some((each) => isWithin(path, each))
+  const isData = (path: string): boolean => data.some((each) => isPathWithin(path, each))
   return drafts.map((draft) => withFileSet(draft, isData, context))
 }
-
-const isWithin = (path: string, directory: string): boolean =>
-  directory === '.' || path === directory || path.startsWith(`${directory}/`)
 
 /** Holds the script that seeds a unit's data. Hidden files at the top are not the user's, unless a unit names them. */
 const seedScriptPath = '.fleet-seed.sh'
@@ -194,7 +192,7 @@ function checkReferences(
   // A path after `-` is optional. One with other characters may be a pattern, or depend on the instance.
   const references = new RegExp(`(?<!=-)${pendingFileSetDirectory}/(\\w[\\w./-]*?)/?(?=[\\s:;,"']|$)`, 'g')
   return [...text.matchAll(references)].flatMap(([, path = '']) => {
-    if (path.includes('./') || paths.some((each) => isWithin(each, path) || each.startsWith(`${path} `))) return []
+    if (path.includes('./') || paths.some((each) => isPathWithin(each, path) || each.startsWith(`${path} `))) return []
     const message = `${filesPlaceholder}/${path} is not among the files of the unit`
     return [errorAt(lineOf(draft, `/${path}`), message, `correct the path, or add File=${path} to [X-Fleet]`)]
   })

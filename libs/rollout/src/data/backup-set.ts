@@ -1,4 +1,6 @@
 /** The data that one snapshot covers: that of a unit with `Backup=` and of all its companions. See docs/backups.md. */
+import { isPathWithin } from '@cluster/prelude/internal'
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import {
   type DataPlace,
@@ -99,16 +101,16 @@ export function readBackupSet(
   const uses = members.flatMap((member) =>
     findDataPlaces(member.name, member.options).map((place) => ({ member, place, key: dataKey(place) })),
   )
-  const isExcluded = (key: string): boolean => excludes.some((exclude) => isWithin(key, exclude))
+  const isExcluded = (key: string): boolean => excludes.some((exclude) => isPathWithin(key, exclude))
   const included = uses.filter(({ key }) => !isExcluded(key))
   const outermost = included.filter(
-    ({ key }, index) => !included.some((other, at) => (other.key === key ? at < index : isWithin(key, other.key))),
+    ({ key }, index) => !included.some((other, at) => (other.key === key ? at < index : isPathWithin(key, other.key))),
   )
   const creations = members.flatMap(({ name, options }) => readVolumeCreation(name, options))
   const places = outermost.map(
     ({ place, key }): BackedUpPlace => ({
       place,
-      excludes: excludes.filter((each) => isWithin(each, key)).map((each) => each.slice(key.length + 1)),
+      excludes: excludes.filter((each) => isPathWithin(each, key)).map((each) => each.slice(key.length + 1)),
       isOptional: included.some((use) => use.key === key && use.member.isLaunched) ? undefined : true,
       create: creations.find(({ volume }) => `volume:${volume}` === key)?.argv,
     }),
@@ -129,8 +131,6 @@ export function readBackupSet(
   }
 }
 
-const isWithin = (key: string, outer: string): boolean => key === outer || key.startsWith(`${outer}/`)
-
 /** The `dataKey` of a word of `BackupExclude=`: a path, a volume, or a name as `fleetctl data list` prints it. */
 export function excludedKey(word: string): string {
   const text = word.replace(/^path:|\/+$/g, '')
@@ -140,4 +140,4 @@ export function excludedKey(word: string): string {
 
 /** Whether a word of `BackupExclude=` names one of these places, a path inside one, or a directory around one. */
 export const excludesAny = (word: string, places: readonly DataPlace[]): boolean =>
-  places.map(dataKey).some((key) => isWithin(key, excludedKey(word)) || isWithin(excludedKey(word), key))
+  places.map(dataKey).some((key) => dataOverlaps(key, excludedKey(word)))

@@ -2,6 +2,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { BackedUpPlace } from '@cluster/rollout/internal'
+import { isPathWithin } from '@cluster/prelude/internal'
 import { canHoldData, type DataPlace, dataName } from '@cluster/unit-file/internal'
 import { trustedClient } from '@cluster/unit-manager/internal'
 import * as v from 'valibot'
@@ -10,7 +11,6 @@ import { DataFailureError } from './failure.ts'
 import type { DataContext } from './restic.ts'
 import { snapshotPathOf } from './snapshots.ts'
 import {
-  isWithin,
   mountOf,
   parseMounts,
   storageOfVolume,
@@ -63,12 +63,12 @@ async function findPlace(context: DataContext, given: BackedUpPlace, volumes: Kn
   const all = parseMounts(readFileSync('/proc/self/mountinfo', 'utf8'))
   const reason = whyNotData(path) ?? whyNotLocal(mountOf(path, all)?.type ?? '')
   if (reason !== undefined) return { ...common, kind: 'skipped', reason }
-  const inside = all.filter((mount) => mount.path !== path && isWithin(mount.path, path))
+  const inside = all.filter((mount) => mount.path !== path && isPathWithin(mount.path, path))
   const foreign = inside.filter(({ type }) => whyNotLocal(type) !== undefined)
   const excludes = [...given.excludes, ...foreign.map((mount) => mount.path.slice(path.length + 1))]
   const mounts = inside
     .map((mount) => mount.path)
-    .filter((at) => !excludes.some((one) => isWithin(at, join(path, one))))
+    .filter((at) => !excludes.some((one) => isPathWithin(at, join(path, one))))
   return { ...common, kind: 'local', path, isMountPoint: all.some((mount) => mount.path === path), excludes, mounts }
 }
 

@@ -1,6 +1,7 @@
 /** The passes of a backup or a move: which places they cover, and how each becomes a snapshot. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isPathWithin } from '@cluster/prelude/internal'
 import type { Snapshot } from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { flushFileSystems, runOrThrow } from './command.ts'
@@ -16,7 +17,6 @@ import {
   runLocking,
 } from './restic.ts'
 import { absentPathOf, literalPattern, type PassKind, snapshotRoot, tagsOf } from './snapshots.ts'
-import { isWithin } from './storage.ts'
 import { restoreEntryPatterns } from './swap.ts'
 
 /** What a first pass has found out, so that the pass in the pause need not ask again. */
@@ -132,7 +132,7 @@ export async function savePass(context: DataContext, places: readonly LocalPlace
     const unread = result.errors
       .flatMap((line) => parseLine(fileErrorSchema, line)?.item ?? [])
       .map((item) => {
-        const place = places.find(({ snapshotPath }) => isWithin(item, snapshotPath))
+        const place = places.find(({ snapshotPath }) => isPathWithin(item, snapshotPath))
         return place === undefined ? item : join(place.path, item.slice(place.snapshotPath.length))
       })
     // A running unit may delete a file between restic's listing and its read.

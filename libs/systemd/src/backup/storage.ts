@@ -1,4 +1,5 @@
 /** On what kind of storage a path or a volume lies. Pure. */
+import { isPathWithin } from '@cluster/prelude/internal'
 import * as v from 'valibot'
 
 export type Mount = { readonly path: string; readonly type: string }
@@ -11,13 +12,10 @@ export const parseMounts = (text: string): readonly Mount[] =>
     return path === undefined || type === undefined ? [] : { path: path.replace(/\\([0-7]{3})/g, decode), type }
   })
 
-export const isWithin = (path: string, outer: string): boolean =>
-  outer === '/' || path === outer || path.startsWith(`${outer}/`)
-
 /** The mount that a path lies on: the longest match, and of equal ones the last. */
 export const mountOf = (path: string, mounts: readonly Mount[]): Mount | undefined =>
   mounts
-    .filter((mount) => isWithin(path, mount.path))
+    .filter((mount) => isPathWithin(path, mount.path))
     .sort((one, other) => one.path.length - other.path.length)
     .at(-1)
 
