@@ -102,6 +102,11 @@ describe('defaults', () => {
     ],
     ['edge.service', service('Global=true'), 'MaxUnavailable=1 AutoRollback=yes Recover=restart'],
     [
+      'db.service',
+      service('Sticky=yes\nMaxUnavailable=1\nAutoRollback=no\nRecover=restart', 'StateDirectory=db'),
+      'Sticky=yes MaxUnavailable=1 AutoRollback=no Spread=machine Recover=restart',
+    ],
+    [
       'own.service',
       service('MaxUnavailable=50%\nRecover=no\nSpread=zone\nAutoRollback=no'),
       'MaxUnavailable=50% Recover=no Spread=zone AutoRollback=no',

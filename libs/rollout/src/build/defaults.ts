@@ -2,7 +2,7 @@
 import { hasFleetKey } from '@cluster/quadlet/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { findImpliedNeeds, findLocalData, readAtMostOne, readRequirements } from '@cluster/unit-file/internal'
-import { type Draft, withLines } from './draft.ts'
+import { type Draft, isFleetKey, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
 /** Adds the settings for updates and recovery that the unit does not have itself. */
@@ -26,7 +26,14 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
-  const isSpared = hasData && recover !== 'restart' && hasDefaultStartTimeout(draft)
+  if (hasData && recover === 'restart') {
+    // The user's line goes last, where `settingsOf` cannot take it for the default of an earlier version.
+    const all = withMissingKeys(draft, defaults).options
+    return withLines({ ...draft, options: all.filter((option) => !isFleetKey(option, 'Recover')) }, 'X-Fleet', [
+      'Recover=restart',
+    ])
+  }
+  const isSpared = hasData && hasDefaultStartTimeout(draft)
   return withMissingKeys(isSpared ? withLines(draft, 'Service', ['TimeoutStartSec=infinity']) : draft, defaults)
 }
 
