@@ -66,6 +66,14 @@ describe('a renamed unit', () => {
     await expectHandover(world, `${/fleetctl (destroy [\w.]+)/.exec(why)?.[1]} --no-block`, 'db.service', 'a.service')
   })
 
+  it('that a socket starts follows its predecessor too', async () => {
+    const files = { 'shop/db.service': withData('shop'), 'shop/db.socket': '[Socket]\nListenStream=5432\n' }
+    const world = await onSecond(files, 'apply shop/')
+    await run(world, 'start db.service')
+    for (const type of ['service', 'socket']) rename(world, `shop/db.${type}`, `shop/pg.${type}`)
+    await expectHandover(world, 'apply --name shop --prune --no-block shop/', 'db.service', 'pg.socket')
+  })
+
   it('in another application is refused while the old one runs, and finds the data afterwards', async () => {
     const world = await onSecond(
       { 'shop/db.service': withData('shop'), 'b/pg.service': withData('shop') },
@@ -116,14 +124,67 @@ it('units of one application share their data on one machine, and one move takes
   expect(['web.service', 'worker.service'].map(world.cluster.runsOn)).toEqual([[1], [1]])
 })
 
-it('two units that are started at once do not get a copy each', async () => {
-  const text = withData('shop', 'Sticky=yes')
-  const world = await worldWith({ 'a.service': text, 'b.service': text })
-  await run(world, 'start --no-block a b')
-  await advance(world, 3000)
-  expect((await world.cluster.client.listHomes()).homes.map(({ machineId }) => machineId)).toEqual([first, first])
-  expect(['a.service', 'b.service'].flatMap(world.cluster.runsOn)).toEqual([0])
+describe('a directory inside the data of another unit', () => {
+  it.each([
+    ['shop', 'shop/sub'],
+    ['shop/sub', 'shop'],
+  ])('is the same data for another application: %s, then %s', async (old, next) => {
+    const world = await onSecond({ 'shop/db.service': withData(old), 'b/pg.service': withData(next) }, 'apply shop/')
+    const refusal = await run(world, 'apply b/', 1)
+    expect(refusal).toContain(`pg.service names state:${next}, which db.service uses on m2`)
+    world.files.set('b/pg.service', withData(next, /MachineOf=[\w.]+/.exec(refusal)?.[0] ?? ''))
+    await run(world, 'apply b/')
+    expect(['db.service', 'pg.service'].map(world.cluster.runsOn)).toEqual([[1], [1]])
+  })
+
+  it('is shared within an application', async () => {
+    const world = await worldWith({ 'shop/web.service': withData('shop'), 'shop/up.service': withData('shop/up') })
+    await run(world, 'apply shop/')
+    expect(['web.service', 'up.service'].map(world.cluster.runsOn)).toEqual([[0], [0]])
+  })
+
+  it('is split off when the old unit has given it up', async () => {
+    const world = await onSecond({ 'n/db.container': box('Volume=/srv/n:/n') }, 'apply n/')
+    world.files.set('n/db.container', box('Volume=/srv/n/a:/a')).set('n/cache.container', box('Volume=/srv/n/b:/b'))
+    await expectHandover(world, 'apply --no-block n/', 'db.service', 'cache.service')
+  })
+
+  it('moves with the unit that has taken over the directory around it', async () => {
+    const world = await onSecond({ 'a/db.service': withData('shop/sub'), 'b/pg.service': withData('shop') }, 'apply a/')
+    for (const line of ['destroy a/', 'apply b/', 'move pg m3 --leave-data', 'destroy b/', 'apply a/'])
+      await run(world, line)
+    expect(world.cluster.runsOn('db.service')).toEqual([2])
+  })
 })
+
+it('a timer is stopped while another unit runs on the data of its service', async () => {
+  const world = await worldWith({
+    'job.service': withData('shop', 'Sticky=yes'),
+    'job.timer': '[Timer]\nOnCalendar=yearly\n[X-Fleet]\nMachineOf=job.service\n',
+    'db.service': withData('shop', 'Sticky=yes'),
+  })
+  for (const line of ['load job.service', 'start job.timer', 'start db']) await run(world, line)
+  await advance(world, 3000)
+  expect(['job.timer', 'db.service'].map(world.cluster.runsOn)).toEqual([[], [0]])
+  expect(await run(world, 'why job.timer')).toContain('waits until db.service has stopped: both use state:shop')
+  await run(world, 'stop db')
+  await advance(world, 3000)
+  expect(world.cluster.runsOn('job.timer')).toEqual([0])
+})
+
+it.each(['shop', 'shop/sub'])(
+  'two units that are started at once on shop and %s do not get a copy each',
+  async (other) => {
+    const world = await worldWith({
+      'a.service': withData('shop', 'Sticky=yes'),
+      'b.service': withData(other, 'Sticky=yes'),
+    })
+    await run(world, 'start --no-block a b')
+    await advance(world, 3000)
+    expect((await world.cluster.client.listHomes()).homes.map(({ machineId }) => machineId)).toEqual([first, first])
+    expect(['a.service', 'b.service'].flatMap(world.cluster.runsOn)).toEqual([0])
+  },
+)
 
 it('instances cannot be scaled onto one directory, unless Conflicts= gives each a machine', async () => {
   const world = await worldWith({ 'shop/q@.service': withData('q', 'Replicas=1') })

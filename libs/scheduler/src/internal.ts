@@ -22,7 +22,7 @@ export {
   replacedMachineId,
   runsWithBudget,
 } from './rules/constraints.ts'
-export { areKeptApart, belongsToPeer, dataOverlaps, findInheritedData } from './rules/data-homes.ts'
+export { areKeptApart, belongsToPeer, dataOverlaps, findInheritedData, indexDataCopies } from './rules/data-homes.ts'
 export { isNotDrained, withoutDrainedMachines } from './rules/drain.ts'
 export { hasMetadata, metadataWarnings } from './rules/metadata.ts'
 export { type Excess, findExcesses } from './rules/resources.ts'

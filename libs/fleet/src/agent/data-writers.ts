@@ -1,5 +1,7 @@
 /** Keeps two units from running on one volume, state directory or path of this machine, unless they are companions. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
+import { isPathWithin } from '@cluster/prelude/internal'
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { findDataKeys } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -44,9 +46,9 @@ export function findDataInUse(
   const follows = (unit: string, other: string): boolean => view.records.unitData.get(unit)?.successorOf === other
   const earlier = [...starting].filter((other) => follows(name, other) || (!follows(other, name) && other < name))
   for (const [other, keys] of [...writers, ...earlier.map((unit) => [unit, keysOf(unit)] as const)]) {
-    const data = keys.find((key) => own.includes(key))
+    const data = keys.find((key) => own.some((each) => dataOverlaps(each, key)))
     if (other === name || data === undefined || mayShare(view, name, other, data)) continue
-    const text = `waits until ${other} has stopped: both use ${data}`
+    const text = `waits until ${other} has stopped: both use ${own.find((key) => isPathWithin(key, data)) ?? data}`
     const hint = `if it replaces that unit: fleetctl destroy ${other}; if they share the data, add MachineOf=${other} to [X-Fleet]`
     return { kind: 'data-in-use', text, hint }
   }
@@ -60,5 +62,8 @@ function mayShare(view: ClusterView, name: string, other: string, data: string):
   if (!pair.some(({ settings, current }) => settings?.sticky && current !== undefined)) return true
   if (pair.some(({ settings, requirements }) => settings?.sticky === false || requirements?.global)) return true
   if (one?.sharesWith?.includes(other) || two?.sharesWith?.includes(name)) return true
-  return withCompanions(view, name).includes(other) && two?.settings?.dataKeys?.includes(data) === true
+  return (
+    withCompanions(view, name).includes(other) &&
+    two?.settings?.dataKeys?.some((key) => isPathWithin(data, key)) === true
+  )
 }

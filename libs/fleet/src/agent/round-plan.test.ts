@@ -84,6 +84,14 @@ it.each([
   expect(plan({ ...keeping(db), ...keys }, { ...start(db), dataWriters }).held.get(db)?.kind).toBe(kind)
 })
 
+it.each([
+  ['state:db/wal', 'data-in-use'],
+  ['state:db2', undefined],
+])('a start on state:db beside a writer of %s is held only if the two overlap', (key, kind) => {
+  const dataWriters = new Map([[app, [key]]])
+  expect(plan({ ...keeping(db), ...keeping(app) }, { ...start(db), dataWriters }).held.get(db)?.kind).toBe(kind)
+})
+
 it('after a reboot, a unit starts on its data and the one that waits to succeed it does not', () => {
   const tasks = [app, db].flatMap((unit) => start(unit).tasks)
   const { steps } = plan({ ...keeping(db), ...keeping(app, '', { successorOf: db }) }, { tasks })

@@ -16,7 +16,7 @@ import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/r
 import type { AtMostOneClaims } from './claims.ts'
 import { type DataWriters, findDataInUse } from './data-writers.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
-import { installWantedBy, pulledInUnits, requiredUnits } from './unit-dependencies.ts'
+import { installWantedBy, isTriggerUnit, pulledInUnits, requiredUnits } from './unit-dependencies.ts'
 
 /** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
 type UnitTask =
@@ -93,7 +93,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsOnDataInUse(steps, held, input)) held.set(unit, reason)
-  for (const [unit, reason] of pausedTriggers(input)) {
+  for (const [unit, reason] of [...triggersOnDataInUse(input), ...pausedTriggers(input)]) {
     const own = steps.filter((step) => step.unit === unit)
     if (isUp(runtimes, unit) || own.some(isStartOrRestart)) held.set(unit, reason)
     if (isUp(runtimes, unit) && own.every(({ kind }) => kind !== 'stop'))
@@ -233,6 +233,22 @@ function* pausedTriggers({ wanted, view, ownId }: AgentRoundInput): Iterable<rea
     // systemd would stop a job that requires its timer.
     if (trigger?.targetState !== 'launched' || requiredUnits(job.name, job.options).includes(name)) continue
     yield [name, { kind: 'job-runs', text: `is paused while a change waits for ${job.name} to end`, about: job.name }]
+  }
+}
+
+/** The active timers, sockets and paths whose idle service would be a second writer. systemd starts it without asking. */
+function* triggersOnDataInUse({
+  wanted,
+  runtimes,
+  dataWriters,
+  view,
+}: AgentRoundInput): Iterable<readonly [string, UnitFailureReason]> {
+  for (const name of dataWriters.size === 0 ? [] : wanted) {
+    const trigger = isTriggerUnit(name) && isUp(runtimes, name) ? view.units.get(name) : undefined
+    const service = trigger?.targetState === 'launched' ? triggeredUnitName(name, trigger.options) : undefined
+    if (service === undefined || !wanted.has(service) || isUp(runtimes, service)) continue
+    const reason = findDataInUse(view, service, dataWriters, new Set())
+    if (reason !== undefined) yield [name, reason]
   }
 }
 

@@ -1,13 +1,15 @@
 /** What the plan of a proposal says about data: where new units find it, and when they must not start. Pure. */
-import { groupBy } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude/internal'
 import type { GroupPlan, Plan, Refusal } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout/internal'
-import type { DataCopy, Unit } from '@cluster/scheduler'
+import type { Unit } from '@cluster/scheduler'
 import {
   areKeptApart,
   belongsToPeer,
+  dataOverlaps,
   deriveConstraints,
   findInheritedData,
+  indexDataCopies,
   matchesMetadata,
 } from '@cluster/scheduler/internal'
 import { findSharedInstanceData } from '@cluster/unit-file/internal'
@@ -16,12 +18,14 @@ import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.t
 import { withCompanions } from '../registry/data-copies.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
 
+const isCovered = (key: string, keys: readonly string[]): boolean => keys.some((outer) => isPathWithin(key, outer))
+
 /** @param after the cluster with the proposal's units, and with their predecessors unloaded */
 export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterView) {
   const facts = placementFactsOf(after)
   const constraints = deriveConstraints(after.units, facts)
   const inherited = findInheritedData(after.units, facts, (unit) => withCompanions(after, unit))
-  const copies = groupBy(facts.dataCopies ?? [], ({ data }) => data)
+  const copies = indexDataCopies(facts.dataCopies ?? [])
   const removedGroups = new Set(plan.groups.flatMap(({ name, source }) => (source === undefined ? name : [])))
   const keysOf = (unit: Unit | undefined): readonly string[] => unit?.settings?.dataKeys ?? []
   const homeOf = (unit: string): string | undefined => constraints.get(unit)?.home?.machine
@@ -32,21 +36,21 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
   /** Data that a unit has already is never a reason to refuse it. */
   const newKeysOf = ({ name }: Unit): readonly string[] => {
     const had = [...keysOf(view.units.get(name)), ...(view.records.unitData.get(name)?.current ?? [])]
-    return keysOf(after.units.get(name)).filter((key) => !had.includes(key))
+    return keysOf(after.units.get(name)).filter((key) => !isCovered(key, had))
   }
 
   function checkCopies(unit: Unit, data: string): Pick<Refusal, 'text' | 'hint'> | undefined {
     const { name } = unit
-    const all = copies.get(data) ?? []
+    const all = copies.overlapping(data)
     const taken = all.filter((copy) => belongsToPeer(unit, copy, after.units)).map(({ machine }) => machine)
     const meant = all.filter(({ machine }) => !taken.includes(machine))
     const here = meant.filter(({ machine }) => machine === homeOf(name))
     if (here.length === 0 && meant[0] !== undefined) {
-      const { unit: holder, machine } = meant[0]
-      const text = `${name} would start without the data that ${holder} has on ${machine} (${data})`
+      const { unit: holder, machine, data: theirs } = meant[0]
+      const text = `${name} would start without the data that ${holder} has on ${machine} (${theirs})`
       return { text, hint: `${name} has other data on another machine: split the unit, or add --force to start empty` }
     }
-    const holder = here.find((copy) => isRival(name, copy))?.unit
+    const holder = here.find((copy) => isRival(name, copy.unit, data))?.unit
     if (holder !== undefined) {
       const owner = view.records.owner.get(holder)
       const removal = owner === undefined ? `fleetctl destroy ${holder}` : `remove it from the application ${owner}`
@@ -63,15 +67,17 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     }
   }
 
-  const takesFrom = (taker: string, giver: string): boolean =>
-    keysOf(view.units.get(giver)).some(
-      (key) => !keysOf(after.units.get(giver)).includes(key) && keysOf(after.units.get(taker)).includes(key),
-    )
+  const willUse = (unit: string, data: string): boolean =>
+    keysOf(after.units.get(unit)).some((key) => dataOverlaps(key, data))
 
-  /** Whether the unit of a copy would go on using it, and is no companion. */
-  function isRival(name: string, { unit, data }: DataCopy): boolean {
+  const takesFrom = (taker: string, giver: string): boolean =>
+    taker !== giver &&
+    keysOf(view.units.get(giver)).some((key) => !isCovered(key, keysOf(after.units.get(giver))) && willUse(taker, key))
+
+  /** Whether another unit would go on using some of this data, and is no companion. */
+  function isRival(name: string, unit: string, data: string): boolean {
     const holder = after.units.get(unit)
-    if (removedGroups.has(groupOf(unit)) || !keysOf(holder).includes(data)) return false
+    if (removedGroups.has(groupOf(unit)) || !willUse(unit, data)) return false
     const mayRun = holder?.targetState === 'launched' || view.records.owner.has(unit)
     return mayRun && !withCompanions(after, name).includes(unit)
   }
@@ -99,8 +105,8 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
         if (change === 'remove' || now?.settings?.sticky !== true) return instance
         const machine = facts.unusedHomes?.has(unit) ? undefined : view.records.home.get(unit)
         const had = before === undefined ? (view.records.unitData.get(unit)?.current ?? []) : keysOf(before)
-        const isPassedOn = (key: string) => [...inherited.values()].some(({ data }) => data === key)
-        const data = had.filter((key) => !keysOf(now).includes(key) && !isPassedOn(key))
+        const isPassedOn = (key: string) => [...inherited].some(([heir, { data }]) => heir !== unit && data === key)
+        const data = had.filter((key) => !isCovered(key, keysOf(now)) && !isPassedOn(key))
         return {
           ...instance,
           home: homeOf(unit),

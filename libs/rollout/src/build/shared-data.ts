@@ -1,8 +1,8 @@
 /** Finds the units of an application that mean the same data when they name the same volume, state directory or path. */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy, isPathWithin } from '@cluster/prelude/internal'
 import type { ClusterUnits } from '@cluster/quadlet'
 import { createdResourceName, findStickyUnits } from '@cluster/quadlet/internal'
-import { areKeptApart } from '@cluster/scheduler/internal'
+import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
 import { findDataKeys, readRequirements } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated } from './draft.ts'
@@ -20,8 +20,9 @@ export function areStoredCompanions(one: string, other: string, cluster: Cluster
 }
 
 /**
- * Returns a function that names the units with which one shares data: those that write the same, and the `.volume` file
- * of a volume that it names. If there are several copies of that data, only `MachineOf=` can tell which one a unit means.
+ * Returns a function that names the units with which one shares data: those that write the same, a part of it or a
+ * directory around it, and the `.volume` file of a volume that it names. If there are several copies of that data, only
+ * `MachineOf=` can tell which one a unit means.
  */
 export function createSharerFinder(all: readonly Draft[], cluster: ClusterUnits): (unit: Draft) => readonly string[] {
   const sticky = findStickyUnits(all)
@@ -35,9 +36,13 @@ export function createSharerFinder(all: readonly Draft[], cluster: ClusterUnits)
       keysOf(name, options).map((key) => ({ name, key, requirements: readRequirements(name, options) })),
     )
   const names = new Set(all.map(({ name }) => name))
-  const sharers = [...groupBy(users, ({ key }) => key)].flatMap(([key, own]) => {
+  const outermostFirst = users.map(({ key }) => key).sort((one, other) => one.length - other.length)
+  const outermostOf = (key: string): string => outermostFirst.find((outer) => isPathWithin(key, outer)) ?? key
+  const sharers = [...groupBy(users, ({ key }) => outermostOf(key))].flatMap(([key, own]) => {
     if (own.length < 2) return []
-    const stored = [...cluster].flatMap(([name, options]) => (keysOf(name, options).includes(key) ? name : []))
+    const stored = [...cluster].flatMap(([name, options]) =>
+      keysOf(name, options).some((each) => dataOverlaps(each, key)) ? name : [],
+    )
     const [first] = stored.filter((name) => names.has(name))
     const hasSeveralCopies =
       own.some((one) => own.some((other) => (one === other ? avoidsSiblings(one) : areKeptApart(one, other)))) ||

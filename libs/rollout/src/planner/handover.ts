@@ -1,8 +1,11 @@
 /** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
+import { isPathWithin } from '@cluster/prelude/internal'
 import { createsResource } from '@cluster/quadlet/internal'
-import { findDataKeys } from '@cluster/unit-file/internal'
+import { dataOverlaps } from '@cluster/scheduler/internal'
+import { findDataKeys, triggeredUnitName } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
+import type { NamedOptions } from './group-order.ts'
 import type { GroupProgress } from './group-progress.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
 import type { Round } from './round.ts'
@@ -38,27 +41,41 @@ export function findHandovers(
   const givenUp = changed.flatMap(({ name, options, running }) => {
     const had = (running?.settings?.sticky && running.settings.dataKeys) || []
     const kept = had.length === 0 ? [] : findDataKeys(name, options)
-    return had.filter((data) => !kept.includes(data)).map((data) => ({ data, group: groupOf(name) }))
+    return had
+      .filter((data) => !kept.some((key) => isPathWithin(data, key)))
+      .map((data) => ({ data, group: groupOf(name) }))
   })
   const predecessorsOf = createPredecessorFinder(active)
   // Nothing tells a renamed job from a new one, and the update waits for the jobs that it removes in any case.
   const jobs = active.filter((unit) => isUserJob(unit) && isUnfinished(round, unit))
+  /** A service that a socket starts is only loaded, so the socket waits in its place. */
+  const activatedBy = (socket: NamedOptions): readonly NamedOptions[] => {
+    const name = serviceOfSocket(socket) ?? ''
+    return groups.flatMap(({ goal }) => goal?.instances.get(name) ?? []).map(({ options }) => ({ name, options }))
+  }
   const handovers = new Map<string, Handover>()
   for (const unit of active.length + givenUp.length === 0 ? [] : changed) {
     const group = groupOf(unit.name)
     const taken = findDataKeys(unit.name, unit.options).filter(
-      (key) => !unit.running?.settings?.dataKeys?.includes(key),
+      (key) => !unit.running?.settings?.dataKeys?.some((had) => isPathWithin(key, had)),
     )
     const before = handovers.get(group)
+    const holders = [
+      ...predecessorsOf(unit, unit.running),
+      ...activatedBy(unit).flatMap((each) => predecessorsOf(each)),
+    ]
     handovers.set(group, {
       predecessors: [
         ...(before?.predecessors ?? []),
-        ...predecessorsOf(unit, unit.running).flatMap((name) => cluster.unit(name) ?? []),
+        // A socket would start its service again.
+        ...active.filter((each) => holders.includes(each.name) || holders.includes(serviceOfSocket(each) ?? '')),
         ...(isUserJob(unit) ? jobs : []),
       ],
       givers: [
         ...(before?.givers ?? []),
-        ...givenUp.flatMap((each) => (each.group !== group && taken.includes(each.data) ? each.group : [])),
+        ...givenUp.flatMap((each) =>
+          each.group !== group && taken.some((key) => dataOverlaps(key, each.data)) ? each.group : [],
+        ),
       ],
     })
   }
@@ -78,3 +95,6 @@ function isUnfinished({ cluster }: Round, unit: StoredUnit): boolean {
   const isDue = runs.some(({ status, isPaused }) => !isPaused && (status === 'unready' || status === 'held'))
   return isDue && !cluster.companionsOf(unit.name).some(follows)
 }
+
+const serviceOfSocket = ({ name, options }: NamedOptions): string | undefined =>
+  name.endsWith('.socket') ? triggeredUnitName(name, options) : undefined

@@ -1,5 +1,5 @@
 /** Finds the data that a unit takes over from other units. See docs/decisions/042-homes-belong-to-data.md. */
-import { compareUtf8, groupBy } from '@cluster/prelude/internal'
+import { compareUtf8, getOrCreate, groupBy, isPathWithin } from '@cluster/prelude/internal'
 import { matchGlob, parseFleetName } from '@cluster/unit-file/internal'
 import type { Unit } from '../model.ts'
 
@@ -43,7 +43,20 @@ export function areKeptApart(one: Placed, other: Placed): boolean {
 
 /** Whether two data keys are the same, or one lies inside the other. */
 export const dataOverlaps = (one: string, other: string): boolean =>
-  `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`)
+  isPathWithin(one, other) || isPathWithin(other, one)
+
+/** Finds copies by `dataOverlaps`, and compares only those below the same top directory. */
+export function indexDataCopies(copies: readonly DataCopy[]) {
+  const topOf = (key: string): string => /^\w+:\/?[^/]*/.exec(key)?.[0] ?? key
+  const byTop = new Map<string, DataCopy[]>()
+  const add = (copy: DataCopy): void => void getOrCreate(byTop, topOf(copy.data), () => []).push(copy)
+  copies.forEach(add)
+  return {
+    add,
+    overlapping: (key: string): readonly DataCopy[] =>
+      byTop.get(topOf(key))?.filter(({ data }) => dataOverlaps(key, data)) ?? [],
+  }
+}
 
 const isWanted = (unit: Unit | undefined): boolean => unit?.targetState === 'launched' || unit?.targetState === 'loaded'
 
@@ -80,13 +93,13 @@ export function findInheritedData(
   const heirs = [...units.values()].filter(isHeir).sort((one, other) => compareUtf8(one.name, other.name))
   if (heirs.length === 0) return inherited
 
-  const byData = groupBy(dataCopies, ({ data }) => data)
-  const abandoned = dataCopies.filter(({ unit, isFormer }) => isFormer || !isWanted(units.get(unit)))
+  const index = indexDataCopies(dataCopies)
   const candidatesFor = (unit: Unit): readonly DataCopy[] => {
     const { dataKeys = [], sticky } = unit.settings ?? {}
-    const same = dataKeys.flatMap((key) => byData.get(key) ?? [])
-    const isSplit = same.length === 0 && !homes.has(unit.name)
-    const found = isSplit ? abandoned.filter(({ data }) => dataKeys.some((key) => dataOverlaps(key, data))) : same
+    const overlapping = dataKeys.flatMap(index.overlapping)
+    // A part that was split off may have moved since, and the directory around it then has only an old copy.
+    const same = overlapping.filter(({ data }) => dataKeys.includes(data))
+    const found = same.length > 0 ? same : overlapping
     const taken = new Set(found.flatMap((copy) => (belongsToPeer(unit, copy, units) ? copy.machine : [])))
     // Data of a unit without a home binds only a sticky successor.
     return found.filter((copy) => !taken.has(copy.machine) && (sticky || homes.has(copy.unit)))
@@ -109,7 +122,8 @@ export function findInheritedData(
         .sort((one, other) => rankOf(unit, one) - rankOf(unit, other) || compareUtf8(one.unit, other.unit))
       if (copy === undefined) continue
       inherited.set(unit.name, copy)
-      byData.get(copy.data)?.push({ data: copy.data, machine: copy.machine, unit: unit.name })
+      for (const data of unit.settings?.dataKeys ?? [])
+        if (dataOverlaps(data, copy.data)) index.add({ data, machine: copy.machine, unit: unit.name })
     }
   }
   return inherited

@@ -75,8 +75,8 @@ it.each([
   expect(writes.find(({ key, unit }) => key === 'home' && unit === db)?.after).toBe(machine)
 })
 
-it('units that shared their data under an older version go on doing so', () => {
-  const keys = { ...sticky(db), ...sticky('b.service'), ...home, 'homes/b.service': 'm1' }
+it.each(['db', 'db/wal'])('units that shared %s under an older version go on doing so', (directory) => {
+  const keys = { ...sticky(db), ...sticky('b.service', directory), ...home, 'homes/b.service': 'm1' }
   expect(planDataRecords(viewOf(keys), [db], 0)).toMatchObject([{ after: { sharesWith: ['b.service'] } }])
 })
 

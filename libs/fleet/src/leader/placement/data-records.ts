@@ -4,9 +4,9 @@
  *
  * @see docs/decisions/042-homes-belong-to-data.md
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude/internal'
 import type { DataCopy, EngineTask, Unit } from '@cluster/scheduler'
-import { belongsToPeer, findInheritedData, ownHomeOf } from '@cluster/scheduler/internal'
+import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { findUnusedHomes, firstStartOf, listDataCopies, withCompanions } from '../../registry/data-copies.ts'
 import type { DataLocations, DataRecordWrite, UnitData } from '../../registry/placement-codecs.ts'
@@ -57,35 +57,38 @@ export function planDataRecords(
 type Context = ReturnType<typeof readContext>
 type DataOnMachine = Pick<DataCopy, 'data' | 'machine'>
 
-const idOf = ({ data, machine }: DataOnMachine): string => `${machine} ${data}`
 const keysOf = ({ requirements, settings }: Unit): readonly string[] =>
   (requirements.global ? undefined : settings?.dataKeys) ?? []
+
+/** Returns a function that tells whether some data is one of these copies, or a part of one. */
+function isAmong(copies: readonly DataCopy[]): (part: DataOnMachine) => boolean {
+  const { overlapping } = indexDataCopies(copies)
+  return ({ data, machine }) =>
+    overlapping(data).some((copy) => copy.machine === machine && isPathWithin(data, copy.data))
+}
 
 function readContext(view: ClusterView) {
   const { units, records } = view
   const unusedHomes = findUnusedHomes(view)
   const dataCopies = listDataCopies(records, unusedHomes)
   const facts = { homes: records.home, unusedHomes, dataCopies }
-  const inUse = new Set(
-    dataCopies.filter(({ unit, isFormer }) => !isFormer && units.has(unit) && records.home.has(unit)).map(idOf),
-  )
-  let unrecorded: ReadonlyMap<string, readonly DataCopy[]> | undefined
+  const inUse = dataCopies.filter(({ unit, isFormer }) => !isFormer && units.has(unit) && records.home.has(unit))
+  let unrecorded: ReturnType<typeof indexDataCopies> | undefined
   return {
     view,
     unusedHomes,
     inherited: findInheritedData(units, facts, (unit) => withCompanions(view, unit)),
     /** Whether an existing unit has this copy at its home. Earlier users then forget it, so that it moves with that unit. */
-    isInUse: (copy: DataOnMachine): boolean => inUse.has(idOf(copy)),
-    /** The units without a record that use this copy. */
+    isInUse: isAmong(inUse),
+    /** The units without a record that use this copy, a part of it, or a directory around it. */
     unrecordedUsersOf(copy: DataOnMachine): readonly string[] {
-      unrecorded ??= groupBy(
+      unrecorded ??= indexDataCopies(
         [...units.values()].flatMap((unit) => {
           const machine = records.unitData.has(unit.name) ? undefined : (records.home.get(unit.name) ?? unit.machine)
           return machine === undefined ? [] : keysOf(unit).map((data) => ({ data, machine, unit: unit.name }))
         }),
-        idOf,
       )
-      return unrecorded.get(idOf(copy))?.map(({ unit }) => unit) ?? []
+      return unrecorded.overlapping(copy.data).flatMap(({ unit, machine }) => (machine === copy.machine ? unit : []))
     },
   }
 }
@@ -196,13 +199,13 @@ export function homesBeforeTask(
 
 /** The tasks before the first one that would give a second machine to data whose first home an earlier task fixes. */
 export function untilContestedData({ units, records }: ClusterView, tasks: readonly EngineTask[]) {
-  const claims = new Map<string, DataCopy>()
+  const claims = indexDataCopies([])
   const at = tasks.findIndex(({ kind, unit: name, machine }) => {
     const unit = units.get(name)
     if (kind !== 'schedule' || unit === undefined || unit.settings?.sticky === false || records.home.has(name))
       return false
-    const rivals = keysOf(unit).flatMap((data) => claims.get(data) ?? [])
-    if (unit.settings?.sticky) for (const data of keysOf(unit)) claims.set(data, { data, machine, unit: name })
+    const rivals = keysOf(unit).flatMap(claims.overlapping)
+    if (unit.settings?.sticky) for (const data of keysOf(unit)) claims.add({ data, machine, unit: name })
     return rivals.some((copy) => copy.machine !== machine && !belongsToPeer(unit, copy, units))
   })
   return at === -1 ? tasks : tasks.slice(0, at)
@@ -219,9 +222,7 @@ export function unitsWithOwnHome(view: ClusterView, name: string): readonly stri
     return unit === undefined ? facts.homes.has(each) : unit.settings?.sticky || ownHomeOf(unit, facts) !== undefined
   })
   const copies = facts.dataCopies?.filter(({ unit, isFormer }) => !isFormer && facts.homes.has(unit)) ?? []
-  const moving = new Set(copies.filter(({ unit }) => own.includes(unit)).map(idOf))
-  const stopped = copies.filter(
-    (copy) => moving.has(idOf(copy)) && view.units.get(copy.unit)?.targetState !== 'launched',
-  )
+  const isMoving = isAmong(copies.filter(({ unit }) => own.includes(unit)))
+  const stopped = copies.filter((copy) => isMoving(copy) && view.units.get(copy.unit)?.targetState !== 'launched')
   return [...new Set([...own, ...stopped.map(({ unit }) => unit)])]
 }
