@@ -329,6 +329,58 @@ it('status, what-if, why and machine forget name the backup of a machine that is
   expect(served(shop)).toEqual([expect.stringContaining('rows 1')])
 })
 
+it.each(['fleetctl', 'a program'])('%s restores on another machine if the home has only just died', async (caller) => {
+  const shop = await openShop()
+  const { cluster, succeed } = shop
+  await cluster.powerOff(1)
+  if (caller === 'fleetctl') expect(await succeed('data restore --yes db')).toContain('m2 is down; choosing another')
+  else await cluster.wait(createFleetOps(cluster.client, { clock: cluster.clock }).restore('db'))
+  expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 1/)])
+})
+
+it('a restore on a named machine that has only just died fails, and its remedy takes another', async () => {
+  const shop = await openShop()
+  await shop.cluster.powerOff(1)
+  const { exit, output } = await shop.run('data restore --yes db m2')
+  expect([exit, output]).toEqual([1, expect.stringContaining('its home was lost')])
+  await shop.succeed(`${commandIn(output, 'data restore')} --yes`)
+  expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 1/)])
+})
+
+it('a unit that starts after the pause of its backup is no problem, although its first probes fail', async () => {
+  const { world, cluster, succeed, run } = await openShop(`${database}HealthCheck=exec /bin/ready\n`)
+  const { systemd, failCheck } = cluster.machine(1)
+  systemd.slowStart(job)
+  systemd.elapse('fleet-backup-db.timer')
+  const resume = systemd.pause(['db.service'], () => undefined)
+  await advance(world, 1000)
+  failCheck('db.service', 'the database is starting up')
+  resume()
+  await advance(world, 3000)
+  expect(await succeed('status')).toContain('in progress: db.service: backup')
+  systemd.finishStart(job)
+  await advance(world, 1000)
+  expect(await succeed('status')).toContain('in progress: db.service: backup')
+  await advance(world, 25_000)
+  expect(await run('status')).toMatchObject({ exit: 1, output: expect.stringContaining('starting up') })
+})
+
+it('the data commands say that an application is being destroyed, and how to get it back', async () => {
+  const shop = await openShop()
+  const { world, cluster, run, succeed, until } = shop
+  const { systemd } = cluster.machine(1)
+  systemd.slowStop('db.service')
+  await cluster.client.destroyApplication('shop', { hasBackupPassword: true })
+  await advance(world, 3000)
+  for (const line of ['data backup db', 'data restore --yes db', 'data cancel --yes db', 'move --with-data --yes db'])
+    expect(await run(line), line).toMatchObject({ exit: 1, output: expect.stringContaining('shop is being destroyed') })
+  systemd.finishStop('db.service')
+  await until(async () => (await cluster.client.listApplications()).length === 0)
+  await succeed('secret set --yes shop/restic.env', 'RESTIC_REPOSITORY=/mnt/backup\nRESTIC_PASSWORD=sesame-sesame\n')
+  await succeed('apply --yes --restore shop/')
+  expect(served(shop)).toEqual([expect.stringContaining('rows 1')])
+})
+
 it('a program backs up, moves and restores data', async () => {
   const shop = await openShop()
   const { cluster, disk } = shop

@@ -261,11 +261,24 @@ it('a failed backup keeps the last good one, and only a set without a good one m
   const good = (await backup())?.latest
   faultsOf(1).set('backup', broken)
   await cluster.clock.advance(1000)
+  const startMs = cluster.clock.nowMs()
   cluster.machine(1).systemd.elapse('fleet-backup-db.timer')
   await until(async () => (await backup())?.lastRun?.failure)
+  expect(cluster.machine(1).backups.orders.get(job)?.confirmedAtMs).toBeGreaterThanOrEqual(Math.floor(startMs))
   expect(await backup()).toMatchObject({ latest: good, lastRun: { failure: { kind: 'unreachable' } } })
   expect(JSON.stringify(await backup())).not.toContain('sesame')
   expect(cluster.machine(1).backups.orders.get(job)).toMatchObject({ mayCreateRepository: false })
+})
+
+it('a renamed unit does not create a repository, although it has no backup under its new name', async () => {
+  const { world, cluster, succeed, backup, until } = await openDatabase()
+  world.files.delete('shop/db.service')
+  world.files.set('shop/pg.service', database)
+  await succeed('apply --yes --name shop --prune --no-block shop/')
+  await until(async () => (await backup()) === undefined)
+  await advance(world, 1000)
+  expect((await backup('pg.service'))?.latest).toBeUndefined()
+  expect(cluster.machine(1).backups.orders.get('fleet-backup-pg.service')?.mayCreateRepository).toBe(false)
 })
 
 it('destroy deletes the password of the backups only for a caller that has a copy', async () => {

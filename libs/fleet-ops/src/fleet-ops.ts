@@ -9,6 +9,7 @@ import {
 } from '@cluster/fleet-api/browser'
 import type { Clock } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
+import { systemClock } from '@cluster/prelude/system'
 import { hashOptions } from '@cluster/unit-file'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ApplicationFiles } from './applications/apply.ts'
@@ -20,7 +21,7 @@ import type { BackupEvent } from './data/backups.ts'
 import { type DataEntry, listData } from './data/list-data.ts'
 import { requireArrived, requireSaved } from './data/outcome-errors.ts'
 import { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
-import { followTransfer, type TransferEvent } from './data/transfer.ts'
+import { followTransfer, hasLostItsHome, type TransferEvent, timeLeftMs } from './data/transfer.ts'
 import type { DrainResult } from './effects/drain.ts'
 import type { ApplicationEvent } from './effects/rollout.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
@@ -212,10 +213,10 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
 }
 
 async function transfer(
-  { fleet, clock }: OpsContext,
+  { fleet, clock = systemClock }: OpsContext,
   kind: 'move' | 'restore',
   typed: string,
-  { signal, timeoutMs, onEvent, ...request }: TransferOptions = {},
+  { signal, timeoutMs, onEvent, ...request }: TransferOptions & { readonly snapshot?: string | undefined } = {},
 ): Promise<FleetBackup> {
   const context = { fleet, clock, signal }
   const { unit } = await requireBackup(context, typed)
@@ -223,7 +224,14 @@ async function transfer(
     throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
   })
   if (started === 'no-such-unit') throw notFoundError(unit)
-  return requireArrived(await runOperation(followTransfer(context, started, { timeoutMs }), onEvent))
+  const startMs = clock.monotonicMs()
+  const outcome = await runOperation(followTransfer(context, started, { timeoutMs }), onEvent)
+  if (request.to !== undefined || !hasLostItsHome(outcome)) return requireArrived(outcome)
+  const again = { ...request, snapshot: outcome.transfer.snapshot?.id ?? request.snapshot, signal, onEvent }
+  return await transfer(context, kind, unit, {
+    ...again,
+    timeoutMs: timeLeftMs(timeoutMs, clock.monotonicMs() - startMs),
+  })
 }
 
 type Call = {

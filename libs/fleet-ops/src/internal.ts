@@ -72,6 +72,7 @@ export {
   renderTransferOutcome,
 } from './data/outcome-text.ts'
 export { requireBackup, runFirstBackups } from './data/run-backup.ts'
+export { hasLostItsHome, timeLeftMs } from './data/transfer.ts'
 export { checkHost } from './doctor/check-host.ts'
 export {
   checkNameServerStatus,

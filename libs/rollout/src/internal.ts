@@ -25,8 +25,10 @@ export {
   backupRecordSchema,
   type DataReport,
   dataReportSchema,
+  destroyingRefusal,
   isPausedOn,
   isTransferring,
+  knowsRepository,
   type Transfer,
   taskMachineOf,
 } from './data/backup-record.ts'

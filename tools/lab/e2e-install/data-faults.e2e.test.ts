@@ -124,7 +124,9 @@ describe('the first backup', () => {
       '/run/fleet-data/state/counter/private',
       '/run/fleet-data/volume/systemd-bound/file',
     ])
-    expect(JSON.parse(await restic('snapshots --json'))).toMatchObject([{ hostname: 'notes', tags: ['complete'] }])
+    expect(JSON.parse(await restic('snapshots --json'))).toMatchObject([
+      { hostname: 'notes', tags: ['complete', expect.stringMatching(/^confirmed=\d+$/)] },
+    ])
   })
 })
 
@@ -233,7 +235,8 @@ describe('a power cut during a restore', () => {
       'restore*state/counter',
       '$restic "$@"; rm /var/lib/private/.fleet-restore-*/run/*/*/*/private $0; touch /run/partial; sleep 999',
     )
-  const startRestore = () => sh('systemd-run --quiet fleetctl data restore --yes counter')
+  // Without the machine's name, the command would go on with another machine.
+  const startRestore = () => sh('systemd-run --quiet fleetctl data restore --yes counter node2')
   const untilListed = (text: string) => untilSucceeds(cluster, 'm1', `fleetctl data list 2>&1 | grep "${text}"`)
 
   it('while it fetches the snapshot leaves the units with the data that they had', async () => {
@@ -242,7 +245,7 @@ describe('a power cut during a restore', () => {
     await startRestore()
     await untilSucceeds(cluster, 'm2', 'test -e /run/partial')
     await cluster.lab.kill('m2')
-    await untilListed('machine was lost')
+    await untilListed('its home was lost')
     await cluster.lab.boot('m2')
     await untilRunning('m2')
     expect(await onHome('cat /var/lib/counter/private /var/lib/counter/stale-wal')).toBe('secret\nstale\n')

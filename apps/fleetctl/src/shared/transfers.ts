@@ -13,10 +13,12 @@ import {
   describeTransfer,
   describeTransferPlan,
   findUpMachine,
+  hasLostItsHome,
   readKnownMachines,
   renderTransferOutcome,
   requireOneUnit,
   shellQuoted,
+  timeLeftMs,
   unknownNameError,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -63,7 +65,7 @@ export async function transferData(
   flags: ConfirmationFlags & { readonly force: boolean },
   { kind, unit: typed, machine, snapshot, timeoutMs }: TransferRequest,
 ): Promise<number> {
-  const { fleet, io, signal } = context
+  const { fleet, io, clock, signal } = context
   const machines = await readKnownMachines(context)
   const to = machine === undefined ? undefined : unwrapOrThrow('Nothing done: ', findUpMachine(machine, machines)).id
   const start = (options: { to: string | undefined; snapshot: string | undefined; isDryRun?: true }) =>
@@ -79,17 +81,25 @@ export async function transferData(
   })
   if (ended !== undefined) return ended
   // A backup may have run during the question. The operator has agreed to the snapshot and the machine that were shown.
-  const started = await start({ to: transfer?.to, snapshot: transfer?.snapshot?.id ?? snapshot })
+  const agreed = transfer?.snapshot?.id ?? snapshot
+  const started = await start({ to: transfer?.to, snapshot: agreed })
+  const startMs = clock.monotonicMs()
   const progress = startTransferProgress(context, machines)
+  let outcome: TransferOutcome
   try {
     const following = followTransfer(context, started, { timeoutMs })
-    const outcome = await runOperation(following, progress.showTransfer).finally(progress.clear)
-    if (flags.output === 'json') printJson(io, transferJson(outcome))
-    return printTransferOutcome(context, outcome, machines, flags)
+    outcome = await runOperation(following, progress.showTransfer).finally(progress.clear)
   } catch (error) {
     const intent = `the ${kind} of ${unit} continues; "fleetctl data list" shows it, and "fleetctl data cancel ${shellQuoted(unit)}" ends it`
     return printAbortedWait(context, intent, error)
   }
+  if (machine === undefined && hasLostItsHome(outcome)) {
+    printStderr(context, ...renderOutline([`${unit}: ${transfer?.to} is down; choosing another machine`], machines))
+    const leftMs = timeLeftMs(timeoutMs, clock.monotonicMs() - startMs)
+    return await transferData(context, flags, { kind, unit, machine, snapshot: agreed, timeoutMs: leftMs })
+  }
+  if (flags.output === 'json') printJson(io, transferJson(outcome))
+  return printTransferOutcome(context, outcome, machines, flags)
 }
 
 /** A progress line that also prints each phase of a transfer once, because a log must show when the units were down. */

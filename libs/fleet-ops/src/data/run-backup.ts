@@ -1,9 +1,10 @@
 /** Makes a backup now: starts the service of a backup set, and waits for the result of that run. */
 import type { ApplicationStatus, FleetBackup, FleetUnitState } from '@cluster/fleet-api/browser'
-import { isBackupUnit } from '@cluster/rollout/internal'
+import { destroyingRefusal, isBackupUnit } from '@cluster/rollout/internal'
 import { conflictReason, ifSupported, type OpsContext } from '../context.ts'
 import { instancesOf } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
+import { findOwners } from '../units/lookup.ts'
 import { requireOneUnit, unknownNameError } from '../units/require-name.ts'
 import type { NameContext } from '../units/resolve-names.ts'
 import { poll } from '../wait/poll.ts'
@@ -25,11 +26,20 @@ const leaderDelayMsMax = 60_000
 /** A run that has failed may have ended before it could write a result. */
 const resultDelayMsMax = 5000
 
-/** The backup set of the one unit that an argument names. @throws FleetOpsError `fleet-ops/refused` if it has none */
+/**
+ * The backup set of the one unit that an argument names.
+ * @throws FleetOpsError `fleet-ops/refused` if it has none, or its application is being destroyed
+ */
 export async function requireBackup(context: NameContext, typed: string): Promise<FleetBackup> {
   const { fleet, signal } = context
   const argument = await requireOneUnit(context, typed)
   const backup = findBackup(await ifSupported(fleet.listHomes(signal)), argument.name)
+  const application = backup?.application ?? (await findOwners(context, [argument.name])).get(argument.name)
+  const status = application === undefined ? undefined : await fleet.getApplication(application, signal)
+  if (typeof status === 'object' && status.state === 'destroying') {
+    const { text, hint } = destroyingRefusal(status.name)
+    throw new FleetOpsError('fleet-ops/refused', text, { hint })
+  }
   if (backup !== undefined) return backup
   if ((await fleet.getUnit(argument.name, signal)) === undefined) throw await unknownNameError(context, argument)
   const hint = 'add Backup=daily to [X-Fleet], and apply'

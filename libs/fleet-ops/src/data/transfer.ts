@@ -106,3 +106,14 @@ function createTransferArrivalCheck() {
     return isInStep && !isLate ? undefined : ({ kind: 'done', isLaunched: launched.has(unit) } as const)
   }
 }
+
+/**
+ * Whether a restore has failed because its machine, the home, was lost. A machine counts as up for some seconds after its
+ * death, so a restore that has named no machine is then started again, and gets another one.
+ */
+export const hasLostItsHome = ({ transfer: { kind, from, to, failure } }: TransferOutcome): boolean =>
+  kind === 'restore' && from === to && failure?.kind === 'machine-lost'
+
+/** What is left of a timeout; `undefined` without one. */
+export const timeLeftMs = (timeoutMs: number | undefined, elapsedMs: number): number | undefined =>
+  timeoutMs && Math.max(1, timeoutMs - elapsedMs)

@@ -26,6 +26,13 @@ const pauseStates: readonly UnitStatusKind[] = [
   'stray',
 ]
 
+/** The first probes of a health check may fail, as they do while a database opens its files. */
+const isStarting = (health: UnitHealth | undefined): boolean =>
+  health?.kind === 'starting' || (health?.kind === 'not-ready' && health.state?.report?.health?.status === 'starting')
+
+/** A backup ends when its units have begun to start. They have this long to get ready. */
+const resumptionMsMax = 25_000
+
 /** The problems of all backup sets, and the states of units that those, or the work under way, explain. */
 export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly UnitHealth[]) {
   const backups = homes?.backups ?? []
@@ -36,23 +43,31 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
   const problems = backups.flatMap((backup) => backupProblem(backup, nowMs, (unit) => healthOf.get(unit)) ?? [])
   const isBackingUp = ({ job, mode }: FleetBackup): boolean =>
     mode === 'stop' && healthOf.get(job)?.state?.activeState === 'activating'
+  const hasJustBackedUp = ({ mode, lastRun }: FleetBackup): boolean =>
+    mode === 'stop' && lastRun?.failure === undefined && Math.abs(nowMs - (lastRun?.endedAtMs ?? 0)) < resumptionMsMax
+  const isResuming = (backup: FleetBackup): boolean =>
+    hasJustBackedUp(backup) && backup.units.some((unit) => isStarting(healthOf.get(unit)))
   const inProgress = backups.flatMap((backup): WorkInProgress | [] => {
     const transfer = transferUnderWay(backup)
     if (transfer) return { about: backup.unit, cause: { kind: transfer.kind, message: describeTransfer(transfer) } }
-    return isBackingUp(backup) ? { about: backup.unit, cause: { kind: 'backup', message: 'backup' } } : []
+    return isBackingUp(backup) || isResuming(backup)
+      ? { about: backup.unit, cause: { kind: 'backup', message: 'backup' } }
+      : []
   })
   const awaitsData = (backup: FleetBackup | undefined): boolean =>
     backup?.transfer?.keepsStopped === true || transferUnderWay(backup)?.kind === 'restore'
   return {
     problems,
     inProgress,
-    explainsUnit({ name, kind, reason }: UnitHealth): boolean {
+    explainsUnit(health: UnitHealth): boolean {
+      const { name, kind, reason } = health
       const backup = setOf.get(name)
       if (backup === undefined) return false
       if (reason?.kind === 'paused') return true
       const phase = transferUnderWay(backup)?.phase
       if (phase === 'final' || phase === 'install' || phase === 'switch') return pauseStates.includes(kind)
-      return isBackingUp(backup) && (kind === 'stopping' || kind === 'starting')
+      if (isBackingUp(backup)) return kind === 'stopping' || isStarting(health)
+      return hasJustBackedUp(backup) && isStarting(health)
     },
     explainsProblem(problem: ClusterProblem): boolean {
       const { code, about = '' } = problem

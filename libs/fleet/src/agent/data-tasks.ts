@@ -15,6 +15,7 @@ import {
   type DataTask,
   type DataTaskResult,
   isTransferring,
+  knowsRepository,
   type Transfer,
   taskMachineOf,
   taskResultSchema,
@@ -34,6 +35,7 @@ type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 /** What the agent remembers about one backup set. */
 type Tracked = {
   orders?: string | undefined
+  confirmedAtMs?: number
   /** The result of the service's last run, and the state of the service when it was read. */
   run?: { readonly state: string; readonly result: BackupResult | undefined } | undefined
   task?: Task | undefined
@@ -51,7 +53,7 @@ const creationTurnMs = 20_000
 const idleMs = 3_600_000
 
 export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
-  const { dataJobs, observed, runtimeCache, secretSets, registry, here, events, clock, random } = context
+  const { dataJobs, observed, runtimeCache, secretSets, registry, registration, here, events, clock, random } = context
   const trigger = createTrigger(clock)
   const tracked = new Map<string, Tracked>()
   observed.onChange(({ keys, resync }, { records }) => {
@@ -116,7 +118,10 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
 
   /** Keeps the orders of a service that is placed here. Returns the result of its last run, if the record lacks it. */
   async function updateService(job: string, state: Tracked, record: BackupRecord | undefined, runtimes: Runtimes) {
-    const orders = record && ordersOf(record, runtimes, readHealth, observed.view()?.records.backup.values() ?? [])
+    // The view of a machine that is cut off may be old. Until its key expires, no other machine takes the set over.
+    if (registration.isCurrent()) state.confirmedAtMs = Math.floor(clock.nowMs())
+    const all = observed.view()?.records.backup.values() ?? []
+    const orders = record && { ...ordersOf(record, runtimes, readHealth, all), confirmedAtMs: state.confirmedAtMs }
     const text = orders && JSON.stringify(orders)
     if (text !== state.orders) await dataJobs?.writeOrders(job, orders)
     state.orders = text
@@ -178,18 +183,19 @@ const failed = (text: string, hint?: string): { readonly failure: DataFailure } 
 
 /** What the service of a set has to know. `all` are the records of the whole cluster. */
 export function ordersOf(
-  { set, latest }: BackupRecord,
+  record: BackupRecord,
   runtimes: Runtimes,
   readHealth: ReadUnitHealth,
   all: Iterable<BackupRecord>,
 ): BackupOrders {
+  const { set } = record
   const starting = set.writers.filter((unit) => {
     const runtime = runtimes.get(unit)
     // A replay that outlasts ReadyTimeoutSec= counts as failing, and so does one after the crash of a child process.
     return runtime?.activeState === 'active' && (readHealth(unit, runtime).health?.status ?? 'passing') !== 'passing'
   })
   const siblings = [...all].filter((other) => other.set.application === set.application)
-  const mayCreateRepository = latest === undefined && siblings.every((other) => other.latest === undefined)
+  const mayCreateRepository = ![record, ...siblings].some(knowsRepository)
   const turn = siblings.filter((other) => other.set.unit < set.unit).length
   return { set, mayCreateRepository, createAfterMs: turn * creationTurnMs, starting }
 }

@@ -5,6 +5,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { Proposal, Refusal } from '@cluster/rollout'
 import {
   type BackupRecord,
+  destroyingRefusal,
   hasWayBack,
   isTransferring,
   isUpdating,
@@ -89,6 +90,11 @@ async function changeRecord(
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const view = await readView(1, signal)
     const found = backupRecordOf(view, name)
+    const application = view.records.owner.get(name) ?? found?.record.set.application ?? ''
+    if (view.records.application.get(application)?.state === 'destroying') {
+      const { text, hint } = destroyingRefusal(application)
+      return refuse(text, hint).error
+    }
     if (found === undefined) return view.units.has(name) ? noBackup(name).error : unitNotFoundReply()
     const after = await change(view, found)
     if (!after.ok) return after.error

@@ -70,6 +70,8 @@ export const backupRecordSchema = v.object({
   sinceMs: v.number(),
   /** The last good backup. */
   latest: v.optional(snapshotSchema),
+  /** Another set of the application has had a good backup, such as this one under an earlier name. */
+  hasRepository: flag,
   /** The last run of the backup's service. Its `snapshots` and `skipped` are those of the last good one. */
   lastRun: v.optional(backupResultSchema),
   copies: v.array(dataCopySchema),
@@ -87,6 +89,10 @@ export const dataReportSchema = v.object({
 /** The results that an agent has for a record, and that the leader has yet to store in it. */
 export type DataReport = Stored<typeof dataReportSchema>
 
+/** Whether the repository of the set's application has existed, so that a missing one is lost, and not new. */
+export const knowsRepository = ({ latest, hasRepository }: BackupRecord): boolean =>
+  latest !== undefined || hasRepository === true
+
 /** Whether a transfer is under way. */
 export const isTransferring = (transfer: Transfer | undefined): transfer is Transfer =>
   transfer !== undefined && transfer.phase !== 'done' && transfer.phase !== 'failed'
@@ -103,3 +109,9 @@ export function taskMachineOf({ phase, from, to }: Transfer): string | undefined
   if (phase === 'live' || phase === 'final') return from
   return phase === 'check' || phase === 'stage' || phase === 'install' ? to : undefined
 }
+
+/** Why no backup, move or restore begins while an application is being destroyed. */
+export const destroyingRefusal = (application: string): { readonly text: string; readonly hint: string } => ({
+  text: `${application} is being destroyed`,
+  hint: 'its snapshots stay in the repository; when it is gone, set its secrets again, and apply it with --restore',
+})

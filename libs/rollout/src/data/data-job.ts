@@ -81,12 +81,14 @@ export type BackupResult = Stored<typeof backupResultSchema>
 /** What the service of a backup has to know of the cluster. The agent keeps it up to date on the unit's machine. */
 export type BackupOrders = {
   readonly set: BackupSet
-  /** The set has never had a good backup, so a repository that does not exist is new, and not lost. */
+  /** The application has never had a good backup, so a repository that does not exist is new, and not lost. */
   readonly mayCreateRepository: boolean
   /** The wait before it does so. The sets of an application take turns, because two `restic init` at once corrupt it. */
   readonly createAfterMs?: number | undefined
   /** The writers that run, and do not pass their health check. They may be replaying a log. */
   readonly starting: readonly string[]
+  /** When the agent last knew that this machine is the set's home, in milliseconds since the Unix epoch. */
+  readonly confirmedAtMs?: number | undefined
 }
 
 /** One part of a transfer on one machine. A task may be stopped at any moment, and may be run again. */

@@ -35,6 +35,7 @@ it.each([
   (_, fate, applicationState, nowMs, record) => {
     const seen: BackupObservation = {
       ...{ set: undefined, hasUnits: false, machine: undefined, home: undefined, applicationState, nowMs },
+      hasRepository: false,
       report: () => undefined,
       isLost: () => false,
       isAdmitted: () => true,

@@ -9,6 +9,7 @@ import {
   type DataCopy,
   type DataReport,
   isTransferring,
+  knowsRepository,
   type Transfer,
   taskMachineOf,
 } from './backup-record.ts'
@@ -23,6 +24,8 @@ export type BackupObservation = {
   readonly hasUnits: boolean
   /** The state of the set's application; `undefined` if there is none. */
   readonly applicationState: ApplicationState | undefined
+  /** Whether any record of the application knows its repository. */
+  readonly hasRepository: boolean
   /** The machine that the unit is placed on, and its home. */
   readonly machine: string | undefined
   readonly home: string | undefined
@@ -49,10 +52,10 @@ const copiesMax = 20
 /** The record that should be stored; `undefined` to delete it. It is `record` itself if nothing changes. */
 export function planBackupRecord(record: BackupRecord | undefined, seen: BackupObservation): BackupRecord | undefined {
   const { set, hasUnits, nowMs } = seen
-  if (record === undefined) return set && { set, sinceMs: nowMs, copies: [] }
+  if (record === undefined) return set && withRepository({ set, sinceMs: nowMs, copies: [] }, seen)
   const { transfer } = record
   if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
-  const next = withLastRun(record, seen)
+  const next = withRepository(withLastRun(record, seen), seen)
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
@@ -65,6 +68,10 @@ function outlivesUnits(transfer: Transfer | undefined, { applicationState: state
   // A hook, a failed update or the lack of a leader can hold the units of `apply --restore` back for any time.
   return nowMs < transfer.sinceMs + initialGraceMs || (state !== undefined && state !== 'done')
 }
+
+/** Each record keeps the fact, because the one with the good backup goes when its unit is renamed or removed. */
+const withRepository = (record: BackupRecord, { hasRepository }: BackupObservation): BackupRecord =>
+  hasRepository && !knowsRepository(record) ? { ...record, hasRepository } : record
 
 function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {
   // A former home reports nothing that counts: its data is no longer that of the unit.
@@ -159,7 +166,7 @@ function findObstacle(
   // After the final pass, a move no longer needs its old home.
   const needed = kind === 'move' && phase !== 'install' && from !== undefined ? [to, from] : [to]
   if (needed.some(seen.isLost)) {
-    const text = `the ${seen.isLost(to) ? 'new' : 'old'} machine was lost`
+    const text = from === to ? 'its home was lost' : `the ${seen.isLost(to) ? 'new' : 'old'} machine was lost`
     return { kind: 'machine-lost', text, hint: 'see which machines are down: fleetctl status' }
   }
   const hint = 'run the command again'

@@ -16,7 +16,7 @@ import {
   savePass,
   withoutRejected,
 } from './save.ts'
-import { expiredSnapshots, isComplete, parentFor, type StoredSnapshot, toSnapshot } from './snapshots.ts'
+import { expiredSnapshots, isComplete, parentFor, type StoredSnapshot, tagsOf, toSnapshot } from './snapshots.ts'
 
 const ordersWaitMs = 30_000
 
@@ -33,12 +33,15 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
   writeJson(files.running, { pid: process.pid, atMs: Math.floor(clock.nowMs()) })
   try {
     const orders = await waitForOrders(given)
-    const context = { ...given, set: orders.set }
+    // The agent deletes the orders when it learns that the set has left.
+    const readConfirmedAtMs = () => (readOrders(job) ?? orders).confirmedAtMs
+    const context = { ...given, set: orders.set, readConfirmedAtMs }
     const earlier = await openRepository(context, orders)
     const { snapshot, partial, skipped } = await save(context, earlier)
     say(`Saved snapshot ${snapshot.id.slice(0, 8)}, of ${snapshot.bytes} bytes.`)
     // The new snapshot counts for its day, as it does in the next run's listing.
-    const own: StoredSnapshot = { id: snapshot.id, time: localTime(snapshot.atMs), paths: [], tags: ['complete'] }
+    const tags = [...tagsOf(context.set, 'stopped', readConfirmedAtMs())]
+    const own: StoredSnapshot = { id: snapshot.id, time: localTime(snapshot.atMs), paths: [], tags }
     const expired = expiredSnapshots([own, ...earlier], context.set.keep, clock.nowMs())
     const kept = earlier.filter((each) => isComplete(each) && !expired.includes(each)).map(toSnapshot)
     const result = finish({ snapshot, skipped, snapshots: [snapshot, ...kept].slice(0, listedSnapshotsMax) })

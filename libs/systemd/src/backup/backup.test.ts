@@ -19,7 +19,7 @@ import { classifyResticError } from './failure.ts'
 import { jobFiles, writeJson } from './job-files.ts'
 import { findObstacle, parseServiceStates, unitsToRestart } from './pause.ts'
 import { hasFiles, resolveLinks } from './places.ts'
-import { expiredSnapshots, parentFor, type StoredSnapshot, snapshotsOfSet } from './snapshots.ts'
+import { expiredSnapshots, parentFor, type StoredSnapshot, snapshotsOfSet, tagsOf } from './snapshots.ts'
 import { mountOf, parseMounts, storageOfVolume } from './storage.ts'
 import { planSwap, takeSwapStep } from './swap.ts'
 
@@ -121,6 +121,26 @@ describe('snapshots', () => {
     ]
     expect(ids(snapshotsOfSet(set, all))).toEqual(['01-01T02', '01-01T01'])
     expect(ids(snapshotsOfSet({ ...set, instance: '1' }, all))).toEqual(['01-01T05'])
+  })
+
+  describe('of a home that is cut off', () => {
+    const confirmed = (time: string, since: string) => at(time, [...tagsOf(set, 'stopped', Date.parse(at(since).time))])
+    const before = confirmed('01-01T01', '01-01T00')
+    const [second, fourth] = [confirmed('01-02T01', '01-01T02'), confirmed('01-04T01', '01-01T02')]
+    const ofNewHome = confirmed('01-03T01', '01-03T00')
+
+    it('are the newest while no other machine has made one', () => {
+      expect(ids(snapshotsOfSet(set, [before, second, fourth]))).toEqual(['01-04T01', '01-02T01', '01-01T01'])
+    })
+
+    it.each([ofNewHome, at('01-03T01')])('come last once a later home has made one with $tags', (later) => {
+      const sorted = snapshotsOfSet(set, [before, second, later, fourth])
+      expect(ids(sorted)).toEqual(['01-03T01', '01-02T01', '01-01T01', '01-04T01'])
+    })
+
+    it('do not make those of the later home expire', () => {
+      expect(expiredSnapshots([fourth, ofNewHome, before], { daily: 1 }, Date.parse('2040-01-01'))).toEqual([])
+    })
   })
 
   it('a pass before a pause builds only on a snapshot of stopped units', () => {

@@ -16,6 +16,8 @@ import { type StoredSnapshot, snapshotRoot, snapshotsOfSet, storedSnapshotsSchem
 export type DataContext = RepositoryAccess & {
   readonly job: string
   readonly set: BackupSet
+  /** Gives `confirmedAtMs` of the present orders. Absent in a transfer. */
+  readonly readConfirmedAtMs?: () => number | undefined
   readonly clock: Clock
   readonly signal: AbortSignal
   /** Prints a line for the operator. */

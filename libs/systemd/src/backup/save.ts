@@ -116,7 +116,7 @@ export async function savePass(context: DataContext, places: readonly LocalPlace
   )
   const words = [
     ...['backup', '--json', '--quiet', `--host=${set.application}`, parent ? `--parent=${parent}` : '--force'],
-    ...tagsOf(set, kind).map((tag) => `--tag=${tag}`),
+    ...tagsOf(set, kind, context.readConfirmedAtMs?.()).map((tag) => `--tag=${tag}`),
     ...excludes.map((pattern) => `--exclude=${pattern}`),
     ...mounts.map(({ to }) => to),
   ]

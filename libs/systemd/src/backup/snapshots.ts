@@ -38,9 +38,13 @@ export const literalPattern = (path: string): string => path.replace(/[\\[\]*?]/
 
 const instanceTags = ({ instance }: BackupSet): readonly string[] => (instance ? [`instance=${instance}`] : [])
 
-export const tagsOf = (set: BackupSet, kind: PassKind): readonly string[] => [
+const confirmedTag = 'confirmed='
+
+/** @param confirmedAtMs that of the orders; absent in a transfer, whose tasks come from the cluster */
+export const tagsOf = (set: BackupSet, kind: PassKind, confirmedAtMs?: number): readonly string[] => [
   ...{ partial: ['partial'], stopped: ['complete'], running: ['complete', 'live'] }[kind],
   ...instanceTags(set),
+  ...(confirmedAtMs === undefined ? [] : [`${confirmedTag}${confirmedAtMs}`]),
 ]
 
 export const isComplete = ({ tags }: StoredSnapshot): boolean => tags.includes('complete')
@@ -51,14 +55,31 @@ export const toSnapshot = ({ id, time, summary }: StoredSnapshot): Snapshot => (
   bytes: summary?.total_bytes_processed,
 })
 
-/** The snapshots of this application and instance that have at least one place of the set, newest first. */
+/** When the machine that has made a snapshot last knew that it was the home. */
+const confirmedAtMsOf = ({ tags, time }: StoredSnapshot): number =>
+  Number(tags.find((tag) => tag.startsWith(confirmedTag))?.slice(confirmedTag.length)) || Date.parse(time)
+
+/** Whether a former home has made the snapshot while it was cut off: an earlier one is from a later home. */
+function isStale(snapshot: StoredSnapshot, all: readonly StoredSnapshot[]): boolean {
+  const [atMs, confirmedAtMs] = [Date.parse(snapshot.time), confirmedAtMsOf(snapshot)]
+  return all.some(
+    (other) => isComplete(other) && Date.parse(other.time) < atMs && confirmedAtMsOf(other) > confirmedAtMs,
+  )
+}
+
+/**
+ * The snapshots of this application and instance that have at least one place of the set, newest first. The stale ones come
+ * last, so that a restore takes one only by its ID, and none displaces another snapshot.
+ */
 export function snapshotsOfSet(set: BackupSet, all: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
   const own = set.places.flatMap(({ place }) => [snapshotPathOf(place), absentPathOf(place)])
   const instanceOf = (tags: readonly string[]) => tags.find((tag) => tag.startsWith('instance='))
-  return all
+  const found = all
     .filter(({ hostname, tags }) => hostname === set.application && instanceOf(tags) === instanceOf(instanceTags(set)))
     .filter(({ paths }) => paths.some((path) => own.includes(path)))
     .sort((one, other) => Date.parse(other.time) - Date.parse(one.time))
+  const stale = new Set(found.filter((each) => isStale(each, found)))
+  return [...found.filter((each) => !stale.has(each)), ...stale]
 }
 
 /**
@@ -83,13 +104,14 @@ const periodOf: Readonly<Record<keyof BackupSet['keep'], (time: string) => strin
  * The snapshots to forget. The newest complete one stays, and so does everything of the last 24 hours: a move may be
  * using a partial one, and a backup of damaged data must not displace the good one of the same morning.
  *
- * @param snapshots those of one set, newest first
+ * @param snapshots those of one set, newest first. If the first is stale, none expires: that is for the present home to say.
  */
 export function expiredSnapshots(
   snapshots: readonly StoredSnapshot[],
   keep: BackupSet['keep'],
   nowMs: number,
 ): readonly StoredSnapshot[] {
+  if (snapshots[0] !== undefined && isStale(snapshots[0], snapshots)) return []
   const complete = snapshots.filter(isComplete)
   const kept = new Set(complete.slice(0, 1))
   for (const period of ['hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const) {

@@ -59,4 +59,13 @@ export const resticBugs: readonly PlantedBug[] = [
     promise: [readme, 'every snapshot of the last 24 hours'],
     test: [tests, 'keeps the last day'],
   },
+  {
+    name: 'stale-snapshot-is-newest',
+    about: 'apply --restore takes the snapshot of a former home that is cut off',
+    file: `${source}/snapshots.ts`,
+    find: 'isStale(each, found)',
+    replace: 'isStale(each, [])',
+    promise: ['docs/backups.md', 'a restore takes them only by their ID'],
+    test: [tests, 'come last once a later home has made one'],
+  },
 ]

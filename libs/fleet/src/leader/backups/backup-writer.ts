@@ -6,6 +6,7 @@ import {
   type BackupRecord,
   groupOf,
   isTransferring,
+  knowsRepository,
   planBackupRecord,
   transferDeadlineMs,
 } from '@cluster/rollout/internal'
@@ -32,6 +33,9 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
     const nowMs = Math.floor(clock.nowMs())
     const isLost = (id: string): boolean =>
       !view.machines.has(id) && observed.lossConfirmedAtMs(id) <= clock.monotonicMs()
+    const backedUp = new Set(
+      [...view.records.backup.values()].filter(knowsRepository).map(({ set }) => set.application),
+    )
     let waitMs = idleMs
     for (const job of new Set([...view.records.backup.keys(), ...[...view.units.keys()].filter(isBackupJob)])) {
       const before = view.records.backup.get(job)
@@ -39,7 +43,9 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
       if ([job, ...(before?.set.units ?? [])].some((unit) => view.unreadableUnits.has(unit))) continue
       for (const write of before === undefined ? [] : newHomes(view, before))
         await swapDataRecord(registry.engine.keys, write, signal)
-      const after = planBackupRecord(before, { ...observeBackup(view, policy, job, before), isLost, nowMs })
+      const hasRepository = backedUp.has(view.records.owner.get(job) ?? '')
+      const seen = { ...observeBackup(view, policy, job, before), hasRepository, isLost, nowMs }
+      const after = planBackupRecord(before, seen)
       if (after !== undefined && isTransferring(after.transfer))
         waitMs = Math.min(waitMs, transferPollMs, Math.max(0, transferDeadlineMs(after) - nowMs))
       if (after === before || (await registry.engine.keys.backup(job).swap(before, after, signal)) === undefined)
@@ -68,7 +74,7 @@ function observeBackup(
   policy: Policy,
   job: string,
   record: BackupRecord | undefined,
-): Omit<BackupObservation, 'isLost' | 'nowMs'> {
+): Omit<BackupObservation, 'hasRepository' | 'isLost' | 'nowMs'> {
   const { units, records } = view
   const application = records.owner.get(job)
   const set = application === undefined ? undefined : backupSetOf(view, job, application)
