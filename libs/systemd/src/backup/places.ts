@@ -1,8 +1,8 @@
 /** Finds the places of a backup set on this machine. */
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { BackedUpPlace } from '@cluster/rollout/internal'
 import { isPathWithin } from '@cluster/prelude/internal'
+import type { BackedUpPlace } from '@cluster/rollout/internal'
 import { canHoldData, type DataPlace, dataName } from '@cluster/unit-file/internal'
 import { trustedClient } from '@cluster/unit-manager/internal'
 import * as v from 'valibot'
