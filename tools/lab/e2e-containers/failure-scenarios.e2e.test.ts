@@ -64,7 +64,7 @@ it('containers: a unit that restarts for ever keeps its reason during the next r
 it('containers: a disk that is full while the image is fetched; with room the next start works', async () => {
   const downloads = isDocker ? '/var/lib/docker/tmp' : '/var/tmp'
   // No other test has this image. A container that one leaves behind would keep its layers on the machine.
-  const image = 'docker.io/library/memcached'
+  const image = 'quay.io/library/memcached'
   await onM1(`mount -t tmpfs -o size=4k full ${downloads} && echo > ${downloads}/filler`)
   try {
     expect(await start(image)).toMatchObject({ code: 1 })
