@@ -1,6 +1,7 @@
 /** Backups, moves with data and restores, from the API to the disks of the machines. */
+import { KvError } from '@cluster/kv'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
-import { assert, describe, expect, it } from 'vitest'
+import { assert, describe, expect, it, vi } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
 import { advance, machines } from './world.ts'
 
@@ -169,6 +170,20 @@ it.each([
   await reach(shop, 'failed')
   await runOn(shop, 1)
   expect(await shop.backup()).toMatchObject({ transfer: { failure: { kind } } })
+})
+
+it('a restore goes on although the store times out while its machine reads the password', async () => {
+  const shop = await openDatabase()
+  const { kv } = shop.cluster.machine(2)
+  const get = kv.get.bind(kv)
+  let timeouts = 0
+  vi.spyOn(kv, 'get').mockImplementation(async (key, ...rest) => {
+    if (key.includes('grant') && timeouts++ < 2) throw new KvError('kv/timeout', 'no answer')
+    return await get(key, ...rest)
+  })
+  await shop.restore(2)
+  await runOn(shop, 2)
+  expect([timeouts > 2, shop.diskOf(2).get(place)]).toEqual([true, 'rows 1'])
 })
 
 it('a restore at the home keeps the old data, and the unit stays down while the places may be half replaced', async () => {

@@ -2,6 +2,7 @@
  * The agent's part in backups: it tells the service of each backup what to save, runs this machine's tasks of moves and
  * restores, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
+import { isKvError } from '@cluster/kv'
 import { describeError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import {
@@ -50,6 +51,7 @@ type Task = Pick<Transfer, 'id' | 'phase'> & { readonly stop: AbortController; r
 const reportAgainMs = 60_000
 /** Longer than `restic init` takes. */
 const creationTurnMs = 20_000
+const secretRetryMs = 1000
 const idleMs = 3_600_000
 
 export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
@@ -72,11 +74,23 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       : { ...result, failure: { ...failure, text: mask(failure.text).slice(0, 2000) } }
   }
 
+  /** Waits for the password while the store does not answer, as it may after a boot. The transfer has its own deadline. */
+  async function installSecret(sha256: string, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        return await secretSets.install({ sha256, names: [backupSecretName] }, signal)
+      } catch (error) {
+        if (!isKvError(error) || (error.code !== 'kv/unavailable' && error.code !== 'kv/timeout')) throw error
+      }
+      await clock.sleep(secretRetryMs, signal)
+    }
+  }
+
   async function runTask(job: string, record: BackupRecord, transfer: Transfer, signal: AbortSignal) {
     const { sha256 } = transfer.secret
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
-      await secretSets.install({ sha256, names: [backupSecretName] }, signal)
+      await installSecret(sha256, signal)
       const result = v.parse(taskResultSchema, await dataJobs.run(job, taskOf(record, transfer), signal))
       return await masked(job, result, sha256)
     } catch (error) {
