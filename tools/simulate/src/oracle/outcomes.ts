@@ -3,6 +3,7 @@ import { match, P } from 'ts-pattern'
 import { stemOf } from '../operator/unit-files.ts'
 import {
   type Command,
+  commandsSince,
   findMachine,
   hasFaultSince,
   isGlobal,
@@ -51,17 +52,18 @@ async function findUnappliedFile(
   const folder = argv.at(-1) ?? ''
   const application = await queryApplication(observation, folder)
   const instances = application?.state === 'done' ? application.groups.flatMap((group) => group.instances) : []
-  for (const { unit } of instances.filter(({ role }) => role === 'regular')) {
+  const wasForced = commandsSince(observation, 0, 'apply').some(
+    (each) => each.argv.includes('--force') && each.argv.includes(folder),
+  )
+  for (const { unit, machine } of instances.filter(({ role }) => role === 'regular')) {
     const [, file] = [...files].find(([path]) => path.startsWith(folder) && stemOf(path) === stemOf(unit)) ?? []
     if (file?.['Port'] === undefined || isSkipped(observation, unit)) continue
     const own = alive.filter((each) => each.unit === unit)
     const outdated = own.find((each) => isServing(each) && (each.flags.version ?? 0) !== Number(file['version'] ?? 0))
     if (outdated !== undefined) return describe(outdated)
-    // With `--force`, an instance may wait for a machine.
-    if (
-      !argv.includes('--force') &&
-      !observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined)
-    )
+    // With `--force`, an instance may wait for a machine, also through later updates of other units.
+    if (argv.includes('--force') || (wasForced && machine === undefined)) continue
+    if (!observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined))
       return `${unit} has never been ready`
   }
   return undefined
