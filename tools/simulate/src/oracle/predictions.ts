@@ -110,7 +110,7 @@ async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   for (const server of servers) {
     const change = changes.get(server.unit) ?? 'none'
     const wasStopped = server.stopMs !== undefined
-    if (wasStopped === (change === 'restart' || change === 'remove')) continue
+    if (server.isPaused || wasStopped === (change === 'restart' || change === 'remove')) continue
     const cause = !wasStopped ? 'plan-not-carried-out' : `plan-says-${change}`
     operator.report(
       'predictions',
