@@ -444,7 +444,7 @@ describe('a plan', () => {
   })
 })
 
-it('a revision that has failed after its update is no default of rollback, and applying it again changes nothing', () => {
+it('a revision that has failed after its update is no default of rollback, and only --retry applies it again', () => {
   const history = [1, 2, 3].map(
     (number) =>
       ({
@@ -461,4 +461,7 @@ it('a revision that has failed after its update is no default of rollback, and a
     expect(proposeRollback(stored, new Map())).toMatchObject({ value: { cause: { to: 1 } } })
   const { proposal, refusals } = proposeApply(storedAt(2, 1), new Map(), content(web(2)))
   expect([proposal.cause, refusals]).toEqual([undefined, []])
+  const retry = (newest: number, good: number) =>
+    proposeApply(storedAt(newest, good), new Map(), content(web(newest)), { isRetry: true }).proposal.cause
+  expect([retry(2, 1), retry(3, 1), retry(3, 3)]).toEqual([{ kind: 'apply', isRetry: true }, undefined, undefined])
 })

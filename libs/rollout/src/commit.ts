@@ -85,7 +85,9 @@ export function proposeApply(
   const kept = new Set(content.groups.filter(hasSameLine).map((group) => group.name))
   const scale = keptCounts(application, content, kept)
   const isKnown = (group: RevisionGroup): boolean => before.has(group.name) && group.name !== homeUnitOf(name)
-  const failed = failedRecord(stored, content)
+  // The instances still have a revision that has failed on probation. Only `--retry` has it judged again.
+  const isStillRunning = application?.state === 'done' && isCurrent(stored, content)
+  const failed = isStillRunning && !isRetry ? undefined : failedRecord(stored, content)
   const refusals: Refusal[] = []
   if (content.groups.length === 0) {
     refusals.push({
@@ -104,7 +106,7 @@ export function proposeApply(
     const text = `this content has failed as revision ${failed.number}${reason}`
     refusals.push({ kind: 'failed-before', text, hint: 'change it, or add --retry to try it again' })
   }
-  if (!isRestart && wanted !== undefined && isCurrent(stored, content))
+  if (!isRestart && !(isStillRunning && failed) && wanted !== undefined && isCurrent(stored, content))
     return { proposal: { revision: wanted, scale }, refusals }
   const next = newestNumber(application) + 1
   const generations = restartGenerations(stored, units)
@@ -351,8 +353,6 @@ function isCurrent({ application, revisions }: StoredApplication, content: Revis
 function failedRecord({ application, revisions }: StoredApplication, content: Revision): RevisionRecord | undefined {
   if (application === undefined || application.state === 'destroying') return undefined
   if (isSameContent(revisions.get(application.good ?? 0), content)) return undefined
-  // The instances still have a revision that has failed on probation, so applying it changes nothing.
-  if (application.state === 'done' && isSameContent(revisions.get(newestNumber(application)), content)) return undefined
   const last = application.revisions.findLast(({ number }) => isSameContent(revisions.get(number), content))
   return last?.failure !== undefined || last?.outcome === 'rolled-back' || last?.outcome === 'halted' ? last : undefined
 }
