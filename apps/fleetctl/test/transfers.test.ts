@@ -229,7 +229,7 @@ it('a unit is not renamed while its data may be half replaced, and a forced succ
 
 it('a move is refused while another unit uses its data', async () => {
   const shop = await openDatabase()
-  shop.world.files.set('reader.service', serviceText('StateDirectory=shop/logs', `MachineID=${idOf(1)}`))
+  shop.world.files.set('reader.service', serviceText('StateDirectory=shop/logs', `MachineID=${idOf(1)}\nSticky=no`))
   await shop.succeed('start reader.service')
   await expect(shop.move()).rejects.toThrow('reader.service uses state:shop too')
   await shop.succeed('stop --yes reader.service')
@@ -294,6 +294,25 @@ it('a renamed unit does not create a repository, although it has no backup under
   await advance(world, 1000)
   expect((await backup('pg.service'))?.latest).toBeUndefined()
   expect(cluster.machine(1).backups.orders.get('fleet-backup-pg.service')?.mayCreateRepository).toBe(false)
+})
+
+it('destroy needs --force while a restore may have left the data half replaced', async () => {
+  const shop = await openDatabase()
+  const { cluster, faultsOf, run, succeed, backup, until } = shop
+  const destroy = 'destroy --yes --have-backup-password shop/'
+  await succeed(destroy)
+  await succeed('secret set --yes shop/restic.env', 'RESTIC_PASSWORD=sesame-sesame')
+  faultsOf(1).set('install', 'hang')
+  await run('apply --yes --restore --timeout 10s shop/')
+  await reach(shop, 'install')
+  expect(await run(destroy)).toEqual({ exit: 1, output: expect.stringContaining('is being replaced') })
+  await cluster.powerOff(1)
+  faultsOf(1).set('install', broken)
+  await cluster.powerOn(1)
+  await reach(shop, 'failed')
+  expect(await run(destroy)).toEqual({ exit: 1, output: expect.stringContaining('fleetctl data restore db.service') })
+  await succeed(`${destroy} --force`)
+  await until(async () => (await backup()) === undefined)
 })
 
 it('destroy deletes the password of the backups only for a caller that has a copy', async () => {

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import * as applications from './application-schema.ts'
 import { limitedArray, limitedString } from './request-limits.ts'
 import { route } from './route.ts'
-import { dryRunParameter, singleFieldObject, wireObject } from './wire.ts'
+import { booleanParameter, dryRunParameter, singleFieldObject, wireObject } from './wire.ts'
 
 const ofApplication = { name: applications.applicationName } as const
 const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
@@ -36,7 +36,11 @@ export const applicationRoutes = {
   }),
   destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
     summary: 'Remove the units of an application, and then its history',
-    query: wireObject({ isDryRun: dryRunParameter, hasBackupPassword: applications.hasBackupPassword }),
+    query: wireObject({
+      isDryRun: dryRunParameter,
+      hasBackupPassword: applications.hasBackupPassword,
+      isForced: booleanParameter('force', 'Also if a restore has left data incomplete'),
+    }),
     ...noSuchApplication,
     isIdempotent: true,
   }),

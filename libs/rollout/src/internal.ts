@@ -47,6 +47,7 @@ export {
 export {
   type BackupObservation,
   hasWayBack,
+  isUntouched,
   planBackupRecord,
   transferDeadlineMs,
   withFailedTransfer,

@@ -10,6 +10,10 @@ type PasswordFlag = { readonly haveBackupPassword: boolean }
 
 const passwordOption = ({ haveBackupPassword }: PasswordFlag) => (haveBackupPassword ? { hasBackupPassword: true } : {})
 
+type DestroyFlags = PasswordFlag & { readonly force: boolean }
+
+const destroyOptions = (flags: DestroyFlags) => ({ ...passwordOption(flags), ...(flags.force && { isForced: true }) })
+
 const removeSecret = (
   { fleet, signal }: FleetContext,
   name: string,
@@ -19,14 +23,14 @@ const removeSecret = (
 ) => fleet.removeSecret(name, { secret, ...passwordOption(flags), ...(isDryRun && { isDryRun }) }, signal)
 
 /** The lines of a preview that name the history and the secrets of an application. Throws fleetd's refusal. */
-export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName, flags: PasswordFlag) {
+export async function describeDeletions(context: FleetContext, { name, exists }: ResolvedName, flags: DestroyFlags) {
   const { fleet, signal } = context
   const names = await listSecretNames(context, name)
   const secrets = names.map((secret) => `Deletes the secret ${name}/${secret}`)
   for (const secret of exists ? [] : names)
     await askAbout(context, name, removeSecret(context, name, secret, flags, true))
   if (!exists) return secrets
-  await askAbout(context, name, fleet.destroyApplication(name, { ...passwordOption(flags), isDryRun: true }, signal))
+  await askAbout(context, name, fleet.destroyApplication(name, { ...destroyOptions(flags), isDryRun: true }, signal))
   const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
   return [`Deletes the history of ${name}: ${pluralize(history.length, 'revision')}`, ...secrets]
 }
@@ -40,7 +44,7 @@ async function listSecretNames({ fleet, signal }: FleetContext, name: string): P
 export async function destroyApplication(
   context: FleetContext,
   application: ResolvedName,
-  flags: Parameters<typeof followApplication>[3] & PasswordFlag,
+  flags: Parameters<typeof followApplication>[3] & DestroyFlags,
 ): Promise<number> {
   const { fleet, signal } = context
   const { name, exists } = application
@@ -48,7 +52,7 @@ export async function destroyApplication(
   // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
   const status = await askToChange(context, name, fleet.getApplication(name, signal), flags)
   const units = instancesOf(status).map(({ unit }) => unit)
-  await askToChange(context, name, fleet.destroyApplication(name, passwordOption(flags), signal), flags)
+  await askToChange(context, name, fleet.destroyApplication(name, destroyOptions(flags), signal), flags)
   return await followApplication(context, name, { kind: 'destroy', units }, flags)
 }
 

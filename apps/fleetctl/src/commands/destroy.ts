@@ -3,7 +3,7 @@
  * (docs/rules/fleet.md trap 24).
  */
 
-import { confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
+import { booleanFlag, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
 import { type RemovalWaitOptions, resolveNames, waitForRemoval } from '@cluster/fleet-ops'
 import { findUnitStates, isActiveOrChanging, renderFailureReasons, toUnitSelection } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -25,6 +25,7 @@ export const command = defineUnitsCommand({
   flags: {
     ...confirmationFlags,
     ...blockFlags,
+    force: booleanFlag({ help: 'Destroy an application although a restore has left its data incomplete' }),
     haveBackupPassword: haveBackupPasswordFlag,
     noBlock: noBlockFlag,
     output: outputFlag,

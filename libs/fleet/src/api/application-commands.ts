@@ -49,7 +49,7 @@ import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
-import { planInitialRestores, transferRefusals } from './transfers.ts'
+import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
 
 /** Limit on attempts when the leader changes the application's state during a commit. */
 const attemptsMax = 10
@@ -206,7 +206,11 @@ export const promote: RouteHandler<'promoteApplication'> = async (context, call)
 
 export const destroyApplication: RouteHandler<'destroyApplication'> = async (context, call) => {
   const secrets = call.input.hasBackupPassword ? [] : await context.registry.secrets.readIndex(call.name, call.signal)
-  const changed = await changeState(context, call, 'submit', (application, { units, records }, owned) => {
+  const changed = await changeState(context, call, 'submit', (application, view, owned) => {
+    const { units, records } = view
+    const unsafe =
+      application.state === 'destroying' || call.input.isForced ? undefined : destroyRefusal(call.name, view)
+    if (unsafe !== undefined) return err(unsafe)
     if (application.state !== 'destroying' && secrets.some(({ name }) => name === backupSecretName))
       return err(backupPasswordRefusal(call.name))
     const [refusal] = sharedResourceRefusals(call.name, owned, { units, owners: records.owner })

@@ -8,6 +8,7 @@ import {
   destroyingRefusal,
   hasWayBack,
   isTransferring,
+  isUntouched,
   isUpdating,
   revisionInstances,
   type Transfer,
@@ -144,6 +145,29 @@ export function transferRefusals(application: string, { revision, scale }: Propo
   })
 }
 
+/** Refuses to destroy an application whose data may be half replaced. Nothing would keep a later unit from starting on it. */
+export function destroyRefusal(application: string, { records }: ClusterView): Refusal | undefined {
+  for (const record of records.backup.values()) {
+    const { set, transfer } = record
+    if (
+      set.application !== application ||
+      transfer === undefined ||
+      !keepsUnitsStopped(record) ||
+      isUntouched(transfer)
+    )
+      continue
+    const remedy = isTransferring(transfer)
+      ? 'wait until that is over: fleetctl data list'
+      : `restore it first: fleetctl data restore ${set.unit}`
+    return {
+      kind: 'not-possible',
+      text: `the data of ${set.unit} ${isTransferring(transfer) ? 'is being replaced' : 'may be incomplete after a failed restore'}`,
+      hint: `${remedy}; or add --force, and start no unit on that data`,
+    }
+  }
+  return undefined
+}
+
 function planTransfer(
   view: ClusterView,
   policy: Policy,
@@ -188,7 +212,7 @@ function planTransfer(
     wanted: named ?? latest?.id,
     snapshot,
     keepsStopped: keepsStopped || undefined,
-    isInitial: keepsStopped ? before?.isInitial : undefined,
+    isInitial: (keepsStopped && before !== undefined && isUntouched(before)) || undefined,
   })
 }
 

@@ -43,7 +43,7 @@ const transferSchema = v.object({
   isForced: flag,
   /** The home has no usable data, so the units stay stopped until a restore is done, also after a failure. */
   keepsStopped: flag,
-  /** `apply --restore` has asked for it, so the units may not exist yet. */
+  /** `apply --restore` has asked for it, so the units may not exist yet. It is dropped after a failed `install`. */
   isInitial: flag,
   failure: v.optional(dataFailureSchema),
   /** The names of the places that the snapshot lacks. */

@@ -8,6 +8,7 @@ import {
   type BackupRecord,
   type DataCopy,
   type DataReport,
+  destroyingRefusal,
   isTransferring,
   knowsRepository,
   type Transfer,
@@ -94,6 +95,10 @@ export function transferDeadlineMs({ set, transfer }: BackupRecord): number {
 export const hasWayBack = ({ phase, from, to, keepsStopped }: Transfer): boolean =>
   keepsStopped !== true && phase !== 'switch' && !(phase === 'install' && from === to)
 
+/** Whether the transfer is that of `apply --restore`, and has not begun to put data in place. */
+export const isUntouched = ({ isInitial, phase }: Transfer): boolean =>
+  isInitial === true && phase !== 'install' && phase !== 'switch'
+
 /** The record after its transfer has failed. */
 export const withFailedTransfer = (
   record: BackupRecord,
@@ -102,7 +107,14 @@ export const withFailedTransfer = (
   nowMs: number,
 ): BackupRecord => ({
   ...record,
-  transfer: { ...transfer, phase: 'failed', sinceMs: nowMs, failure, keepsStopped: !hasWayBack(transfer) || undefined },
+  transfer: {
+    ...transfer,
+    phase: 'failed',
+    sinceMs: nowMs,
+    failure,
+    keepsStopped: !hasWayBack(transfer) || undefined,
+    isInitial: isUntouched(transfer) || undefined,
+  },
 })
 
 function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservation): BackupRecord {
@@ -169,6 +181,7 @@ function findObstacle(
     const text = from === to ? 'its home was lost' : `the ${seen.isLost(to) ? 'new' : 'old'} machine was lost`
     return { kind: 'machine-lost', text, hint: 'see which machines are down: fleetctl status' }
   }
+  if (seen.applicationState === 'destroying') return { kind: 'units-changed', ...destroyingRefusal(set.application) }
   const hint = 'run the command again'
   if (!isInitial && (seen.set === undefined || contentOf(seen.set) !== contentOf(set)))
     return { kind: 'units-changed', text: 'the units or their data have changed meanwhile', hint }
