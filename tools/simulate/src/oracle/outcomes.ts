@@ -63,6 +63,8 @@ async function findUnappliedFile(
     if (outdated !== undefined) return describe(outdated)
     // With `--force`, an instance may wait for a machine, also through later updates of other units.
     if (argv.includes('--force') || (wasForced && machine === undefined)) continue
+    // `scale` has added this instance, and has reported on it.
+    if (Number(/@(\d+)/.exec(unit)?.[1]) > Number(file['Replicas'])) continue
     if (!observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined))
       return `${unit} has never been ready`
   }
