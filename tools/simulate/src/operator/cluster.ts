@@ -26,6 +26,7 @@ type Machine = ObservedMachine & {
   /** The fault that has ended its fleetd. */
   outage: ObservedMachine['outage']
   disconnectedMs: number
+  connectedMs: number
   unreachableMs: number
   /** Set after a crash of its fleetd: when systemd starts it again. */
   restartAtMs?: number | undefined
@@ -117,6 +118,7 @@ export function createCluster(
       isCut: false,
       outage: undefined,
       disconnectedMs: 0,
+      connectedMs: 0,
       unreachableMs: 0,
     }
   }
@@ -155,6 +157,7 @@ export function createCluster(
     for (const machine of machines) {
       const isUnavailable = !hasQuorum() || !isReachable(machine)
       if (isUnavailable) machine.disconnectedMs = clock.nowMs()
+      else machine.connectedMs = clock.nowMs()
       if (!isReachable(machine)) machine.unreachableMs = clock.nowMs()
       // Each call wakes all watchers.
       if (unavailable.get(machine) !== isUnavailable) machine.daemon.kv.setUnavailable(isUnavailable)

@@ -183,20 +183,25 @@ function checkApplications(observation: Observation, { status, units, listed, ap
 
 type Zone = Readonly<Record<string, readonly { readonly addresses: readonly string[]; readonly isReady: boolean }[]>>
 
+/** How long an agent may take to see that a process has begun to listen. */
+const healthCheckMs = 2000
+
 function checkNames(observation: Observation, { names, files }: Reports): void {
   const { machines, processes, nowMs, detectionMs, report } = observation
   const isSteady = (name: string): boolean =>
     processes.every((each) => stemOf(each.unit) !== name || nowMs() - lastChangeMs(each) >= detectionMs)
   const servingIn = (name: string) =>
     names.find((each) => stemOf(each.name) === name)?.instances.filter((each) => each.isServing) ?? []
-  for (const { unit, machine: place, text, data } of processes.filter(isServing)) {
+  for (const { unit, machine: place, text, data, readyMs = 0 } of processes.filter(isServing)) {
     const [name, machine] = [stemOf(unit), findMachine(observation, place)]
     const isWanted = files.some((each) => each.unit === unit && each.targetState === 'launched')
     if (readSetting(text, 'Port') === undefined || !isSteady(name) || !isWanted) continue
     if (servingIn(name).some((each) => each.unit === unit && each.machineId === machine?.id)) continue
     const detail = `${unit} serves on ${place}, but is not in its name`
     if (isConnected(observation, machine)) report('agreement', 'name-lacks-instance', detail)
-    else if (machine?.outage?.endsWith('fleetd') && data !== undefined && servingIn(name).length === 0)
+    // Without fleetd, the cluster cannot learn that an instance has become ready.
+    const wasKnown = readyMs + healthCheckMs <= (machine?.connectedMs ?? 0)
+    if (machine?.outage?.endsWith('fleetd') && wasKnown && data !== undefined && servingIn(name).length === 0)
       report('agreement', 'name-without-fleetd', detail)
   }
   for (const name of names.map((each) => stemOf(each.name)).filter(isSteady)) {

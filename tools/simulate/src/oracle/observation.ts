@@ -52,6 +52,8 @@ export type ObservedMachine = {
   readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined
   /** When it last had no fleetd that could use the store. */
   readonly disconnectedMs: number
+  /** When it last had one. */
+  readonly connectedMs: number
   /** When it last was down, cut off or without fleetd. An outage of the whole store does not count. */
   readonly unreachableMs: number
 }
