@@ -5,7 +5,7 @@ import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import { asBlocker, type Instance, isDown, observeInstances, restartedWith } from './instances.ts'
 import type { Round } from './round.ts'
-import { findRunningJob } from './running-jobs.ts'
+import { findRunningJob, findStartingJob } from './running-jobs.ts'
 
 /** A step that an instance should take. `isForced`: instances that are unavailable already do not count, and running jobs are ended. */
 export type Candidate = { readonly instance: Instance; readonly step: Step; readonly isForced?: boolean | undefined }
@@ -94,6 +94,8 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const mayEndJobs = candidate.isForced || step.cause.kind === 'restart' || instance.machine === undefined
     const job = mayEndJobs ? undefined : findRunningJob(round, [step.unit, ...interrupts], instance.machine)
     if (job !== undefined) return job
+    const starting = mayEndJobs || step.kind !== 'update' ? undefined : findStartingJob(instance)
+    if (starting !== undefined) return starting
     for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)
     admitted.push({ instance, step: interrupts.length === 0 ? step : { ...step, interrupts } })
     return undefined

@@ -40,6 +40,8 @@ export type Run = {
   readonly isStopping?: boolean | undefined
   /** It executes its start commands, and is in no restart loop. For a oneshot, that is its run. */
   readonly isExecuting?: boolean | undefined
+  /** A start or a restart is on its way, and has yet to execute a command. */
+  readonly isStartQueued?: boolean | undefined
   /** Its status is `restarting`, although it may be `ready` between two crashes. */
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */

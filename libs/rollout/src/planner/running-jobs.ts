@@ -1,5 +1,6 @@
 /** A oneshot runs to its end: whatever would stop it, or a unit that it needs, waits unless it is forced. */
 import type { StepWait } from '../facts/wait.ts'
+import type { Instance } from './instances.ts'
 import type { Round, UnitWrite, Write } from './round.ts'
 import { requirementsOf } from './unit-text.ts'
 
@@ -22,6 +23,14 @@ export function findRunningJob({ cluster }: Round, units: Iterable<string>, on?:
   })
   const [oldest] = runs.sort((one, other) => one.sinceMs - other.sinceMs)
   return oldest && { kind: 'job', unit: oldest.unit, machine: oldest.machine }
+}
+
+/** The wait for a job whose run is about to begin. A new text would reach its agent too late, and cut that run off. */
+export function findStartingJob({ unit, machine, run, availability }: Instance): JobWait | undefined {
+  const isStarting = availability === 'unknown' || run?.isStartQueued === true
+  return unit.settings?.isOneshot && machine !== undefined && isStarting
+    ? { kind: 'job', unit: unit.name, machine }
+    : undefined
 }
 
 /** Divides writes that need no step into those that may be made now, and the wait of the first that would end a run. */

@@ -73,6 +73,9 @@ function readRun(state: UnitState): Run {
     isAlive: !hasEnded(state.activeState) || undefined,
     isStopping: isStopping(state) || undefined,
     isExecuting: isExecuting(state) || undefined,
+    isStartQueued:
+      (job?.result === 'running' && ['start', 'restart'].includes(job.kind) && state.activeState !== 'activating') ||
+      undefined,
     isOriginal: state.report === undefined || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
