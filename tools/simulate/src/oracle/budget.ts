@@ -54,7 +54,8 @@ function isExcused(observation: Observation, stopped: Process): boolean {
   // systemd stops a sidekick with its main unit, whose stop is checked.
   if (readSetting(text, 'BindsTo') !== undefined) return true
   // docs/reboots.md: a cluster of one machine ignores budgets.
-  const forgotten = commandsSince(observation, nowMs() - detectionMs, 'machine forget').filter(({ exit }) => exit === 0)
+  const awaySinceMs = Math.min(nowMs() - detectionMs, ...machines.map(({ connectedMs }) => connectedMs))
+  const forgotten = commandsSince(observation, awaySinceMs, 'machine forget').filter(({ exit }) => exit === 0)
   if (machines.length - forgotten.length <= 1 && commands.some(({ name }) => name === 'reboot')) return true
   if (commands.some(({ argv }) => argv.includes('--force'))) return true
   // docs/decisions/039: a global unit leaves a machine that loses its label at once, and is listed until it has ended.
