@@ -51,6 +51,9 @@ function isExcused(observation: Observation, stopped: Process): boolean {
   // The first health check needs a moment.
   if (readyMs > nowMs() - 2000 || isFaulty || !isConnected(observation, findMachine(observation, stopped.machine)))
     return true
+  // docs/decisions/039: an instance that is not ready takes its step at once, and `StartAfter=` may delay its restart.
+  const appliedMs = commands.findLast(({ name }) => name === 'apply')?.startMs ?? 0
+  if (appliedMs > startMs && appliedMs < readyMs && readSetting(text, 'StartAfter') !== undefined) return true
   // systemd stops a sidekick with its main unit, whose stop is checked.
   if (readSetting(text, 'BindsTo') !== undefined) return true
   // docs/reboots.md: a cluster of one machine ignores budgets.
