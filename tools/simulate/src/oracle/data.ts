@@ -45,7 +45,7 @@ export function createDataCheck() {
     const isUntouched = writer.data === data && found === data.written
     const hasAllWrites = isUntouched || (writer.endMs !== undefined && found === writer.written)
     const recreation = recreationOf(observation, process)
-    if (restore !== undefined && !(hasAllWrites && recreation === undefined)) restoredBy.set(process, restore)
+    if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
     else if (recreation !== undefined && writer.startMs < recreation.startMs)
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (hasAllWrites) checkFormat(observation, process, writer)
