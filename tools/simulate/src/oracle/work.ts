@@ -66,7 +66,8 @@ export function checkWork(observation: Observation, process: Process): void {
     observation.report('work', move === undefined ? byUpdate : 'job-moved', detail)
   } else if (
     isOverdue &&
-    named(startMs, ...updates, 'move').length + commandsSince(observation, startMs, 'reboot').length === 0
+    named(startMs, ...updates, 'move').length + commandsSince(observation, startMs, 'reboot', 'data restore').length ===
+      0
   ) {
     // A replay begins again without harm after a restart that the operator has asked for.
     observation.report('work', 'replay-deadline', detail)
