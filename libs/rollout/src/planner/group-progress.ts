@@ -1,7 +1,7 @@
 /** Compares one group of an application with its revisions: which instances are outdated, changed, or have failed. */
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import type { Application, UpdateFailure } from '../application.ts'
+import { type Application, automaticRollbackTarget, type UpdateFailure } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { crashesOf } from './crashes.ts'
 import { type Instance, keepTimers, observeInstances, waitForInstance } from './instances.ts'
@@ -141,6 +141,8 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     name,
     goal,
     good,
+    /** False if the good revision has units whose data has passed to others, or names secrets that may be deleted. */
+    mayCreateGood: automaticRollbackTarget(application) !== undefined,
     failed,
     instances,
     surplus,

@@ -105,7 +105,7 @@ export function companionSpec(group: GroupProgress, blockedBy: string | undefine
 }
 
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
-function specOfNewUnits({ goal, good, failed, canaryRoom, instances }: GroupProgress, isOpen: boolean) {
+function specOfNewUnits({ goal, good, mayCreateGood, failed, canaryRoom, instances }: GroupProgress, isOpen: boolean) {
   if (isOpen && canaryRoom === Number.POSITIVE_INFINITY) return goal
   // An instance that returns after `scale` finds its data, which a newer version may have converted.
   const newest = failed ?? goal
@@ -114,7 +114,7 @@ function specOfNewUnits({ goal, good, failed, canaryRoom, instances }: GroupProg
     if (instances.length === 0 || instances.some(isAhead)) return failed
   }
   // A group that the failed update has not reached stays absent.
-  return good ?? (instances.length > 0 ? failed : undefined)
+  return (mayCreateGood ? good : undefined) ?? (instances.length > 0 ? failed : undefined)
 }
 
 function creations(round: Round, context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Write[] {
