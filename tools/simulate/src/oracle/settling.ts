@@ -12,8 +12,8 @@ const pollMs = 6000
 const settleMsMax = 900_000
 /** A cluster that is still busy after this time is asked for its problems. */
 const troubledMsMax = 30_000
-/** The longest `DrainSec=` of a script, and systemd's default `TimeoutStopSec=`. A step rightly waits for both. */
-const stopMsMax = 120_000
+/** A step rightly waits for the longest `DrainSec=` and systemd's default `TimeoutStopSec=`, or for two jobs in a row. */
+const endMsMax = 120_000
 
 /** Waits until no command runs, no server starts or stops, and no update, step, transfer or reboot is under way. */
 export async function waitForRest(operator: Operator, timeoutMs: number): Promise<boolean> {
@@ -78,8 +78,10 @@ async function settle(operator: Operator): Promise<boolean> {
     const changedMs = Math.max(beganMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
     // The step of a job that its timer starts again at once ends only with `ReadyTimeoutSec=`.
     const timed = processes.filter(({ isJob, endMs }) => !isJob || endMs === undefined)
-    const isStopping = processes.some(({ stopMs, endMs }) => stopMs !== undefined && endMs === undefined)
-    const deadlineMs = Math.max(isStopping ? stopMsMax : 60_000, ...timed.map((each) => 1.5 * readyTimeoutMs(each)))
+    const isEnding = processes.some(
+      ({ isJob, stopMs, endMs }) => (isJob || stopMs !== undefined) && endMs === undefined,
+    )
+    const deadlineMs = Math.max(isEnding ? endMsMax : 60_000, ...timed.map((each) => 1.5 * readyTimeoutMs(each)))
     if (nowMs() - changedMs < deadlineMs && nowMs() - beganMs < settleMsMax) continue
     // docs/reboots.md: the queue says what a reboot waits for, and `status` only after 30 minutes.
     if ((await wait(queryJson(operator, 'reboot')))?.some(({ waitsFor }) => waitsFor !== undefined)) return false
