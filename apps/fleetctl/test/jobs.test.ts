@@ -214,6 +214,15 @@ describe('a migration', () => {
     await expectWait(jobs, change, () => isInState(jobs.world, 'done'))
   })
 
+  it('does not run in a rollback that follows another one', async () => {
+    const jobs = await inSecondRun('a/job.service', migration)
+    await jobs.finish()
+    await isInState(jobs.world, 'done')
+    jobs.prolong()
+    for (const to of [1, 2]) expect(await jobs.type(`rollback --to ${to} a/`)).toMatchObject({ exit: 0 })
+    expect(jobs.runs()).toEqual([])
+  })
+
   it('in a container ends before an automatic rollback, which does not run the earlier one', async () => {
     const jobs = await inSecondRun('a/job.container', container)
     const before = jobs.runs()

@@ -12,6 +12,7 @@ import type { ManagedUnits } from './managed-units.ts'
 import type { PendingUnitCommand } from './round-plan.ts'
 import { isScheduledHereOrGlobal, lifecycleOfAdoptedUnit } from './target.ts'
 import { requiredUnits, wasTriggerStartRefused } from './unit-dependencies.ts'
+import { unitFileHashAtLaunch } from './unit-fsm.ts'
 
 export type ObserveUnitsInput = {
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
@@ -55,8 +56,10 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
         stored === undefined ? 'destroyed' : isScheduledHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
       hasOrders: view.orders.has(name),
     })
+    // After a rollback, the record of the end is missing only until the reporter has written it for the new text.
+    const isRolledBack = stored?.skipsRun === true && unitFileHashAtLaunch(after) !== stored.hash
     // The machine that reported the unit's end was revoked, which removed the record, so the unit must run.
-    if (after.hasEndedElsewhere && stored?.targetState === 'launched' && stored.ended === undefined) {
+    if (after.hasEndedElsewhere && stored?.targetState === 'launched' && stored.ended === undefined && !isRolledBack) {
       managed.dispatch(name, { type: 'interrupted' })
     }
     if (before.failure !== after.failure || before.reload !== after.reload) wasFailureCleared = true
