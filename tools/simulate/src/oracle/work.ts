@@ -57,7 +57,8 @@ export function checkWork(observation: Observation, process: Process): void {
   const detail = `${unit} is stopped on ${machine} after ${ageMs / 1000} s of its work`
   if (isJob) {
     const move = moves.findLast(({ endMs = Infinity }) => endMs >= startMs) ?? (isOverdue ? undefined : moves.at(-1))
-    if (move?.argv.includes('--force')) return
+    const isForced = ({ argv }: Command): boolean => argv.includes('--force')
+    if ((move && isForced(move)) || moves.some((each) => isForced(each) && (each.endMs ?? Infinity) >= startMs)) return
     // `start DIR/` applies a directory that the cluster does not have.
     const update = named(0, ...updates).at(-1) ?? named(0, 'start').find(({ argv }) => argv.at(-1)?.endsWith('/'))
     if (update?.argv.includes('--force')) return
@@ -66,6 +67,7 @@ export function checkWork(observation: Observation, process: Process): void {
     observation.report('work', move === undefined ? byUpdate : 'job-moved', detail)
   } else if (
     isOverdue &&
+    !isOutdated(process, named(0, 'apply').at(-1)) &&
     named(startMs, ...updates, 'move').length + commandsSince(observation, startMs, 'reboot', 'data restore').length ===
       0
   ) {
@@ -73,3 +75,9 @@ export function checkWork(observation: Observation, process: Process): void {
     observation.report('work', 'replay-deadline', detail)
   }
 }
+
+/** Whether this `apply` has asked for another version of the process. Its update may come long after the command. */
+const isOutdated = ({ unit, flags }: Process, apply: Command | undefined): boolean =>
+  [...(apply?.files ?? [])].some(
+    ([path, file]) => stemOf(path) === stemOf(unit) && Number(file['version'] ?? 0) !== (flags.version ?? 0),
+  )
