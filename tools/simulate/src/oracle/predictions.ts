@@ -68,8 +68,11 @@ async function verifyMoves(
   const files = (prediction && (await wait(queryJson(operator, 'list-unit-files')))) ?? []
   const before = new Map(files.filter(({ global }) => !global).map(({ unit }) => [unit, placesOf(unit)]))
   const beganMs = nowMs()
-  if (!(await change()) || prediction === undefined || (kind !== 'lose' && !(await waitForRest(operator, 60_000))))
-    return
+  if (!(await change()) || prediction === undefined) return
+  // A new label does not wait for running jobs, as the other commands do, but their moves wait.
+  const jobs = operator.processes.filter(({ isJob, endMs }) => kind === 'relabel' && isJob && endMs === undefined)
+  while (jobs.some(({ endMs = Infinity }) => endMs > nowMs() - 2000)) await operator.sleep(2000)
+  if (kind !== 'lose' && !(await waitForRest(operator, 60_000))) return
   if (
     machines.some(({ disconnectedMs, outage }) => disconnectedMs >= beganMs && outage !== 'power-off') &&
     operator.hasQuorum()
