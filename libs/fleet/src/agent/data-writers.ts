@@ -62,7 +62,9 @@ function mayShare(view: ClusterView, name: string, other: string, data: string):
   if (!pair.some(({ settings, current }) => settings?.sticky && current !== undefined)) return true
   if (pair.some(({ settings, requirements }) => settings?.sticky === false || requirements?.global)) return true
   if (one?.sharesWith?.includes(other) || two?.sharesWith?.includes(name)) return true
+  // A predecessor is a companion too. The leader does not see it run while this machine is silent.
   return (
+    two?.targetState !== 'inactive' &&
     withCompanions(view, name).includes(other) &&
     two?.settings?.dataKeys?.some((key) => isPathWithin(data, key)) === true
   )
