@@ -169,7 +169,8 @@ function checkApplications(observation: Observation, { status, units, listed, ap
         )
       if (
         isReadyOn(observation, { status, units }, unit, machine) !== !isReady ||
-        (kind === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? ''))
+        (kind === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? '')) ||
+        (kind === 'stopped' && isPulledIn(observation, unit))
       )
         continue
       report(
@@ -179,6 +180,17 @@ function checkApplications(observation: Observation, { status, units, listed, ap
       )
     }
   }
+}
+
+/** Whether a sidekick has started the unit with itself. An instance that the operator has stopped still counts as stopped. */
+function isPulledIn({ processes }: Observation, unit: string): boolean {
+  const own = processes.findLast((each) => each.unit === unit)
+  return processes.some(
+    ({ machine, startMs, text }) =>
+      machine === own?.machine &&
+      startMs === own.startMs &&
+      stemOf(readSetting(text, 'BindsTo') ?? '') === stemOf(unit),
+  )
 }
 
 type Zone = Readonly<Record<string, readonly { readonly addresses: readonly string[]; readonly isReady: boolean }[]>>
