@@ -211,8 +211,10 @@ function checkNames(observation: Observation, { names, files }: Reports): void {
     if (servingIn(name).some((each) => each.unit === unit && each.machineId === machine?.id)) continue
     const detail = `${unit} serves on ${place}, but is not in its name`
     if (isConnected(observation, machine)) report('agreement', 'name-lacks-instance', detail)
-    // Without fleetd, the cluster cannot learn that an instance has become ready.
-    const wasKnown = readyMs + healthCheckMs <= (machine?.connectedMs ?? 0)
+    // Without fleetd, the cluster cannot learn that an instance has become ready, or that a forgotten machine lives.
+    const { connectedMs = 0 } = machine ?? {}
+    const isForgotten = commandsSince(observation, connectedMs, 'machine forget').some(({ exit }) => exit === 0)
+    const wasKnown = readyMs + healthCheckMs <= connectedMs && !isForgotten
     if (machine?.outage?.endsWith('fleetd') && wasKnown && data !== undefined && servingIn(name).length === 0)
       report('agreement', 'name-without-fleetd', detail)
   }
