@@ -121,7 +121,11 @@ function checkStatus(observation: Observation, { status, files, listed }: Report
       isConnected(observation, machine) &&
       (machine.systemd.runtimeOf(unit)?.restarts ?? 0) >= 3 &&
       processes.filter(
-        (each) => each.unit === unit && each.startMs > Math.max(machine.disconnectedMs, nowMs() - 50_000),
+        // A new unit file begins a new count.
+        (each) =>
+          each.text === machine.systemd.textOf(unit) &&
+          each.unit === unit &&
+          each.startMs > Math.max(machine.disconnectedMs, nowMs() - 50_000),
       ).length > 3
     if (places.some(isLooping))
       report('agreement', 'status-misses-restarts', `status reports nothing, but ${unit} keeps crashing`)
