@@ -101,7 +101,11 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     availability === 'stopped' ||
     (application.isForced === true &&
       (availability === 'unplaced' || (availability === 'lost' && (isTextProven || hasHome(unit.name)))))
-  const unproven = wanted.find(
+  // The revision only loads a job that has a timer. If an operator has started it, its runs may follow without a pause.
+  const awaitable = wanted.filter(
+    ({ instance }) => !(goal?.targetState === 'loaded' && instance.isJobRunning && instance.step === undefined),
+  )
+  const unproven = awaitable.find(
     ({ instance, text }) =>
       instance.hash === text.hash &&
       !instance.hasPassed &&
@@ -109,7 +113,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
       (instance.step?.kind === 'update' || isChanged(instance, text)),
   )?.instance
   /** An instance that the update has not changed is waited for, but only as long as it may still come up. */
-  const starting = wanted.find(
+  const starting = awaitable.find(
     ({ instance }) =>
       instance.availability === 'unknown' ||
       (instance.isJobRunning && instance.step !== undefined) ||
