@@ -8,7 +8,13 @@ import type { Round } from './round.ts'
 import { findRunningJob, findStartingJob } from './running-jobs.ts'
 
 /** A step that an instance should take. `isForced`: instances that are unavailable already do not count, and running jobs are ended. */
-export type Candidate = { readonly instance: Instance; readonly step: Step; readonly isForced?: boolean | undefined }
+export type Candidate = {
+  readonly instance: Instance
+  readonly step: Step
+  readonly isForced?: boolean | undefined
+  /** The new text of an update takes the unit's companions to another machine. */
+  readonly movesCompanions?: boolean | undefined
+}
 
 export type AdmissionInput = {
   readonly group: string
@@ -92,7 +98,8 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     }
     // This check comes last, because the timers of an awaited job are paused. `restart` names what it ends.
     const mayEndJobs = candidate.isForced || step.cause.kind === 'restart' || instance.machine === undefined
-    const job = mayEndJobs ? undefined : findRunningJob(round, [step.unit, ...interrupts], instance.machine)
+    const moved = candidate.movesCompanions ? round.cluster.companionsOf(step.unit) : []
+    const job = mayEndJobs ? undefined : findRunningJob(round, [step.unit, ...interrupts, ...moved], instance.machine)
     if (job !== undefined) return job
     const starting = mayEndJobs || step.kind !== 'update' ? undefined : findStartingJob(instance)
     if (starting !== undefined) return starting

@@ -1,6 +1,7 @@
 /** A oneshot runs to its end: whatever would stop it, or a unit that it needs, waits unless it is forced. */
 import type { StepWait } from '../facts/wait.ts'
 import type { Instance } from './instances.ts'
+import type { StoredUnit, UnitText } from './observation.ts'
 import type { Round, UnitWrite, Write } from './round.ts'
 import { requirementsOf } from './unit-text.ts'
 
@@ -33,6 +34,12 @@ export function findStartingJob({ unit, machine, run, availability }: Instance):
     : undefined
 }
 
+/** Whether a new text follows a unit on another machine. The engine then moves the unit and its followers at once. */
+export const movesWithText = ({ cluster }: Round, unit: StoredUnit, text: UnitText): boolean =>
+  requirementsOf(unit.name, text).machineOf.some(
+    (other) => !unit.requirements.machineOf.includes(other) && cluster.unit(other)?.machine !== unit.machine,
+  )
+
 /** Divides writes that need no step into those that may be made now, and the wait of the first that would end a run. */
 export function deferForJobs(round: Round, planned: readonly Write[], isForced: boolean | undefined) {
   const waits = planned.map((write) => (isForced ? undefined : findRunningJob(round, unitsStoppedBy(round, write))))
@@ -41,9 +48,13 @@ export function deferForJobs(round: Round, planned: readonly Write[], isForced: 
 
 /** The unit that a write stops, with those that systemd stops with it, and those that lose their machine with it. */
 function unitsStoppedBy(round: Round, write: Write): Iterable<string> {
-  if (!('unit' in write) || !stopsUnit(round, write)) return []
+  if (!('unit' in write)) return []
   const { cluster } = round
-  const losesMachine = write.kind === 'destroy' || (write.kind === 'target-state' && write.after === 'inactive')
+  const unit = cluster.unit(write.unit)
+  const moves = write.kind === 'text' && unit !== undefined && movesWithText(round, unit, write.after)
+  if (!moves && !stopsUnit(round, write)) return []
+  const losesMachine =
+    moves || write.kind === 'destroy' || (write.kind === 'target-state' && write.after === 'inactive')
   const companions = losesMachine ? cluster.companionsOf(write.unit) : []
   const found = new Set([write.unit])
   for (const name of found) {

@@ -11,7 +11,7 @@ import { type GroupDemands, giveText, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
-import { deferForJobs, type JobWait } from './running-jobs.ts'
+import { deferForJobs, type JobWait, movesWithText } from './running-jobs.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
 import { guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
@@ -54,7 +54,7 @@ export function updateGroup(
   const isOpen = isGroupOpen(group, blockedBy)
   const starts = planStarts(round, context, isOpen ? group : undefined)
   // A step would run the text that a deferred write only loads.
-  const updates = jobWait === undefined ? updateCandidates(context, group, isOpen) : []
+  const updates = jobWait === undefined ? updateCandidates(round, context, group, isOpen) : []
   const isTryingGoal =
     updates.length > 0 || (goal !== undefined && instances.some(({ step }) => step?.hash === goal.text.hash))
   const spec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
@@ -172,7 +172,12 @@ function textOf({ unit, hash }: Instance, { good }: GroupProgress): UnitText | u
   return [unit, good?.instances.get(unit.name)].find((text) => text?.hash === hash)
 }
 
-function updateCandidates(context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Candidate[] {
+function updateCandidates(
+  round: Round,
+  context: ApplicationContext,
+  group: GroupProgress,
+  isOpen: boolean,
+): readonly Candidate[] {
   const { cause, application, isRollback } = context
   const candidates = group.outdated.flatMap(({ instance, text }): readonly Candidate[] => {
     const { unit, machine, availability, step } = instance
@@ -181,7 +186,9 @@ function updateCandidates(context: ApplicationContext, group: GroupProgress, isO
     // On the way back, a broken instance does not wait for its turn: the groups before it may need it to pass.
     if (!isOpen && !(isRollback && isDown(instance))) return []
     const update: Step = { kind: 'update', unit: unit.name, machine, hash: text.hash, cause }
-    return [{ instance, step: update, isForced: application.isForced }]
+    return [
+      { instance, step: update, isForced: application.isForced, movesCompanions: movesWithText(round, unit, text) },
+    ]
   })
   if (candidates.length <= group.canaryRoom) return candidates
   const rank = ({ instance }: Candidate): number => (isDown(instance) ? 0 : instance.availability === 'ready' ? 1 : 2)
