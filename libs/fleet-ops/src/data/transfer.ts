@@ -114,6 +114,6 @@ function createTransferArrivalCheck() {
 export const hasLostItsHome = ({ transfer: { kind, from, to, failure } }: TransferOutcome): boolean =>
   kind === 'restore' && from === to && failure?.kind === 'machine-lost'
 
-/** What is left of a timeout; `undefined` without one. */
+/** The time that the caller may still wait, in milliseconds; `undefined` if it has set no timeout. */
 export const timeLeftMs = (timeoutMs: number | undefined, elapsedMs: number): number | undefined =>
   timeoutMs && Math.max(1, timeoutMs - elapsedMs)

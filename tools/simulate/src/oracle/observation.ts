@@ -52,7 +52,7 @@ export type ObservedMachine = {
   readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined
   /** When it last had no fleetd that could use the store. */
   readonly disconnectedMs: number
-  /** When it last had one. */
+  /** When the machine last had a fleetd that could use the store. */
   readonly connectedMs: number
   /** When it last was down, cut off or without fleetd. An outage of the whole store does not count. */
   readonly unreachableMs: number
