@@ -30,7 +30,7 @@ import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeInt
 import { chooseConsoleSite } from './console-site.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
-import { chooseListeners, serveApi } from './listeners.ts'
+import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi } from './listeners.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
@@ -51,12 +51,26 @@ export type FleetdEnvironment = {
 
 /** Starts fleetd, which runs until the context's signal fires. Returns `fleet` so that SIGHUP can reconfigure it. */
 export async function composeFleetd(
+  config: FleetdConfig,
+  context: DaemonLifecycle,
+  process: FleetdEnvironment,
+  log: Logger,
+): ReturnType<typeof startFleetd> {
+  const sockets = await openActivatedSockets(process, config, log)
+  return await startFleetd(config, context, process, log, sockets).catch((error: unknown) =>
+    sockets.failWith(error, systemClock, context.signal),
+  )
+}
+
+async function startFleetd(
   given: FleetdConfig,
   context: DaemonLifecycle,
   process: FleetdEnvironment,
   log: Logger,
+  sockets: ActivatedSockets,
 ): Promise<{ readonly fleet: Fleet; readonly ended: Promise<void> }> {
   const { signal, onClose } = context
+  const { gate } = sockets
   const clock = systemClock
   const random = systemRandom
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
@@ -161,8 +175,9 @@ export async function composeFleetd(
   // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
   const api = withConsole(withGzip(fleet.api), chooseConsoleSite(config, { isAgent, programFolder }))
-  await serveApi(api, listeners, { ...config, clientAuth }, wiring)
-  trust?.serveApi(api)
+  gate.open(api)
+  await serveApi(sockets, listeners, { ...config, clientAuth }, wiring)
+  trust?.serveApi(gate.handler)
   await serveFleetLock(fleet.fleetLock, config, wiring)
   const external = isAgent ? undefined : store.external
   const overlayOptions = {

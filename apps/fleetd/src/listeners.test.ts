@@ -1,4 +1,8 @@
+import { DaemonError } from '@cluster/daemon'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { type Handler, jsonResponse } from '@cluster/http'
 import { describe, expect, it } from 'vitest'
+import { createApiGate } from './api-gate.ts'
 import { readCapacity } from './capacity.ts'
 import { readMachineDetails } from './compose.ts'
 import {
@@ -142,4 +146,37 @@ it.each<[string, Record<string, string>, Partial<Parameters<typeof readCapacity>
   const host = { memoryBytes: mebibytes(10_000), cores: 8, read: async (path: string) => files[path] ?? '' }
   const defaults = { reserveMemory: { percent: 10 }, resources: {}, unitManager: 'systemd' } as const
   expect(await readCapacity({ ...defaults, ...config }, host)).toMatchObject(expected)
+})
+
+describe('a fleetd that cannot serve', () => {
+  const ask = (handler: Handler) => createFleetClient('test', createInProcessTransport(handler)).listMachines()
+  const api: Handler = () => jsonResponse(200, {})
+  const reason = new DaemonError('daemon/bad-config', '/etc/x names https://u:secret@h', { hint: 'mend it' })
+
+  it('lets a request wait for a start that has no obstacle', async () => {
+    const gate = createApiGate()
+    const asked = ask(gate.handler)
+    gate.open(api)
+    expect(await asked).toEqual([])
+  })
+
+  it('tells waiting and later requests its reason, until that has ended', async () => {
+    const gate = createApiGate()
+    const waiting = ask(gate.handler)
+    gate.setObstacle('file', reason)
+    const answer = { code: reason.code, reasons: ['/etc/x names https://[secret]@h', 'mend it'] }
+    await expect(waiting).rejects.toMatchObject({ code: 'fleet-api/unavailable', answer })
+    gate.open(api)
+    await expect(ask(gate.handler)).rejects.toMatchObject({ answer })
+    gate.setObstacle('file', undefined)
+    expect(await ask(gate.handler)).toEqual([])
+  })
+
+  it('keeps its reason from clients on the network', async () => {
+    const gate = createApiGate()
+    gate.setObstacle('file', reason)
+    const remote = ask((request) => gate.handler({ ...request, peer: { kind: 'tcp', address: '10.0.0.9', port: 1 } }))
+    await expect(remote).rejects.toMatchObject({ answer: { body: expect.not.stringContaining('/etc/x') } })
+    await expect(remote).rejects.toMatchObject({ hint: expect.not.stringContaining('/etc/x') })
+  })
 })

@@ -6,8 +6,8 @@ import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
 import { consolePath } from '@cluster/fleet-api/internal/console'
 import {
   type AllowedHostsAndOrigins,
-  type Handler,
   HttpError,
+  type HttpListener,
   type ListenAddress,
   parseListenAddress,
   readReloadableTlsFiles,
@@ -17,7 +17,8 @@ import {
   socketActivationSockets,
 } from '@cluster/http'
 import { tlsWarnings } from '@cluster/http/internal'
-import type { Logger } from '@cluster/prelude'
+import type { Clock, Logger } from '@cluster/prelude'
+import { createApiGate } from './api-gate.ts'
 import type { FleetdConfig } from './config.ts'
 
 /** The shutdown hooks and logs that all parts of the daemon share. */
@@ -130,9 +131,42 @@ function activatedAddress(fd: number, reported: ListenAddress): ListenAddress {
   return path === undefined ? reported : { kind: 'unix', path }
 }
 
-/** Serves the API on all listeners until shutdown. */
+/** How long a fleetd that has failed to start answers with the reason, before it exits and systemd starts it again. */
+const explainFailureMs = 3000
+
+/**
+ * Serves the gate on the sockets from systemd. Call it first of all, because clients may be waiting there already.
+ *
+ * @throws the errors of `serve`
+ */
+export async function openActivatedSockets(
+  { environment, pid }: { readonly environment: NodeJS.ProcessEnv; readonly pid: number },
+  config: Pick<FleetdConfig, 'hostWhitelist'>,
+  log: Logger,
+) {
+  const gate = createApiGate()
+  const listeners = new Map<number, HttpListener>()
+  for (const listen of socketActivationSockets(environment, pid))
+    listeners.set(listen.fd, await serve(gate.handler, { listen, access: allowedHostHeaders(config), log }))
+  return {
+    gate,
+    /** By file descriptor. `serveApi` takes them over. */
+    listeners,
+    /** Tells clients for a few seconds why the start has failed, closes the sockets, and throws the error. */
+    async failWith(error: unknown, clock: Pick<Clock, 'sleep'>, signal?: AbortSignal): Promise<never> {
+      gate.setObstacle('start', error)
+      if (listeners.size > 0) await clock.sleep(explainFailureMs, signal)
+      await Promise.all([...listeners.values()].map((listener) => listener.close(1000)))
+      throw error
+    },
+  }
+}
+
+export type ActivatedSockets = Awaited<ReturnType<typeof openActivatedSockets>>
+
+/** Serves the gate on all listeners until shutdown. */
 export async function serveApi(
-  api: Handler,
+  { gate, listeners: opened }: ActivatedSockets,
   listeners: readonly FleetdListener[],
   config: FleetdConfig & Pick<ServerTls, 'clientAuth'>,
   { onClose, log }: LifecycleAndLoggers,
@@ -146,7 +180,9 @@ export async function serveApi(
     // A socket from systemd counts as the entry of `listen` with its address. It has no TLS, so not as an https entry.
     if (!isSecure && activated.has(canonicalAddress(listen))) continue
     const tls = isSecure && (await loadListenerTlsOptions(config, { clientAuth: config.clientAuth }))
-    const listener = await serve(api, { listen, tls, access: allowedHostHeaders(config), log })
+    const listener =
+      (listen.kind === 'fd' ? opened.get(listen.fd) : undefined) ??
+      (await serve(gate.handler, { listen, tls, access: allowedHostHeaders(config), log }))
     if (listen.kind === 'fd') activated.add(canonicalAddress(activatedAddress(listen.fd, listener.address)))
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })

@@ -3,9 +3,11 @@ import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createProcessIo } from '@cluster/cli'
 import { createLogger, exitCodeForError, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
-import { describeError } from '@cluster/prelude'
+import { describeError, silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { composeFleetd, readMachineDetails } from './compose.ts'
 import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
+import { openActivatedSockets } from './listeners.ts'
 
 // Created first: from here on, a log that cannot be written does not end the process.
 const io = createProcessIo(process)
@@ -19,13 +21,23 @@ const surroundings = {
 
 const levelOf = ({ verbosity }: FleetdConfig): LogLevel => (verbosity > 0 ? 'debug' : 'info')
 
+async function readCheckedConfig() {
+  try {
+    const configuration = await readConfig(configDeclaration, input)
+    if (configuration.kind !== 'print') checkConfig(configuration)
+    return configuration
+  } catch (error) {
+    const sockets = await openActivatedSockets(surroundings, { hostWhitelist: [] }, silentLogger)
+    return await sockets.failWith(error, systemClock)
+  }
+}
+
 async function main(): Promise<void> {
-  const configuration = await readConfig(configDeclaration, input)
+  const configuration = await readCheckedConfig()
   if (configuration.kind === 'print') {
     io.stdout.write(configuration.text)
     return
   }
-  checkConfig(configuration)
   const { values: config, warnings, file } = configuration
   const log = await createLogger({ name: 'fleetd', level: levelOf(config), format: config.logFormat })
   log.info('fleetd starts', { version: configDeclaration.version, configuration: file ?? 'none' })

@@ -12,6 +12,7 @@ export { mapFlag, pathFlag, quotedListFlag, secretFlag } from './flag-types.ts'
 export { createLogger, type LogLevel, logFormats } from './logger.ts'
 export { createMetrics, createProcessMetrics, type Metrics } from './metrics.ts'
 export { createSystemdNotifier } from './notify.ts'
+export { redactUrlCredentials } from './printable.ts'
 export { type DaemonLifecycle, runDaemon } from './run.ts'
 export { Secret } from './secret.ts'
 
