@@ -66,6 +66,11 @@ export const needs = {
     command: `mkdir -p node_modules/.cache && dpkg-deb --extract "$(${prepare} package)" node_modules/.cache/package`,
     bin: `${programCache}/package/usr/lib/cluster/node/bin`,
   },
+  shapes: fromDebian(
+    10,
+    ['nft', 'tcpdump', 'curl', 'wg-quick', 'wireguard-go'],
+    ['nftables', 'tcpdump', 'curl', 'wireguard-tools', 'wireguard-go'],
+  ),
   etcd: fromDebian(15, ['etcd', 'etcdctl'], ['etcd-server', 'etcd-client']),
   etcd35: {
     seconds: 15,

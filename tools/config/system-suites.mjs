@@ -35,6 +35,9 @@ const installed = (name, ...roots) => ({
   files: labFiles('e2e-install', name),
 })
 
+/** The guides on one of the lab's network shapes. */
+const shaped = (name, root = 'shop') => ({ ...installed(name), needs: ['package', `rootfs-${root}`, 'shapes'] })
+
 const containers = (engine, names) => ({
   name: `containers-${engine}`,
   needs: ['rootfs-containers'],
@@ -105,6 +108,10 @@ export const systemSuites = [
   ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-exposure', 'secret-key', 'traffic'].map((name) =>
     installed(name, 'shop'),
   ),
+
+  shaped('shapes', 'plain'),
+  shaped('two-interfaces'),
+  shaped('mesh'),
 
   installed('secret-delivery', 'containers', 'shop'),
   ...[

@@ -9,6 +9,7 @@ import { ensurePackage } from '../src/package-cache.ts'
 import { bringUpPlain } from '../src/plain-machines.ts'
 import { streamProgress } from '../src/progress.ts'
 import type { RootfsKind } from '../src/root.ts'
+import { describeNetwork, type Network, type NetworkShape } from '../src/shapes.ts'
 import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
 
@@ -18,6 +19,9 @@ export type GuideLab = AsyncDisposable & {
   readonly lab: Lab
   /** The folder of the host that the machines see, read-only, as /root/download. */
   readonly downloads: string
+  readonly network: Network
+  /** A block of a guide with the lab's addresses in place of the examples. */
+  readonly withAddresses: (block: string) => string
   /** Runs a bash script as root in its home folder, and gives its stdout. Throws if any command of it fails. */
   readonly sh: (machine: string, script: string) => Promise<string>
   /** Types a block of docs/getting-started.md, or of the page whose `blocks` are given, and gives its stdout. */
@@ -27,12 +31,40 @@ export type GuideLab = AsyncDisposable & {
 /** The last line of an output, such as the line of `fleetctl token create` that is pasted on the next machine. */
 export const lastLine = (printed: string): string => printed.trim().split('\n').at(-1) ?? ''
 
-/** Machines without anything of ours, with packages of these versions beside root's other files. */
+/** Replaces 10.0.0.11 by the address of m1, and so on. `cluster init` gets an address where the guide asks for one. */
+function replaceAddresses({ machines, isPrivate }: Network, block: string): string {
+  const prefix = machines[0]?.address.replace(/11$/, '')
+  const named = isPrivate ? block.replace(/^fleetctl cluster init$/m, '$& 10.0.0.11') : block
+  return named.replace(/(\/\/)?10\.0\.0\.(\d+)/g, (_, slashes = '', host) =>
+    slashes && prefix?.includes(':') ? `//[${prefix}${host}]` : `${slashes}${prefix}${host}`,
+  )
+}
+
+/** Connects the machines as docs/several-places.md says. */
+async function makeMesh({ lab, network, sh, type }: GuideLab): Promise<void> {
+  const blocks = readMarkedBlocks('several-places.md')
+  const keys = await Promise.all(lab.machines.map(({ name }) => type(name, 'each:key', blocks)))
+  const list = network.machines.map(
+    ({ address, publicAddress = '' }, at) => `${address} ${keys[at]?.trim()} ${publicAddress}`,
+  )
+  await Promise.all(
+    lab.machines.map(async ({ name }) => {
+      await sh(name, `cat > /etc/wireguard/machines <<END\n${list.join('\n')}\nEND`)
+      await type(name, 'each:mesh', blocks)
+    }),
+  )
+}
+
+/**
+ * Machines without anything of ours, with packages of these versions beside root's other files. In the shape `mesh`,
+ * WireGuard is up.
+ */
 export async function openGuideLab(
   machines: number,
   versions: readonly string[],
   engine?: ContainerEngine,
   rootfs?: RootfsKind,
+  shape: NetworkShape = 'flat',
 ): Promise<GuideLab> {
   const names = labNames(process.env, 'install')
   const progress = streamProgress(process.stderr)
@@ -45,16 +77,23 @@ export async function openGuideLab(
     for (const version of versions) {
       for (const file of await ensurePackage(process.env, version)) copyFileSync(file, join(downloads, basename(file)))
     }
-    const lab = await bringUpPlain(names, { machines, environment: process.env, downloads, engine, rootfs }, progress)
+    const lab = await bringUpPlain(
+      names,
+      { machines, environment: process.env, downloads, engine, rootfs, shape },
+      progress,
+    )
+    const network = describeNetwork(shape, machines)
+    const withAddresses = (block: string): string => replaceAddresses(network, block)
     const sh: GuideLab['sh'] = (machine, script) =>
       lab.run(machine, ['bash', '--norc', '-euo', 'pipefail', '-c', `cd\n${script}`], { timeoutMs: 300_000 })
     const type: GuideLab['type'] = (machine, mark, blocks = guide) => {
       const block = blocks.get(mark)
       if (block === undefined) throw new Error(`the page has no block ${mark}`)
-      // The guide's network is a private one; the lab has its own.
-      return sh(machine, `ln -sf download/* .\n${block.replaceAll('10.0.0.', '172.30.0.')}`)
+      return sh(machine, `ln -sf download/* .\n${withAddresses(block)}`)
     }
-    return { lab, downloads, sh, type, [Symbol.asyncDispose]: close }
+    const guideLab = { lab, downloads, network, withAddresses, sh, type, [Symbol.asyncDispose]: close }
+    if (shape === 'mesh') await makeMesh(guideLab)
+    return guideLab
   } catch (error) {
     await close()
     throw error
@@ -70,10 +109,11 @@ export type ClusterShape = {
   /** With it, the machines also have that container engine. */
   readonly engine?: ContainerEngine
   readonly rootfs?: RootfsKind
+  readonly shape?: NetworkShape
 }
 
 /**
- * A cluster made as docs/getting-started.md says. The machines are `m1` (172.30.0.11, host name `node1`), `m2`, …:
+ * A cluster made as docs/getting-started.md says. The machines are `m1` (host name `node1`, by default at 172.30.0.11), `m2`, …:
  * first the members, then the agents, then the spare ones.
  */
 export async function openPackagedCluster({
@@ -82,8 +122,9 @@ export async function openPackagedCluster({
   spare = 0,
   engine,
   rootfs,
+  shape,
 }: ClusterShape): Promise<GuideLab> {
-  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine, rootfs)
+  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine, rootfs, shape)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
   try {

@@ -6,7 +6,7 @@ import type { GuideLab } from './guide.ts'
 
 const blocks = readMarkedBlocks('deploying.md')
 
-/** A block of docs/deploying.md, with the lab's addresses. */
+/** A block of docs/deploying.md, with the addresses of the flat network. */
 export const block = (mark: string): string => blocks.get(mark)?.replaceAll('10.0.0.', '172.30.0.') ?? 'false'
 
 export const hostName = (machine: string): string => machine.replace('m', 'node')

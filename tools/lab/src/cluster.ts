@@ -206,7 +206,8 @@ function prepare(
   return identities.map((identity) => {
     const write = (name: string, text: string, mode?: number): string =>
       writeBindFile(names, identity.name, name, text, mode)
-    write('units/lab-network.service', networkUnit(identity.address))
+    const network = [`ip address replace ${identity.address}/24 dev host0`, 'ip link set host0 up']
+    write('units/lab-network.service', networkUnit(network))
     write('units/fleetd.service', joined === undefined ? unit : `${unit}${afterJoining}`)
     const conf = renderConfiguration(identity, settings(identity))
     const variables = joined === undefined ? machineEnvironment(identity) : joinedEnvironment(identity)
@@ -237,7 +238,7 @@ function prepare(
 }
 
 /** A unit that sets the machine's IP address early in boot, because the machines run no network daemon. */
-export const networkUnit = (address: string): string => `[Unit]
+export const networkUnit = (commands: readonly string[]): string => `[Unit]
 Description=Address of this machine in the lab
 DefaultDependencies=no
 Before=network.target sysinit.target
@@ -245,9 +246,7 @@ Before=network.target sysinit.target
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/usr/sbin/ip address replace ${address}/24 dev host0
-ExecStart=/usr/sbin/ip link set host0 up
-`
+${commands.map((command) => `ExecStart=${command}\n`).join('')}`
 
 /**
  * The package's unit with its sandbox, but without socket activation: scenarios stop fleetd and expect it to stay

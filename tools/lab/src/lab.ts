@@ -113,6 +113,8 @@ export type LabPlan = {
   readonly ownerPid?: number | undefined
   /** The program that serves images to machines with containers. */
   readonly registry?: string | undefined
+  /** Lines of a shell script that shapes the lab's network before the machines boot. */
+  readonly router?: readonly string[]
 }
 
 /**
@@ -125,7 +127,7 @@ export async function bringUp(names: LabNames, plan: LabPlan, progress: Progress
   writeState(names, { format: 1, lab: names.lab, ...plan })
   const startMs = performance.now()
   progress.step('network …')
-  await createNetwork(names)
+  await createNetwork(names, plan.router)
   signal?.throwIfAborted()
   progress.step('store …')
   await startStore(host, names, plan.store)

@@ -10,6 +10,9 @@ export const machinesMax = 200
 /** The bridge of a lab. The same in each, since each has a network namespace of its own. */
 export const bridgeName = 'lab0'
 
+/** The second bridge, in a lab whose machines have two interfaces. */
+export const privateBridgeName = 'lab1'
+
 /** The lab's own end of its network, where the store listens. Seen inside the lab's namespace only. */
 export const hostAddress = '172.30.0.1'
 
@@ -61,6 +64,9 @@ export const nspawnName = (names: LabNames, machine: string): string => `${names
 
 /** The lab's end of a machine's link, as nspawn names it. */
 export const linkName = (names: LabNames, machine: string): string => `vb-${nspawnName(names, machine)}`
+
+/** The lab's end of a machine's second link. */
+export const privateLinkName = (machine: string): string => `vp-${machine}`
 
 export type MachineIdentity = {
   /** `m1`, `m2`, … */

@@ -5,10 +5,10 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { runCommand, runOrThrow } from './command.ts'
 import { isMounted } from './mounts.ts'
-import { bridgeName, hostAddress, type LabNames, linkName } from './names.ts'
+import { bridgeName, hostAddress, type LabNames, linkName, privateBridgeName, privateLinkName } from './names.ts'
 
-/** Makes the namespace and in it the bridge with the lab's own address. */
-export async function createNetwork(names: LabNames): Promise<void> {
+/** Makes the namespace and in it the bridge with the lab's own address, and runs the script `router` there. */
+export async function createNetwork(names: LabNames, router: readonly string[] = []): Promise<void> {
   writeFileSync(names.networkFile, '')
   await runOrThrow('unshare', [`--net=${names.networkFile}`, 'true'])
   const batch = [
@@ -20,20 +20,29 @@ export async function createNetwork(names: LabNames): Promise<void> {
     `link set ${bridgeName} up`,
   ]
   await runInNetwork(names, 'ip', ['-batch', '-'], `${batch.join('\n')}\n`)
+  if (router.length > 0) await runInNetwork(names, 'sh', ['-ec', router.join('\n')])
 }
 
 /** Runs a program of the host inside the lab's network. */
 export const runInNetwork = (names: LabNames, file: string, args: readonly string[], input?: string): Promise<string> =>
   runOrThrow('nsenter', [`--net=${names.networkFile}`, file, ...args], { input })
 
-/** Removes a machine's link from the bridge, so that its packets are silently dropped. */
+/** Removes a machine's links from their bridges, so that its packets are silently dropped. */
 export const cutLink = async (names: LabNames, machine: string): Promise<void> => {
   await runInNetwork(names, 'ip', ['link', 'set', linkName(names, machine), 'nomaster'])
+  await setPrivateLink(names, machine, 'nomaster')
 }
 
-/** Reattaches a machine's link to the bridge. */
+/** Reattaches a machine's links to their bridges. */
 export const restoreLink = async (names: LabNames, machine: string): Promise<void> => {
   await runInNetwork(names, 'ip', ['link', 'set', linkName(names, machine), 'master', bridgeName])
+  await setPrivateLink(names, machine, `master ${privateBridgeName}`)
+}
+
+/** Does nothing for a machine with one interface. */
+function setPrivateLink(names: LabNames, machine: string, setting: string): Promise<string> {
+  const link = privateLinkName(machine)
+  return runInNetwork(names, 'sh', ['-c', `! ip link show ${link} || ip link set ${link} ${setting}`])
 }
 
 /**

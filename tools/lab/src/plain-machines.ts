@@ -1,13 +1,15 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
+import { assert } from '@cluster/prelude/internal'
 import { networkUnit } from './cluster.ts'
 import { stockEngineBinds } from './containers/engine.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
 import { writeBindFile } from './machine.ts'
-import { hostAddress, type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
+import { type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
 import type { Progress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
 import { ensureRootfs, type RootfsKind } from './root.ts'
+import { describeNetwork, type NetworkShape, routerFile } from './shapes.ts'
 import type { ContainerEngine } from './state.ts'
 
 export type PlainOptions = {
@@ -19,37 +21,49 @@ export type PlainOptions = {
   readonly engine?: ContainerEngine | undefined
   /** Default: `containers` with an engine, else `plain`. */
   readonly rootfs?: RootfsKind | undefined
+  /** Default: `flat`, with one IPv4 address for each machine. */
+  readonly shape?: NetworkShape | undefined
 }
-
-/** Machines use the default route to find their public address. */
-const defaultRoute = `ExecStart=/usr/sbin/ip route replace default via ${hostAddress}\n`
 
 /** Boots the machines, after taking down any lab of the same name. Installed software survives a power cut. */
 export async function bringUpPlain(
   names: LabNames,
-  { machines, environment, downloads, engine, rootfs = engine === undefined ? 'plain' : 'containers' }: PlainOptions,
+  {
+    machines,
+    environment,
+    downloads,
+    engine,
+    rootfs = engine === undefined ? 'plain' : 'containers',
+    shape = 'flat',
+  }: PlainOptions,
   progress: Progress,
 ): Promise<Lab> {
   await checkRequirements('kvd')
   await takeDown(names, progress)
   const root = await ensureRootfs(environment, progress, undefined, rootfs)
-  const states = machineIdentities(machines).map((identity) => {
+  const network = describeNetwork(shape, machines)
+  const states = machineIdentities(machines).map((identity, index) => {
+    const own = network.machines[index]
+    assert(own !== undefined, 'a shape describes every machine')
     const write = (name: string, text: string, mode?: number): string =>
       writeBindFile(names, identity.name, name, text, mode)
     return {
       ...identity,
+      address: own.address,
       engine,
       wants: ['lab-network.service'],
       binds: [
         { from: write('machine-id', `${identity.machineId}\n`), to: '/etc/machine-id' },
         { from: write('hostname', `${identity.hostname}\n`), to: '/etc/hostname' },
         {
-          from: write('lab-network.service', `${networkUnit(identity.address)}${defaultRoute}`),
+          from: write('lab-network.service', networkUnit(own.commands)),
           to: '/usr/local/lib/systemd/system/lab-network.service',
         },
         // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
         { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
         { from: downloads, to: '/root/download' },
+        ...(shape === 'flat' ? [] : [{ from: names.networkFile, to: routerFile, writable: true }]),
+        ...(network.binds ?? []),
         ...(engine === undefined ? [] : stockEngineBinds(engine, names, identity.name, write)),
       ],
       diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
@@ -64,6 +78,7 @@ export async function bringUpPlain(
       machines: states,
       ownerPid: process.pid,
       registry: engine && programs.registry,
+      router: network.router,
     },
     progress,
   )
