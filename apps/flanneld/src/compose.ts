@@ -6,6 +6,7 @@
 import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
+import { ownAddresses } from '@cluster/daemon/system'
 import { createFlannel, type FlannelOptions } from '@cluster/flannel'
 import { createOtherApiGuard, runNetworks } from '@cluster/flannel/internal'
 import { ensureDirectory } from '@cluster/fs'
@@ -17,7 +18,7 @@ import type { FlanneldConfig, NetworkSubnetFile } from './config.ts'
 import { connectStore } from './connect-store.ts'
 import { type ControlHandlerOptions, createControlHandler, createHealthHandler } from './control.ts'
 import { FlanneldError } from './errors.ts'
-import { createInterfaceFinder } from './external.ts'
+import { createInterfaceFinder, externalDeadlineMs } from './external.ts'
 import { upstreamLogMessages } from './flannel-messages.ts'
 import { openHostKernelAdapter } from './machine-kernel.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
@@ -67,6 +68,7 @@ export async function runFlanneld(
     prefix: store.prefix,
     openUdpTunnel: lazyUdpTunnel(programFolder),
     findExternal: createInterfaceFinder(config, log),
+    ownAddresses,
     storeAddresses: kv.addresses,
     storeApi: kv.api,
     config: toFlannelConfig(config),
@@ -110,7 +112,7 @@ export const toFlannelConfig = (config: FlanneldConfig): NonNullable<FlannelOpti
   renewMarginMinutes: config.renewMarginSeconds / 60,
   filterIntervalMs: config.filterResyncMs,
   onLeaseTaken: config.onLeaseLost === 'exit' ? 'stop' : 'reallocate',
-  externalDeadlineMs: config.external.waitMs,
+  externalDeadlineMs: externalDeadlineMs(config.external),
   allowFrom: config.allowFrom,
   checkSources: !config.trustsUdpSenders,
 })

@@ -45,6 +45,14 @@ it('takes an empty interface for none, as a unit has it whose variable is not se
   expect([external.names, external.patterns]).toEqual([['eth1'], []])
 })
 
+it.each([
+  [[], true],
+  [['--iface=eth1'], false],
+  [['--etcd-endpoints=http://10.0.0.1:2379'], false],
+])('with the flags %j, the address with which the machine has joined chooses the interface: %s', (flags, follows) =>
+  expect(config(flags).external.trustDir !== undefined).toBe(follows),
+)
+
 it('joins the prefix as a path', () => {
   expect(config(['--etcd-prefix=//a/b//']).store.prefix).toBe('/a/b')
 })

@@ -38,6 +38,8 @@ export function buildFlanneldConfig(settings: FlanneldFlagValues) {
   const filterResyncMs = inRange('iptablesResync', 1, 86_400) * 1000
   const waitMs = inRange('ifaceWait', 0, 86_400) * 1000
   const port = inRange('healthzPort', 0, 65_535)
+  const namesInterface = filled([...values.iface, ...values.ifaceRegex, values.ifaceCanReach]).length > 0
+  const followsCluster = !namesInterface && settings.sources.etcdEndpoints.kind === 'default'
   return {
     filter: oneOf('filter', ['auto', 'nft', 'iptables']),
     logForm: oneOf('logFormat', ['glog', 'text', 'json', 'journal']),
@@ -48,6 +50,8 @@ export function buildFlanneldConfig(settings: FlanneldFlagValues) {
       names: filled(values.iface),
       patterns: filled(values.ifaceRegex),
       canReach: unlessEmpty(values.ifaceCanReach),
+      /** The files of the machine's fleetd. If it has joined a cluster, that address chooses the interface. */
+      trustDir: followsCluster ? '/var/lib/fleet/trust' : undefined,
       waitMs,
       publicIp: publicIpOf(settings),
     },

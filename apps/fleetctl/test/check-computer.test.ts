@@ -24,9 +24,31 @@ const well: HostProbe = {
   askLocalStore: async () => undefined,
   peerUrls: async () => undefined,
   askFleetd: async () => 3,
+  joinedAddress: async () => undefined,
+  publishedAddresses: async () => [],
   parseConfig: parseFleetConf,
   trustFilesIn: resolveTrustDirectoryPaths,
 }
+
+const onMesh = {
+  address: '10.9.0.1',
+  isRequired: true,
+  isHeld: true,
+  isInSubnet: (other: string) => other.startsWith('10.9.0.'),
+  isRoutedAlike: async (other: string) => other.startsWith('10.'),
+}
+
+it.each([
+  ['its own is the one that it has joined with', onMesh, '10.9.0.1', true, 'good'],
+  ["another machine's is routed through the same interface", onMesh, '10.8.0.2', false, 'good'],
+  ["another machine's is routed through another interface", onMesh, '203.0.113.2', false, 'warning'],
+  ['its own is in another subnet', onMesh, '10.8.0.1', true, 'warning'],
+  ['it has joined through NAT', { ...onMesh, isHeld: false, isRequired: false }, '10.9.0.1', true, 'good'],
+])('what doctor says about the addresses in names if %s', async (_, joined, address, isLocal, state) => {
+  const publishedAddresses = async () => [{ name: 'node', address, isLocal }]
+  const parts = await checkHost({ ...well, joinedAddress: async () => joined, publishedAddresses })
+  expect(parts.filter(({ about }) => about === 'address')).toMatchObject([{ state }])
+})
 
 it('doctor finds no fault on a healthy machine', async () => {
   const parts = await checkHost(well)
@@ -79,13 +101,7 @@ it.each<[string, Partial<HostProbe>, string, string]>([
 })
 
 it.each<[string, Partial<HostProbe>]>([
-  [
-    'fleetctl machine readdress',
-    {
-      read: async (path) => (path.endsWith('fleet.conf') ? 'peer_address = "https://10.0.0.1:2380"' : files[path]),
-      run: async (program, ...args) => (program === 'ip' ? '2: eth0 inet 10.0.0.10/24' : well.run(program, ...args)),
-    },
-  ],
+  ['fleetctl machine readdress', { joinedAddress: async () => ({ ...onMesh, isHeld: false }) }],
   ['fleetctl cluster init', { read: async () => '', ask: async () => new Error('refused') }],
   ['most members of its store', { askFleetd: async () => new FleetApiError('fleet-api/timeout', 'silence') }],
 ])('doctor recognises a machine that waits for: %s', async (hint, change) => {

@@ -101,7 +101,10 @@ export async function openFaultyCluster() {
     /** Registers a machine whose agent does nothing. Returns the function that removes its key. */
     async addIdleMachine(id: string, metadata: Readonly<Record<string, string>> = {}) {
       const key = `${registryPrefix}/machines/${id}/object`
-      await cluster.store.put(key, JSON.stringify({ ID: id, HostName: 'idle', Metadata: metadata }))
+      await cluster.store.put(
+        key,
+        JSON.stringify({ ID: id, PublicIP: '10.0.0.99', HostName: 'idle', Metadata: metadata }),
+      )
       return () => cluster.store.delete(key)
     },
     /** Boots a copy of a machine at 10.0.0.99. */

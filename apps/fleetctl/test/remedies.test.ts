@@ -73,7 +73,9 @@ function certifyAll({ ports }: FaultyCluster, differences: Record<number, Partia
 /** In a cluster with a CA, m4 reports this address. */
 async function reportAddress(faulty: FaultyCluster, publicIp: string): Promise<void> {
   certifyAll(faulty, {})
-  const addresses = new Map([0, 1, 2, 3].map((index) => [testMachineId(index), `10.0.0.${index + 1}`]))
+  const addresses = new Map(
+    [0, 1, 2, 3].map((index) => [testMachineId(index), { address: `10.0.0.${index + 1}`, role: 'agent' }] as const),
+  )
   await storeCertifiedAddresses(faulty.cluster.store, createKeyspace(registryPrefix), addresses)
   faulty.cluster.machine(3).fleet().reconfigure({ publicIp })
 }
@@ -323,6 +325,18 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /m2 no longer has the address 10.0.0.77/,
       typedIn: 'e2e-install/members.e2e.test.ts',
     },
+    {
+      when: 'a machine has no address',
+      cause: async ({ cluster }) => cluster.machine(3).fleet().reconfigure({ publicIp: '' }),
+      says: /m4 has no address/,
+      result: /4abcdef0\S*\s+-/,
+    },
+    {
+      when: 'a machine with an overlay uses IPv6',
+      cause: async ({ cluster }) => cluster.machine(3).fleet().reconfigure({ overlayNeedsIpv4: true }),
+      says: /the overlay network needs IPv4, and m4 uses IPv6/,
+      result: /machine registered/,
+    },
   ],
   'address-mismatch': [
     {
@@ -440,7 +454,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
     {
       when: 'a machine does not finish its shutdown',
       async cause({ cluster }) {
-        const machine = { ID: idleId, HostName: 'idle', Shutdown: 'draining' }
+        const machine = { ID: idleId, PublicIP: '10.0.0.99', HostName: 'idle', Shutdown: 'draining' }
         await cluster.store.put(`${registryPrefix}/machines/${idleId}/object`, JSON.stringify(machine))
       },
       says: /idle is shutting down\n.*\n {2}-> on idle: journalctl/,

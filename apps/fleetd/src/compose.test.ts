@@ -83,3 +83,11 @@ it.each([
   writeFileSync(etcdKeyfile, renderKey(key), { mode: 0o600 })
   expect((await fleetOptions({ etcdCertfile, etcdKeyfile, disableEngine: true })).config).toMatchObject({ isAgent })
 })
+
+it('a configured address is published as it is, with the name, metadata and capacity', async () => {
+  const capacity = { memory: 1024, cpu: 100 }
+  const given = { publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]), resources: capacity }
+  const { machine } = await fleetOptions(given)
+  expect(machine).toMatchObject({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' }, capacity })
+  expect(machine.localIp).toMatch(/^(?!10\.1\.2\.3$)/)
+})

@@ -3,8 +3,8 @@
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
-import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
+import { createProcessMetrics, createSystemdNotifier, type DaemonError, type DaemonLifecycle } from '@cluster/daemon'
+import { isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { zoneFilePath } from '@cluster/dns/internal/zone'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api/internal/console'
@@ -31,6 +31,7 @@ import { chooseConsoleSite } from './console-site.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
 import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi } from './listeners.ts'
+import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
@@ -49,7 +50,7 @@ export type FleetdEnvironment = {
   readonly programFolder: string
 }
 
-/** Starts fleetd, which runs until the context's signal fires. Returns `fleet` so that SIGHUP can reconfigure it. */
+/** Starts fleetd, which runs until the context's signal fires. `reload` applies the settings that SIGHUP reads again. */
 export async function composeFleetd(
   config: FleetdConfig,
   context: DaemonLifecycle,
@@ -68,13 +69,24 @@ async function startFleetd(
   process: FleetdEnvironment,
   log: Logger,
   sockets: ActivatedSockets,
-): Promise<{ readonly fleet: Fleet; readonly ended: Promise<void> }> {
+): Promise<{
+  readonly fleet: Fleet
+  readonly reload: (config: FleetdConfig) => Promise<void>
+  readonly ended: Promise<void>
+}> {
   const { signal, onClose } = context
   const { gate } = sockets
   const clock = systemClock
   const random = systemRandom
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
-  const config = trustModule?.withTrustDirTlsDefaults(given) ?? given
+  const notifier = createSystemdNotifier({ environment: process.environment, pid: process.pid, clock, log })
+  const onWait = (reason: DaemonError | undefined): void => {
+    gate.setObstacle('address', reason)
+    void notifier.status(reason?.message ?? '')
+  }
+  const reachesStore = trustModule && given.storeDir === '' ? () => trustModule.reachesMember(given) : undefined
+  const address = await openMachineAddress(given, { reachesStore, onWait, clock, log }, signal)
+  const config = { ...(trustModule?.withTrustDirTlsDefaults(given) ?? given), publicIp: address.current().publicIp }
   const listeners = chooseListeners(config, process)
   const [id, bootId, hostId] = await Promise.all([
     chooseMachineId(config),
@@ -112,13 +124,12 @@ async function startFleetd(
       import('./health-metrics.ts').then(({ createHealthMetrics }) => createHealthMetrics(cachedClient, clock))
     return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
   }
-  const notifier = createSystemdNotifier({ environment: process.environment, pid: process.pid, clock, log })
   const fleet = await createFleet({
     kv,
     units,
     age: await openMachineKey(config, log),
     prober: createHealthProber(units),
-    machine: { id, bootId, hostId, ...(await readMachineDetails(config)) },
+    machine: { id, bootId, hostId, ...(await readMachineDetails(config)), ...publishedAddress(address.current()) },
     version,
     config: {
       clusterName: config.clusterName,
@@ -182,6 +193,7 @@ async function startFleetd(
   const external = isAgent ? undefined : store.external
   const overlayOptions = {
     kv,
+    address: address.current,
     isAgent,
     external,
     storeAddresses: store.addresses,
@@ -203,9 +215,17 @@ async function startFleetd(
   await notifier.ready(`machine ${id}`)
   signal.addEventListener('abort', () => void notifier.stopping(), { once: true })
   const alive = notifier.keepAlive(signal)
+  const settled = address.settle((found) => fleet.reconfigure(publishedAddress(found)))
   return {
     fleet,
-    ended: Promise.race([Promise.all([fleet.run(signal), alive, overlay, trusted]).then(() => undefined), failed]),
+    async reload(again) {
+      await address.reload(again)
+      fleet.reconfigure({ ...(await readMachineDetails(again)), ...publishedAddress(address.current()) })
+    },
+    ended: Promise.race([
+      Promise.all([fleet.run(signal), alive, overlay, trusted, settled]).then(() => undefined),
+      failed,
+    ]),
   }
 }
 
@@ -306,16 +326,17 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   }
 }
 
-/** The host name, address, metadata and capacity that this machine publishes. SIGHUP reloads them. */
-export async function readMachineDetails(
-  config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata' | 'trustDir'> & Parameters<typeof readCapacity>[0],
-) {
-  const readCertified = async () =>
-    config.trustDir && (await (await import('./trust.ts')).readOwnCertifiedAddress(config.trustDir))
-  const publicIp = config.publicIp || (await readCertified()) || (await findPublicIp())
+/** The host name, metadata and capacity that this machine publishes. */
+async function readMachineDetails(config: FleetdConfig) {
   const [metadata, capacity] = [Object.fromEntries(config.metadata), await readCapacity(config)]
-  return { hostName: config.hostName || hostname(), publicIp, metadata, capacity }
+  return { hostName: config.hostName || hostname(), metadata, capacity }
 }
+
+const publishedAddress = ({ publicIp, localIp, overlayNeedsIpv4 }: MachineAddress) => ({
+  publicIp,
+  localIp,
+  overlayNeedsIpv4,
+})
 
 const userBus = (environment: FleetdEnvironment['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`

@@ -93,7 +93,7 @@ const options = {
     max: 3600,
   }),
   publicIp: stringFlag({
-    help: 'address that other machines see; default: that of the certificate, or of the default route',
+    help: 'address that other machines see; default: the one it has joined with, or that of the default route',
   }),
   machineId: stringFlag({
     help: 'ID of this machine, 32 hex digits; default: the one in state_dir, otherwise /etc/machine-id',
@@ -240,7 +240,7 @@ const options = {
     validate: (network) => (parseNet4(network) === undefined ? 'expected a network such as 10.5.0.0/16' : undefined),
   }),
   overlayIface: stringFlag({
-    help: 'name or address of the interface to other machines; default: the interface of the default route',
+    help: 'name or address of the interface to other machines; default: the one with the address of this machine',
   }),
   overlayIpMasq: booleanFlag({ help: 'masquerade packets that leave the overlay', default: true }),
   overlayAllowFrom: quotedListFlag({

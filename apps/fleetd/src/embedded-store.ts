@@ -58,7 +58,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const peers = config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap)
   // "fleetctl machine revoke" finds the store member of a machine by this name.
   const name = config.trustDir === '' ? config.hostName || hostname() : machine
-  const clientUrls = await advertisedClientUrls(listen, config)
+  const clientUrls = advertisedClientUrls(listen, config)
   const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
   const prefixes = { fleetPrefix, overlayPrefix: defaultNetworkPrefix }
   const rights = [...agentRights, ...sharedPrefixPermissions(config.agentSharedPrefixes)]

@@ -4,7 +4,6 @@ import { type Handler, jsonResponse } from '@cluster/http'
 import { describe, expect, it } from 'vitest'
 import { createApiGate } from './api-gate.ts'
 import { readCapacity } from './capacity.ts'
-import { readMachineDetails } from './compose.ts'
 import {
   advertisedClientUrls,
   allowedHostHeaders,
@@ -88,24 +87,15 @@ it('other sites may link only to the console', () => {
   expect(allowedHostHeaders({ hostWhitelist: [] }).publicPaths).toEqual(['/console/'])
 })
 
-it('the embedded store that listens everywhere is published where other machines reach it', async () => {
-  const published = (storeListen: string) =>
-    advertisedClientUrls(chooseStoreListener({ storeListen, insecureAllowNetwork: true }), { publicIp: '10.1.2.3' })
-  expect(await published('0.0.0.0:2379')).toEqual(['http://10.1.2.3:2379'])
-  expect(await published('10.1.2.9:2379')).toBeUndefined()
-})
-
-it('a configured address is published as it is', async () => {
-  const capacity = { memory: 1024, cpu: 100 }
-  const given = { publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]), resources: capacity }
-  const described = await readMachineDetails({
-    ...given,
-    trustDir: '',
-    reserveMemory: { percent: 10 },
-    unitManager: 'systemd',
-  })
-  expect(described).toEqual({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' }, capacity })
-})
+it.each([
+  ['0.0.0.0:2379', '10.1.2.3', ['http://10.1.2.3:2379']],
+  ['[::]:2379', 'fd00::3', ['http://[fd00::3]:2379']],
+  ['10.1.2.9:2379', '10.1.2.3', undefined],
+])('the embedded store that listens on %s is published where other machines reach it', (storeListen, publicIp, urls) =>
+  expect(advertisedClientUrls(chooseStoreListener({ storeListen, insecureAllowNetwork: true }), { publicIp })).toEqual(
+    urls,
+  ),
+)
 
 const mebibytes = (count: number): number => count * 2 ** 20
 const service = { '/proc/self/cgroup': '0::/system.slice/fleetd.service\n' }

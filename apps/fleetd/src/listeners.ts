@@ -1,7 +1,6 @@
 /** The addresses on which fleetd listens, and their TLS options. */
 import { existsSync, fstatSync, readFileSync, realpathSync } from 'node:fs'
 import type { DaemonLifecycle } from '@cluster/daemon'
-import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
 import { consolePath } from '@cluster/fleet-api/internal/console'
 import {
@@ -18,6 +17,7 @@ import {
 } from '@cluster/http'
 import { tlsWarnings } from '@cluster/http/internal'
 import type { Clock, Logger } from '@cluster/prelude'
+import { joinHostPort } from '@cluster/prelude/internal'
 import { createApiGate } from './api-gate.ts'
 import type { FleetdConfig } from './config.ts'
 
@@ -111,13 +111,14 @@ export const allowedHostHeaders = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWh
  * The advertised client URL of an embedded store that listens on a wildcard address, which other machines cannot
  * connect to. Undefined for other listeners.
  */
-export async function advertisedClientUrls(
+export function advertisedClientUrls(
   listen: FleetdListener | undefined,
   { publicIp }: Pick<FleetdConfig, 'publicIp'>,
-): Promise<readonly string[] | undefined> {
+): readonly string[] | undefined {
   if (listen?.kind !== 'tcp' || !['0.0.0.0', '::'].includes(listen.host)) return undefined
-  const host = publicIp === '' ? await findPublicIp() : publicIp
-  return host === '' ? undefined : [`http${listen.isSecure === true ? 's' : ''}://${host}:${listen.port}`]
+  return publicIp === ''
+    ? undefined
+    : [`http${listen.isSecure === true ? 's' : ''}://${joinHostPort(publicIp, listen.port)}`]
 }
 
 /** Resolves symbolic links, because /var/run/fleet.sock is /run/fleet.sock. */

@@ -5,7 +5,7 @@ import { createProcessIo } from '@cluster/cli'
 import { createLogger, exitCodeForError, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
 import { describeError, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { composeFleetd, readMachineDetails } from './compose.ts'
+import { composeFleetd } from './compose.ts'
 import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 import { openActivatedSockets } from './listeners.ts'
 
@@ -56,8 +56,7 @@ async function main(): Promise<void> {
         if (again.kind === 'print') return
         log.setLevel(levelOf(again.values))
         for (const warning of again.warnings) log.warn('configuration', { warning })
-        const { fleet } = await composed
-        fleet.reconfigure(await readMachineDetails(again.values))
+        await (await composed).reload(again.values)
         log.info(
           'configuration read again: metadata, public_ip, resources, reserve_memory and verbosity apply; others need a restart',
         )

@@ -18,7 +18,10 @@ it('writes the configuration of a new network, and leaves one that is there', as
   expect(said).toEqual(['the store already has a network configuration; the options are not used'])
 })
 
-it('no error of the overlay ends fleetd, whatever it is', async () => {
+it.each([
+  ['whatever it is', undefined, ['the overlay failed', expect.stringContaining('Maximum call stack')]],
+  ['nor does IPv6', true, [expect.stringContaining('needs IPv4'), undefined]],
+] as const)('no error of the overlay ends fleetd, %s', async (_, overlayNeedsIpv4, logged) => {
   const stop = new AbortController()
   const put = () => Promise.reject(new RangeError('Maximum call stack size exceeded'))
   const kv = Object.assign(createModelKv({ clock: createManualClock() }), { put })
@@ -30,11 +33,8 @@ it('no error of the overlay ends fleetd, whatever it is', async () => {
       stop.abort()
     },
   }
-  const around = { kv, storeAddresses: () => [], programFolder: '', log, meter: silentMeter }
-  await runOverlay(
-    { ...options, overlayIface: '', overlayIpMasq: true, overlayAllowFrom: [], publicIp: '' },
-    around,
-    stop.signal,
-  )
-  expect(said).toEqual([['the overlay failed', expect.stringContaining('Maximum call stack')]])
+  const address = () => ({ overlayIface: undefined, overlayIp: undefined, overlayNeedsIpv4 })
+  const around = { kv, address, storeAddresses: () => [], programFolder: '', log, meter: silentMeter }
+  await runOverlay({ ...options, overlayIpMasq: true, overlayAllowFrom: [] }, around, stop.signal)
+  expect(said).toEqual([logged])
 })

@@ -2,6 +2,7 @@
 
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { ownAddresses } from '@cluster/daemon/system'
 import { createFlannel, type ExternalInterfaceFinder, type SubnetFile } from '@cluster/flannel'
 import { createOtherApiGuard, type OtherApiOptions } from '@cluster/flannel/internal'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
@@ -12,9 +13,11 @@ import { excerpt } from '@cluster/prelude/internal'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { defaultSubnetFile, defaultNetworkPrefix as prefix } from '@cluster/subnet/internal'
 import type { FleetdConfig } from './config.ts'
+import type { MachineAddress } from './machine-address.ts'
 
 export type OverlayOptions = {
   readonly kv: Kv
+  readonly address: () => Pick<MachineAddress, 'overlayIface' | 'overlayIp' | 'overlayNeedsIpv4'>
   /** A machine with an agent's certificate may not write flannel's network configuration, so it waits for one. */
   readonly isAgent?: boolean
   /** The current addresses of an external store. A network range that contains one of them is refused. */
@@ -27,10 +30,7 @@ export type OverlayOptions = {
   readonly meter: Meter
 }
 
-type OverlayConfig = Pick<
-  FleetdConfig,
-  'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'overlayAllowFrom' | 'publicIp'
->
+type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayIpMasq' | 'overlayAllowFrom'>
 
 /** Retries start fast, because at boot the store is often only a moment late, and then back off. */
 const retry = { initialMs: 500, maxMs: 10_000 }
@@ -43,7 +43,12 @@ const retry = { initialMs: 500, maxMs: 10_000 }
  * process.
  */
 export async function runOverlay(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
-  const { kv, external, log } = options
+  const { kv, address, external, log } = options
+  if (address().overlayNeedsIpv4) {
+    const hint = 'units and names work without it; remove overlay, or name an interface with IPv4 in overlay_iface'
+    log.error('the overlay network needs IPv4, and this machine uses IPv6', { hint })
+    while (address().overlayNeedsIpv4 && !signal.aborted) await systemClock.sleep(retry.maxMs, signal)
+  }
   const guard =
     external &&
     createOtherApiGuard({ ...external, kv, prefix, endpointsOption: 'etcd_servers', clock: systemClock, log })
@@ -78,7 +83,8 @@ async function runOnce(
     prefix,
     kernel,
     subnetFile,
-    findExternal: findExternalFor(config),
+    findExternal: findExternalFor(options),
+    ownAddresses,
     openUdpTunnel: (tunnel) => openUdpTunnel({ ...tunnel, workerFile: join(programFolder, 'fleetd-udp-worker.cjs') }),
     storeAddresses,
     storeApi: options.external?.api,
@@ -116,16 +122,17 @@ export async function seedFlannelConfig(
   if (found !== wanted) log.info('the store already has a network configuration; the options are not used', fields)
 }
 
-function findExternalFor({ overlayIface, publicIp }: OverlayConfig): ExternalInterfaceFinder {
-  const interfaces = overlayIface === '' ? [] : [overlayIface]
+function findExternalFor(options: OverlayOptions): ExternalInterfaceFinder {
   return async (signal) => {
+    const { overlayIface, overlayIp } = options.address()
+    const interfaces = overlayIface === undefined ? [] : [overlayIface]
     const { device, mtu, address } = await findExternalInterface({ clock: systemClock, interfaces, signal })
     if (address === undefined) {
       throw new LinuxNetError('linux-net/no-interface', `interface ${device} has no IPv4 address`, {
         hint: `give ${device} an IPv4 address, or name another interface with overlay_iface`,
       })
     }
-    return { device, mtu, interfaceAddress: address, publicIp: publicIp === '' ? address : publicIp }
+    return { device, mtu, interfaceAddress: address, publicIp: overlayIp ?? address }
   }
 }
 

@@ -1,10 +1,6 @@
-/** The IP addresses of this machine, and whether it has lost the one in its certificate. */
-import { networkInterfaces } from 'node:os'
+/** Whether this machine has lost the address in its certificate. */
+import { ownAddresses } from '@cluster/daemon/system'
 import type { CheckpointStorage } from '@cluster/fleet'
-
-/** The addresses of all interfaces that are up. */
-export const ownAddresses = (): readonly string[] =>
-  Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address))
 
 /**
  * Whether this machine has had the address, and no longer has it. An agent behind NAT never has the address in its

@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
+import { ownAddresses } from '@cluster/daemon/system'
 import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { createHttpClient, type ListenAddress, type PeerTls } from '@cluster/http'
 import { urlHostname } from '@cluster/http/internal'
@@ -9,7 +10,6 @@ import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/k
 import { deriveMemberAndClusterId, fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
-import { ownAddresses } from './own-addresses.ts'
 import { createCheckpointFile } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */

@@ -11,9 +11,9 @@ import { silentLogger } from '@cluster/prelude'
 import { createFakeSystemd, createManualClock, createModelKv, testMachineId } from '@cluster/testing'
 import { freePort } from '@cluster/testing/support/free-port'
 import { joinCluster, readJoinToken } from '@cluster/trust'
-import { foundCluster, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { foundCluster, readJoinedAddress, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { composeFleetd, readMachineDetails } from './compose.ts'
+import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import { openMachineCertificates, withTrustDirTlsDefaults } from './trust.ts'
@@ -102,13 +102,15 @@ it('the members copy the certified addresses into the registry', async () => {
   const running = run()
   closers.push(() => running)
   await expect.poll(() => kv.get(keyspace.certificationRequired)).toBeDefined()
-  for (const machine of [0, 1].map(testMachineId))
-    expect((await kv.get(keyspace.certifiedAddress(machine)))?.value).toBe('127.0.0.1')
+  const stored = await Promise.all([0, 1].map((index) => kv.get(keyspace.certifiedAddress(testMachineId(index)))))
+  expect(stored.map((entry) => entry?.value)).toEqual(['127.0.0.1 member', '127.0.0.1'])
 })
 
-it('a machine with several addresses reports the one in its certificate', async () => {
-  const { defaults, trustDir } = await found()
-  expect((await readMachineDetails({ ...defaults, trustDir })).publicIp).toBe('127.0.0.1')
+it('a machine has joined with the address of its peer listener, or else of its certificate', async () => {
+  const { trustDir } = await found()
+  expect(await readJoinedAddress({ trustDir, peerAddress: '' })).toEqual({ address: '127.0.0.1', isRequired: true })
+  expect(await readJoinedAddress({ trustDir: '', peerAddress: '[FD00::1]:2380' })).toMatchObject({ address: 'fd00::1' })
+  expect(await readJoinedAddress({ trustDir: '', peerAddress: 'http://127.0.0.1:2380' })).toBeUndefined()
 })
 
 it('a revocation removes leases, and the completion records only of an agent without a successor', async () => {

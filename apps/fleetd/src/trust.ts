@@ -7,13 +7,11 @@ import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet
 import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
+import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2 } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
-import { readCertificate } from '@cluster/pki'
-import { describeError } from '@cluster/prelude'
-import { hasCause, ipAddressScope } from '@cluster/prelude/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {
@@ -35,7 +33,7 @@ import {
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
-import { hasLostAddress, ownAddresses } from './own-addresses.ts'
+import { hasLostAddress } from './own-addresses.ts'
 import { createCheckpointFile } from './record-file.ts'
 import { version } from './version.ts'
 
@@ -49,14 +47,6 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
     ...(config.etcdCertfile === '' ? { etcdCertfile: certFile, etcdKeyfile: keyFile } : {}),
     etcdCafile: config.etcdCafile === '' ? caFile : config.etcdCafile,
   }
-}
-
-/** The address in this machine's certificate, if the machine has it: behind NAT it does not. */
-export async function readOwnCertifiedAddress(trustDir: string): Promise<string | undefined> {
-  const { extensions } = readCertificate(await readFile(resolveTrustDirectoryPaths(trustDir).certFile, 'utf8'))
-  // Interfaces list only one of the loopback addresses.
-  const isOwn = (address: string): boolean => ipAddressScope(address) === 'host' || ownAddresses().includes(address)
-  return extensions.subjectAltName.find(({ kind, value }) => kind === 'ip' && isOwn(value))?.value
 }
 
 /** The parts of an open store that the CA uses. Only a member has `members` and `dump`. */
@@ -167,6 +157,13 @@ async function knownMemberUrls(config: FleetdConfig): Promise<readonly string[]>
   return storeDir === '' ? urls : urls.map((url) => url.replace(/\d+$/, (port) => String(Number(port) - 1)))
 }
 
+/** Whether one of the known members accepts a connection. */
+export async function reachesMember(config: FleetdConfig): Promise<boolean> {
+  const urls = (await knownMemberUrls(config)).filter((url) => URL.canParse(url))
+  const probe = (url: string) => probeTcpPort(urlHostname(url), Number(new URL(url).port), { timeoutMs: 1000 })
+  return (await Promise.all(urls.map(probe))).includes(undefined)
+}
+
 /** Reads from one member, over a connection of its own. */
 const readerOf = (url: string, { trustDir }: FleetdConfig): Pick<Kv, 'get'> => ({
   async get(key, signal) {
@@ -227,19 +224,9 @@ async function serveJoinPort(
   const { isSecure, ...listen } = parseListener('join_listen', url, config)
   if (isSecure !== true) throw badConfigError('join_listen does not begin with https://', 'write https://ADDRESS:2381')
   const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
-  const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log }).catch(
-    explainLostAddress,
-  )
+  const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
-  const [advertised = url] = (await advertisedClientUrls({ ...listen, isSecure }, config)) ?? []
+  const [advertised = url] = advertisedClientUrls({ ...listen, isSecure }, config) ?? []
   return advertised
-}
-
-function explainLostAddress(error: unknown): never {
-  if (!hasCause(error, 'EADDRNOTAVAIL')) throw error
-  throw badConfigError(
-    `this machine does not have the address with which it is a member: ${describeError(error)[0]}`,
-    'if its address has changed permanently: fleetctl machine readdress',
-  )
 }

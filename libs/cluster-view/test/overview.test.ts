@@ -102,7 +102,7 @@ function syntheticCluster(count: number, unitsEach: number, lost: readonly numbe
   const all = Array.from({ length: count }, (_, index) => ({
     id: testMachineId(index),
     hostName: `m${index}`,
-    primaryIp: '',
+    primaryIp: `10.0.${index >> 8}.${index & 255}`,
     metadata: { zone: index % 2 === 0 ? 'a' : 'b', serial: `${index}` },
     state: lost.includes(index) ? ('lost' as const) : ('up' as const),
     downSinceMs: lost.includes(index) ? 60_000 : undefined,

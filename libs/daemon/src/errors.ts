@@ -9,6 +9,8 @@ export type DaemonErrorCode =
   | 'daemon/bad-config'
   /** The configuration file cannot be read. */
   | 'daemon/config-file'
+  /** The machine does not have the address with which it has joined its cluster. */
+  | 'daemon/no-address'
   /** The shutdown did not finish before its deadline. */
   | 'daemon/shutdown-timeout'
 

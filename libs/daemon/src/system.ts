@@ -3,6 +3,20 @@
  * @packageDocumentation
  */
 
+export {
+  describeHostAddressRefusal,
+  findHostAddress,
+  findPublicIp,
+  type HostAddress,
+  type HostAddressRefusal,
+  type HostAddressWish,
+} from './host-address.ts'
+export {
+  findInterfaceToward,
+  hasHostAddress,
+  isInSubnetOf,
+  listInterfaceAddresses,
+  ownAddresses,
+} from './host-network.ts'
 export { nodeCommand } from './node-command.ts'
-export { findPublicIp } from './public-ip.ts'
 export { isSystemdRestartingService, isSystemdShuttingDown } from './stop-reason.ts'

@@ -49,6 +49,11 @@ export type FlannelOptions = {
   readonly subnetFile?: SubnetFile | undefined
   readonly findExternal: ExternalInterfaceFinder
   /**
+   * All IP addresses of this machine. If the lease in the subnet file has one of them, the machine keeps that subnet
+   * when its external interface has changed between two runs.
+   */
+  readonly ownAddresses?: (() => readonly string[]) | undefined
+  /**
    * The store's current IP addresses. A network or lease that contains one is rejected. Called at the start and at each
    * observation of the kernel; omit it for an embedded store.
    */

@@ -26,6 +26,20 @@ it('a link that comes late is waited for', async () => {
   expect(machine.flannel.status().ready).toBe(true)
 })
 
+it.each([
+  ['keeps its subnet if it still has the address in its lease', ['10.78.0.11', '10.79.0.11'], true],
+  ['leaves the lease alone otherwise', ['10.79.0.11'], false],
+])('a machine that starts on another interface %s', async (_, ownAddresses, isKept) => {
+  const before = network.start('10.78.0.11')
+  await network.clock.advance(1000)
+  const subnet = subnetOf(before)
+  await before.stop()
+  const after = network.start('10.79.0.11', { file: before.file, ownAddresses })
+  await network.clock.advance(1000)
+  expect(subnetOf(after) === subnet).toBe(isKept)
+  expect(JSON.stringify(await network.leases()).includes('10.78.0.11')).toBe(!isKept)
+})
+
 it('a link that never comes ends the service', async () => {
   const machine = network.start('10.78.0.11', { isLinkAway: true })
   await network.clock.advance(61_000)

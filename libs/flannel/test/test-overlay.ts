@@ -127,6 +127,7 @@ export type MachineOptions = {
   readonly config?: FlannelConfig
   readonly publicIp?: string
   readonly storeAddresses?: readonly string[]
+  readonly ownAddresses?: readonly string[]
   readonly clock?: Clock
   readonly seed?: number
   readonly name?: string
@@ -183,6 +184,7 @@ export function createTestNetwork(): TestNetwork {
         if (external === 'gone') throw new Error('no such interface')
         return external
       },
+      ownAddresses: () => options.ownAddresses ?? [],
       storeAddresses: () => options.storeAddresses ?? [],
       ...(options.config === undefined ? {} : { config: options.config }),
       clock: options.clock ?? clock,

@@ -344,6 +344,7 @@ export const knownMachine = wireObject({
   downSinceMs: optionalTime('When it was found missing'),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
   isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
+  overlayNeedsIpv4: withWireName('overlayNeedsIPv4', optionalBoolean, 'Its overlay is off, because it uses IPv6'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   reportedIp: withWireName(
     'reportedIP',

@@ -64,6 +64,10 @@ export type FleetMachine = {
   readonly hostId?: string | undefined
   /** Address to publish; `''` for none. */
   readonly publicIp: string
+  /** Where health checks reach this machine's units, if it does not have `publicIp` itself, as behind NAT. */
+  readonly localIp?: string | undefined
+  /** Published for `fleetctl status`: the overlay network is configured, but the machine uses IPv6. */
+  readonly overlayNeedsIpv4?: true | undefined
   /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
@@ -131,7 +135,7 @@ export type Fleet = {
   /** The names and states of this machine's units as one line of JSON, as fleet prints it on SIGUSR1. */
   readonly dumpState: () => string
   /** Changes the machine's metadata, capacity or address without restarting anything. */
-  readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata' | 'capacity'>>) => void
+  readonly reconfigure: (change: Partial<Omit<FleetMachine, 'id' | 'bootId' | 'hostId'>>) => void
 }
 
 /** The numeric defaults of `FleetConfig`, which are also those of fleetd's options. */
@@ -241,11 +245,12 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const registration = createRegistration({
     ...shared,
     machine: () => {
-      const { publicIp, metadata, hostName, capacity } = machine()
+      const { publicIp, overlayNeedsIpv4, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
       return {
         id,
         publicIp,
+        overlayNeedsIpv4,
         metadata,
         version,
         hostName,

@@ -52,7 +52,7 @@ const machine = {
   checked: 'id publicIp',
   own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale agentKeys capacity bootId rebootRefusal
     recipient`,
-  shown: 'version agent',
+  shown: 'version agent overlayNeedsIpv4',
 }
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', report: { ports: { auto: 20_000 } } }
 
@@ -174,6 +174,7 @@ function consequencesOf(keys: Keys): readonly string[] {
 const ofThief = ['thief: web at 10.0.0.2:80', 'thief: web at 10.0.0.2:20000', 'thief: listed at 10.0.0.2']
 const ofMember = consequencesOf({}).filter((fact) => fact.startsWith('m1'))
 const lies = [
+  '192.0.2.7',
   '127.0.0.1',
   'm1',
   true,
@@ -233,6 +234,17 @@ it.each<[string, Keys, string, boolean]>([
 ])('the address of a machine with %s', (_, keys, address, isMismatch) => {
   const view = viewOf({ ...cluster, ...machineKeys('thief', { publicIp: '127.0.0.9' }), ...keys })
   expect(knownMachines(view)[1]).toMatchObject({ primaryIp: address, reportedIp: isMismatch ? '127.0.0.9' : undefined })
+})
+
+it.each<[string, string, Keys, string]>([
+  ['that of its public_ip', '192.0.2.7', {}, '192.0.2.7'],
+  ['that of its certificate if it reports none', '', {}, '10.0.0.1'],
+  ['not a loopback address', '127.0.0.9', {}, '10.0.0.1'],
+  ['in canonical form', 'FD00:0::A', {}, 'fd00::a'],
+  ['that of its label', '192.0.2.7', { 'machines/m1/metadata/fleet.address': 'FD00::B' }, 'fd00::b'],
+])('the address of a member is %s', (_, publicIp, keys, address) => {
+  const member = { 'certified/addresses/m1': '10.0.0.1 member', ...machineKeys('m1', { publicIp }) }
+  expect(knownMachines(viewOf({ ...cluster, ...member, ...keys }))[0]?.primaryIp).toBe(address)
 })
 
 it('a name follows a new certificate', () => {

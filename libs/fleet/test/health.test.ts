@@ -42,6 +42,15 @@ it('a check with a URL goes to the instance, with the host name', async () => {
   })
 })
 
+it('behind NAT, a check goes to the address that the machine has', async () => {
+  const probes: unknown[] = []
+  await using cluster = await startCluster({ size: 1, health: (probe) => void probes.push(probe) })
+  cluster.machine(0).fleet().reconfigure({ localIp: '192.168.0.5' })
+  await cluster.put('web.service', web())
+  await cluster.clock.advance(1000)
+  expect(probes[0]).toMatchObject({ address: '192.168.0.5' })
+})
+
 it("a unit is ready at the first success, and is probed on its machine's address and port", async () => {
   const probes: unknown[] = []
   await using cluster = await startCluster({ size: 1, health: (probe) => void probes.push(probe) })

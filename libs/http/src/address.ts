@@ -1,5 +1,6 @@
 /** Listen addresses: a host and port, a unix socket, or a socket from systemd's socket activation. */
 import { err, ok, type Result } from '@cluster/prelude'
+import { joinHostPort } from '@cluster/prelude/internal'
 
 /** Where a server listens: a TCP port, a unix socket, or an inherited socket. See `parseListenAddress`. */
 export type ListenAddress =
@@ -41,7 +42,7 @@ export function parseListenAddress(input: string): Result<ListenAddress, Invalid
 export function renderListenAddress(address: ListenAddress): string {
   switch (address.kind) {
     case 'tcp':
-      return `tcp://${address.host.includes(':') ? `[${address.host}]` : address.host}:${address.port}`
+      return `tcp://${joinHostPort(address.host, address.port)}`
     case 'unix':
       return `unix://${address.path}`
     case 'fd':

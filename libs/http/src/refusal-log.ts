@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net'
 import type { LogFields, Logger } from '@cluster/prelude'
+import { joinHostPort } from '@cluster/prelude/internal'
 
 const lineEveryMs = 60_000
 
@@ -18,7 +19,7 @@ export type RefusedConnectionLog = {
 
 /** A client as the log names it. */
 export const formatRemoteAddress = ({ remoteAddress, remotePort }: Socket): string =>
-  `${remoteAddress ?? 'unix'}:${remotePort ?? ''}`
+  joinHostPort(remoteAddress ?? 'unix', remotePort ?? '')
 
 /** @param setTimer like `setTimeout`, but the timer must not keep the process alive */
 export function createRefusedConnectionLog(

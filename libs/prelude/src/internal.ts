@@ -5,7 +5,7 @@
 export { assert, unreachable } from './assert.ts'
 export { utf8SequenceLength } from './byte-string.ts'
 export { errnoOf, hasCause, messageOf } from './cluster-error.ts'
-export { ipAddressScope } from './ip-address-scope.ts'
+export { canonicalIpAddress, ipAddressScope, joinHostPort } from './ip-address-scope.ts'
 export { portableLatin1Codec } from './latin1.ts'
 export { createLogLimiter, type LogLimiter } from './log-limiter.ts'
 export { getOrCreate, groupBy } from './maps.ts'

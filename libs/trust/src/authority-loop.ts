@@ -36,9 +36,12 @@ import { parsePemOrEmpty } from './trust-bundle.ts'
 export type ClusterMachines = {
   /** The IDs of the machines that are up. Only they get renewed certificates. */
   readonly listPresent: (signal: AbortSignal) => Promise<ReadonlySet<string>>
-  /** Receives the certified address of each machine, by ID, in every pass. It must be idempotent. */
+  /** Receives the certified address and role of each machine, by ID, in every pass. It must be idempotent. */
   readonly publishAddresses?:
-    | ((addresses: ReadonlyMap<string, string>, signal: AbortSignal) => Promise<void>)
+    | ((
+        addresses: ReadonlyMap<string, { readonly address: string; readonly role: 'member' | 'agent' }>,
+        signal: AbortSignal,
+      ) => Promise<void>)
     | undefined
   /** Removes what a revoked machine has left in the store. It must be idempotent. */
   readonly removeLeftovers: (

@@ -3,6 +3,7 @@
  * main entry of `@cluster/trust` touches no file.
  * @packageDocumentation
  */
+export { type JoinedAddress, readJoinedAddress } from './joined-address.ts'
 export {
   createBackupDirectory,
   createFileCredentialStorage,

@@ -68,9 +68,13 @@ export const expiryOf = ({ issued }: Credential): number => issued.at(-1)?.notAf
 export const hasTooManyCertificates = ({ issued }: Credential, nowMs: number): boolean =>
   issued.filter(({ notAfterMs }) => notAfterMs >= nowMs).length >= 32
 
-/** The address of each machine that is not revoked, by ID. */
-export const certifiedAddresses = (records: ReadonlyMap<string, MachineRecord>): ReadonlyMap<string, string> =>
-  new Map([...records].flatMap(([machine, { current }]) => (current === undefined ? [] : [[machine, current.address]])))
+/** The address and role in the certificate of each machine that is not revoked, by ID. */
+export const certifiedAddresses = (records: ReadonlyMap<string, MachineRecord>) =>
+  new Map(
+    [...records].flatMap(([machine, { current }]) =>
+      current === undefined ? [] : [[machine, { address: current.address, role: current.role }] as const],
+    ),
+  )
 
 /** Whether a machine that is not revoked has this address. */
 export const isAddressTaken = (records: ReadonlyMap<string, MachineRecord>, address: string): boolean =>

@@ -1,5 +1,6 @@
 /** All planted bugs, by topic. */
 import { accessBugs } from './bugs/access.ts'
+import { addressBugs } from './bugs/addresses.ts'
 import { dataBugs } from './bugs/data.ts'
 import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
@@ -29,6 +30,7 @@ export const plantedBugs = Object.entries({
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
   hosts: hostBugs,
+  addresses: addressBugs,
   restic: resticBugs,
   operator: operatorBugs,
   data: dataBugs,

@@ -70,7 +70,10 @@ async function run(context: CommandContext, given: string | undefined): Promise<
 }
 
 function unusedName({ user, members }: FleetSession, contexts: readonly NamedContext[]): string {
-  const base = `${user}@${members.map(({ url }) => new URL(url).hostname).sort()[0]}`.replace(/[^\w.@-]+/g, '_')
+  const base = `${user}@${members.map(({ url }) => new URL(url).hostname.replace(/[[\]]/g, '')).sort()[0]}`.replace(
+    /[^\w.@-]+/g,
+    '_',
+  )
   for (let count = 1; ; count++) {
     const name = count === 1 ? base : `${base}-${count}`
     if (contexts.every((other) => other.name !== name)) return name

@@ -4,14 +4,21 @@ import { execFile } from 'node:child_process'
 import { lookup, Resolver } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { nodeCommand } from '@cluster/daemon/system'
+import {
+  findInterfaceToward,
+  hasHostAddress,
+  isInSubnetOf,
+  listInterfaceAddresses,
+  nodeCommand,
+} from '@cluster/daemon/system'
 import { nameServerName, statusName } from '@cluster/dns/internal/host'
 import { nameServerAddress } from '@cluster/dns/internal/zone'
 import type { FleetClient } from '@cluster/fleet-api'
+import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import type { HostProbe } from '@cluster/fleet-ops/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
 
@@ -63,6 +70,25 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
     return endpoint === undefined
       ? undefined
       : { endpoint, answer: await sendGet(resolveEndpoint(endpoint, '/health')) }
+  },
+  async joinedAddress(settings) {
+    const [joined, all] = await Promise.all([readJoinedAddress(settings), listInterfaceAddresses()])
+    if (joined === undefined) return undefined
+    const own = all.find(({ address }) => address === joined.address)
+    return {
+      ...joined,
+      isHeld: await hasHostAddress(joined.address),
+      isInSubnet: (other) => own === undefined || isInSubnetOf(own, other),
+      isRoutedAlike: async (other) => own === undefined || (await findInterfaceToward(other, all)) === own.device,
+    }
+  },
+  async publishedAddresses() {
+    const machines = await orUndefined(withFleet(context, (fleet) => fleet.listMachines(context.signal)))
+    const conf = parseFleetConf((await orUndefined(readFile(defaultConfigFile, 'utf8'))) ?? '')
+    const ownId = conf('machine_id') || (await context.host.machineId())
+    return (machines ?? []).flatMap(({ id, hostName, primaryIp }) =>
+      primaryIp === '' ? [] : { name: hostName ?? id, address: primaryIp, isLocal: id === ownId },
+    )
   },
   parseConfig: parseFleetConf,
   trustFilesIn: resolveTrustDirectoryPaths,

@@ -54,7 +54,7 @@ export function checkSshAddress({ io }: FleetContext, machine: FleetMachine): bo
     )
     return false
   }
-  if (!machine.primaryIp.startsWith('127.')) return true
+  if (!/^(127\.|::1$)/.test(machine.primaryIp)) return true
   io.stderr.write(
     `Unable to reach machine ${cell}: only its own computer can reach that address\n` +
       'Run this there; where its fleetd runs units as processes, name its process_dir with --process-dir.\n',

@@ -38,7 +38,10 @@ export type HeldLease = {
   readonly ttlSeconds?: number | undefined
 }
 
-export type AcquireLeaseOptions = Pick<OverlayDeps, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
+export type AcquireLeaseOptions = Pick<
+  OverlayDeps,
+  'kv' | 'keyspace' | 'clock' | 'random' | 'events' | 'ownAddresses'
+> & {
   readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
@@ -126,7 +129,10 @@ async function doStep(
       const { entries } = await kv.range(keyspace.subnets, signal, networkRangeOptions)
       const { leases, blocked = [] } = toLeaseListing(entries, keyspace)
       const taken = leases.filter(({ key }) => foreign.has(key)).map(({ subnet }) => subnet)
-      const listing = { leases: leases.filter(({ key }) => !foreign.has(key)), blocked: [...blocked, ...taken] }
+      const listing = {
+        leases: leases.filter(({ key }) => !foreign.has(key)).map((lease) => withCurrentAddress(lease, options)),
+        blocked: [...blocked, ...taken],
+      }
       return { answer: { kind: 'listed', listing } }
     }
     case 'pause':
@@ -152,6 +158,15 @@ async function doStep(
     default:
       return { answer: { kind: 'done' } }
   }
+}
+
+/** Shows the allocator the lease of the last run as this machine's, if it has another of the machine's addresses. */
+function withCurrentAddress(lease: Listed, { applicant, ownAddresses }: AcquireLeaseOptions): Listed {
+  const { previous, publicIp } = applicant
+  const isPrevious = previous !== undefined && describeSubnet(previous) === describeSubnet(lease.subnet)
+  return isPrevious && ownAddresses?.().includes(formatIp4(lease.attributes.publicIp))
+    ? { ...lease, attributes: { ...lease.attributes, publicIp } }
+    : lease
 }
 
 /** Converts the entries below `subnets` to the input of the allocator. */

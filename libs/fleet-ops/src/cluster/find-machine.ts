@@ -5,7 +5,7 @@
 
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { nearestWords } from '@cluster/prelude/internal'
+import { canonicalIpAddress, nearestWords } from '@cluster/prelude/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import { isGlobPattern } from '../files/unit-argument.ts'
 import { joinTruncated } from '../text.ts'
@@ -26,7 +26,10 @@ export function findMachine(text: string, machines: MachinesById): Result<Machin
   const all = [...machines.values()]
   // Accept the forms that lists print: `1a000000...` and `1a000000.../10.77.0.11`.
   const beginning = text.replace(/\.\.\.(\/.*)?$/, '')
-  const called = all.filter((machine) => machine.primaryIp === text || hostNames(machine).includes(text.toLowerCase()))
+  const address = canonicalIpAddress(text) ?? text
+  const called = all.filter(
+    (machine) => machine.primaryIp === address || hostNames(machine).includes(text.toLowerCase()),
+  )
   const begun = all.filter(({ id }) => beginning !== '' && id.startsWith(beginning))
   // A host name such as `beef` has no precedence over an ID with that prefix: a machine could then pose as another.
   const meant = [...new Set([...called, ...begun])]

@@ -4,12 +4,13 @@
  */
 import type { FleetCertificate } from '@cluster/fleet-api/browser'
 import { addressLabel } from '@cluster/fleet-api/internal'
+import { canonicalIpAddress } from '@cluster/prelude/internal'
 import { ifSupported, type OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
 export type InventoryMachine = MachineDetails & {
-  /** The address from an operator, or else from the machine's certificate or its report. `''` if there is none. */
+  /** The address from an operator or a member, or else from the certificate or the report. `''` if there is none. */
   readonly address: string
   /** What the machine reports against its certificate, each as a predicate: `reports the address …`. */
   readonly mismatches: readonly string[]
@@ -26,8 +27,8 @@ export async function readInventory(context: OpsContext): Promise<readonly Inven
   return [...new Set([...known.keys(), ...certified.keys()])].sort().map((id) => {
     const machine: MachineDetails = known.get(id) ?? { id, primaryIp: '', metadata: {}, state: 'lost', units: 0 }
     const { role = machine.role, address: proven = machine.primaryIp, hostName } = certified.get(id) ?? {}
-    const isLabelled = machine.metadata[addressLabel] === machine.primaryIp
-    const address = isLabelled ? machine.primaryIp : proven
+    const isLabelled = canonicalIpAddress(machine.metadata[addressLabel] ?? '') === machine.primaryIp
+    const address = isLabelled || role === 'member' ? machine.primaryIp || proven : proven
     const reported = machine.reportedIp ?? machine.primaryIp
     const isAgent = certified.get(id)?.role === 'agent'
     const mismatches = [

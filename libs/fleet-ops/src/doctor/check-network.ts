@@ -1,6 +1,7 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
 import { isClusterError } from '@cluster/prelude'
+import { checkAddress } from './check-address.ts'
 import { type HostCheckResult, type HostProbe, type ProbeTlsOptions, resultsAbout } from './host-probe.ts'
 
 type Setting = (key: string) => string
@@ -16,9 +17,10 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
   }
   const get = probe.parseConfig(text ?? '')
   const setting: Setting = (key) => get(key) ?? ''
-  const moved = await checkOwnAddress(probe, setting)
-  if (moved !== undefined) return [moved]
-  const parts = await Promise.all([checkPorts(probe, setting), checkStore(probe, setting)])
+  const joined = await probe.joinedAddress({ trustDir: setting('trust_dir'), peerAddress: setting('peer_address') })
+  // Without its address a machine reaches nobody, and every other check would blame a firewall.
+  if (joined?.isRequired && !joined.isHeld) return await checkAddress(probe, joined)
+  const parts = await Promise.all([checkAddress(probe, joined), checkPorts(probe, setting), checkStore(probe, setting)])
   return parts.flat()
 }
 
@@ -26,16 +28,6 @@ const urlsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
 const hostAndPort = /([^\s",/]*):(\d+)(?=[\s",/]|$)/g
-
-/** A member whose address has changed cannot listen, and every other check would blame a firewall. */
-async function checkOwnAddress({ run }: HostProbe, setting: Setting): Promise<HostCheckResult | undefined> {
-  const [, host] = /^https:\/\/\[?([\d.]+|[\da-f:]+:[\da-f]+)\]?:\d+$/.exec(setting('peer_address')) ?? []
-  const addresses = host === undefined || host.startsWith('127.') ? undefined : await run('ip', '-oneline', 'address')
-  if (addresses === undefined || addresses.includes(` ${host}/`) || addresses.includes(` ${host} peer `))
-    return undefined
-  const message = `this machine is a member at ${host}, and does not have that address`
-  return ports.error('address-changed', message, 'if its address has changed permanently: fleetctl machine readdress')
-}
 
 /** Checks that no other program listens on a port that fleetd needs. */
 async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {

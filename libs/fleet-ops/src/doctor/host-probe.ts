@@ -27,6 +27,7 @@ export type HostProblemKind =
   | 'not-root'
   | 'port-taken'
   | 'address-changed'
+  | 'names-leave-network'
   | 'no-cluster'
   | 'local-store'
   | 'store-unhealthy'
@@ -48,6 +49,7 @@ export type HostCheckResult = {
     | 'selinux'
     | 'disk'
     | 'overlay'
+    | 'address'
     | 'ports'
     | 'firewall'
     | 'store'
@@ -61,6 +63,17 @@ export type HostCheckResult = {
 
 /** PEM texts for a TLS client. */
 export type ProbeTlsOptions = { ca?: string; cert?: string; key?: string }
+
+/** The address with which a machine has joined, and the network of that address. */
+export type JoinedNetwork = {
+  readonly address: string
+  /** False for an agent that has never had the address, as behind NAT. */
+  readonly isRequired: boolean
+  readonly isHeld: boolean
+  readonly isInSubnet: (other: string) => boolean
+  /** Whether packets to the other address leave through the interface that has this one. */
+  readonly isRoutedAlike: (other: string) => Promise<boolean>
+}
 
 /** Read-only access to a machine. `undefined` means that the file or program is missing, or not accessible. */
 export type HostProbe = {
@@ -90,6 +103,10 @@ export type HostProbe = {
   readonly peerUrls: () => Promise<readonly string[] | undefined>
   /** The number of machines that the local fleetd lists, or the error of that request. */
   readonly askFleetd: () => Promise<number | Error>
+  /** The address with which this machine has joined, from these settings of fleet.conf. Undefined if it has not. */
+  readonly joinedAddress: (settings: { trustDir: string; peerAddress: string }) => Promise<JoinedNetwork | undefined>
+  /** The address that names give for each machine that is up. Empty if the local fleetd does not answer. */
+  readonly publishedAddresses: () => Promise<readonly { name: string; address: string; isLocal: boolean }[]>
   /** Parses the text of fleet.conf into a lookup by key. */
   readonly parseConfig: (text: string) => (key: string) => string | undefined
   /** Paths of the certificate files in a `trust_dir`. */

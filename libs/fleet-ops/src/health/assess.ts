@@ -24,6 +24,7 @@ import {
   duplicateIdProblems,
   engineProblems,
   hostNameProblems,
+  missingAddressProblems,
   shutdownProblems,
   staleMachineProblems,
 } from './machine-checks.ts'
@@ -98,6 +99,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   shutdownProblems,
   overcommitProblems,
   addressProblems,
+  missingAddressProblems,
   addressMismatchProblems,
   hostNameProblems,
   applicationProblems,

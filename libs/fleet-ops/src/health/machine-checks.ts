@@ -46,6 +46,14 @@ export const addressProblems = ({ certificates, machines }: ClusterFacts): reado
     .filter(({ machineId, hasLostAddress }) => hasLostAddress === true && machines.has(machineId))
     .map(({ machineId, address }) => machineProblem({ code: 'address-lost', about: machineId, address }))
 
+/** Machines that are up without an address, or without one for their overlay. */
+export const missingAddressProblems = ({ knownMachines, machines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, primaryIp, reportedIp, overlayNeedsIpv4 }) => {
+    if (overlayNeedsIpv4 === true) return machineProblem({ code: 'overlay-needs-ipv4', about: id })
+    const hasNone = machines.has(id) && primaryIp === '' && reportedIp === undefined
+    return hasNone ? machineProblem({ code: 'no-address', about: id }) : []
+  })
+
 /**
  * Machines that report another address than the cluster uses for them. The remedy offers to confirm the reported address
  * only if it could be the machine's own.

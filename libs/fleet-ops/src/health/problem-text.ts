@@ -115,6 +115,16 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       const advice = 'they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'
       return problemText('machine', message, fleetctl('rebalance'), advice)
     }
+    case 'no-address': {
+      const remedy = fleetctl('list-machines', 'set public_ip in its fleet.conf, and reload its fleetd; see')
+      return problemText('address', `${id} has no address, so names lead to none of its units`, remedy)
+    }
+    case 'overlay-needs-ipv4': {
+      const advice =
+        'in its fleet.conf, remove overlay, or name an interface with IPv4 in overlay_iface; restart its fleetd; see'
+      const message = `the overlay network needs IPv4, and ${id} uses IPv6`
+      return problemText('address', message, { ...readLog(id), text: advice }, 'units and names work without it')
+    }
     case 'address-lost': {
       const message = `${id} no longer has the address ${found.address}, which is in its certificate`
       const effect = 'an agent gets no lease in the overlay network for another address'
@@ -125,7 +135,10 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
         found.code,
         `${id} reports the address ${found.reportedIp}, but names and ssh use ${found.primaryIp || 'none'}`,
         addressRemedy(found),
-        `only its certificate or the label ${addressLabel} gives a machine its address`,
+        `only its certificate or the label ${addressLabel} gives an agent its address`,
+        ...(found.isAgent && found.primaryIp !== ''
+          ? [`if it is behind NAT, and reached at ${found.primaryIp}: set public_ip to that in its fleet.conf`]
+          : []),
         'if the reported address is out of date, restart its fleetd',
       )
     case 'host-name-taken': {

@@ -68,6 +68,7 @@ export type MachineFinding =
   | About<'lost' | 'shut-down', { isCertified: boolean }>
   | About<'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
   | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
+  | About<'no-address' | 'overlay-needs-ipv4'>
   | About<'address-lost', { address: string | undefined }>
   | About<'address-mismatch', { reportedIp: string; primaryIp: string; isPlausible: boolean; isAgent: boolean }>
   | About<'host-name-taken', { hostName: string | undefined }>

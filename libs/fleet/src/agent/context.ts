@@ -12,7 +12,11 @@ import type { SecretSets } from './secret-sets.ts'
 /** The dependencies of the controllers that every machine runs. */
 export type AgentContext = DaemonContext & {
   /** This machine. Its metadata can change at run time. */
-  readonly machine: () => LocalMachineIdentity & { readonly bootId: string; readonly publicIp: string }
+  readonly machine: () => LocalMachineIdentity & {
+    readonly bootId: string
+    readonly publicIp: string
+    readonly localIp?: string | undefined
+  }
   readonly here: MachineAndBootId
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange' | 'wrote' | 'heardAtMs'>
   readonly zoneFile?: CheckpointStorage | undefined

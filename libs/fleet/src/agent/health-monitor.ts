@@ -58,7 +58,8 @@ export function createHealthMonitor(context: AgentContext, onChange: () => void)
     const port = ports?.[check.port]
     if (port === undefined) return `HealthCheck= names the port "${check.port}", but no Port= has this name`
     // Not loopback: clients use the machine's address, and docker accepts on loopback even if nothing listens behind it.
-    const target = { ...limit, address: machine().publicIp || '127.0.0.1', port }
+    const { publicIp, localIp = publicIp } = machine()
+    const target = { ...limit, address: localIp || '127.0.0.1', port }
     const request: HealthProbe =
       check.kind === 'http'
         ? { ...target, kind: 'http', path: check.path, host: check.host, isHttps: check.isHttps }

@@ -48,6 +48,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       id,
       primaryIp: publicIp,
       reportedIp: live?.reportedIp,
+      overlayNeedsIpv4: live?.overlayNeedsIpv4,
       hostName,
       metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
       apiMetadata: live?.apiMetadata,

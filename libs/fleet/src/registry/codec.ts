@@ -74,6 +74,8 @@ export type MachineObject = {
   readonly bootId?: string | undefined
   /** Why its fleetd does not reboot it: "it does not run as root". */
   readonly rebootRefusal?: string | undefined
+  /** Its overlay network is configured but does not run, because the machine uses IPv6. */
+  readonly overlayNeedsIpv4?: true | undefined
   /** The age recipient to which its secrets are encrypted. */
   readonly recipient?: string | undefined
 }
@@ -214,6 +216,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     BootID: machine.bootId,
     RebootRefusal: machine.rebootRefusal,
     Recipient: machine.recipient,
+    OverlayNeedsIPv4: machine.overlayNeedsIpv4,
   })
 
 const bootIdSchema = absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/)))
@@ -233,6 +236,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
   bootId: bootIdSchema,
   rebootRefusal: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
+  overlayNeedsIpv4: absentIfInvalid(v.literal(true)),
   recipient: absentIfInvalid(v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))),
 })
 

@@ -101,7 +101,7 @@ export const registryKeys = {
     writers: ['api'],
     wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
-  /** The address in the machine's certificate, which the members copy from the CA: see `machine-address.ts`. */
+  /** The address in the machine's certificate and a member's role, copied from the CA: see `machine-address.ts`. */
   certifiedAddress: { path: '/certified/addresses/{machine}', codec: plainText, writers: ['engine'] },
   /** Present once all certified addresses have been copied. From then on, a machine without one has no address. */
   certificationRequired: { path: '/certified/required', codec: plainText, writers: ['engine'] },

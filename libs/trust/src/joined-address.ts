@@ -1,0 +1,44 @@
+/** The address with which a machine has joined its cluster. No setting holds it, so it is also known after an upgrade. */
+import { lookup } from 'node:dns/promises'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { urlHostname } from '@cluster/http/internal'
+import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
+import { addressInCertificate } from './ledger.ts'
+import { resolveTrustDirectoryPaths } from './trust-directory.ts'
+
+/** The address with which a machine has joined. */
+export type JoinedAddress = {
+  /** A canonical IP address. */
+  readonly address: string
+  /** The machine must have it on an interface. False for an agent that has never had it, as behind NAT. */
+  readonly isRequired: boolean
+}
+
+/**
+ * The address of a member's peer listener, or else that of the machine's certificate. A host name is resolved as the
+ * listeners resolve it. Undefined if the machine has neither, or they cannot be read. Never rejects.
+ *
+ * @param settings those of fleet.conf; `''` if not set
+ */
+export async function readJoinedAddress(settings: {
+  readonly trustDir: string
+  readonly peerAddress: string
+}): Promise<JoinedAddress | undefined> {
+  const { trustDir, peerAddress } = settings
+  const url = peerAddress.includes('://') ? peerAddress : `http://${peerAddress}`
+  const peer = URL.canParse(url) ? await resolve(urlHostname(url)) : undefined
+  if (peer !== undefined && ipAddressScope(peer) === 'network') return { address: peer, isRequired: true }
+  if (trustDir === '') return undefined
+  const certificate = await readFile(resolveTrustDirectoryPaths(trustDir).certFile)
+    .then((text) => readCertificate(text))
+    .catch(() => undefined)
+  const address = certificate && (await resolve(addressInCertificate(certificate)))
+  if (certificate === undefined || address === undefined) return undefined
+  const seen = await readFile(join(trustDir, 'seen-address'), 'utf8').catch(() => '')
+  return { address, isRequired: seen === address || readCertificateRole(certificate)?.role === 'member' }
+}
+
+const resolve = async (host: string): Promise<string | undefined> =>
+  host === '' ? undefined : (canonicalIpAddress(host) ?? (await lookup(host).catch(() => undefined))?.address)
