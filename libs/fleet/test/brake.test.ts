@@ -80,6 +80,17 @@ it('machines that come back release it by themselves, and go on with their units
   expect(await brake(cluster)).toEqual({ held: false, released: [] })
 })
 
+it('does not log that the machines are back when it has only stopped waiting for the last one', async () => {
+  const cluster = await start({ size: 5 })
+  await lose(cluster, [2, 3, 4])
+  await cluster.clock.advance(15_000)
+  for (const index of [2, 3]) await cluster.machine(index).start()
+  await cluster.clock.advance(70_000)
+  const ends = cluster.machines.flatMap(({ log }) => log.filter(({ message }) => message.includes('no longer holds')))
+  expect(ends.map(({ fields }) => fields?.['how'])).toEqual(['it no longer waits for the missing machines (1)'])
+  expect(said(cluster, /^the brake holds: 1 machine is still missing .*: 4 units would move; /)).toHaveLength(1)
+})
+
 it('a leader that takes over holds what the one before held, and heeds a release', async () => {
   const cluster = await start()
   await lose(cluster, half)

@@ -60,6 +60,14 @@ describe('brake', () => {
     )
   })
 
+  it('claims no excess, and no mass loss, while it holds for what is left of one', () => {
+    const reason = { lostMachines: ['m4'], wouldMove: 2, moved: 0, allowed: 3, placedUnits: 9 }
+    expect(renderBrakeReason(reason)).toMatch(/^1 machine is still missing \(m4\): 2 units would move; /)
+    expect(renderBrakeReason({ ...reason, wouldMove: 1, moved: 3 })).toContain(
+      '(m4): 1 unit would move after 3 that moved already, more than 3 of 9; ',
+    )
+  })
+
   it('names ten machines at most', () => {
     const reason = { lostMachines: [...'abcdefghijk'], wouldMove: 11, moved: 0, allowed: 4, placedUnits: 12 }
     expect(renderBrakeReason(reason)).toContain('11 machines vanished at once (a, b, c, d, e, f, g, h, i, j, …): ')

@@ -99,8 +99,12 @@ export function renderBrakeReason(reason: BrakeReason, lostCount = reason.lostMa
   const { lostMachines, wouldMove, moved, allowed, placedUnits } = reason
   const before = moved === 0 ? '' : ` after ${moved} that moved already`
   const named = lostCount > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines
-  return (
-    `${lostCount} machines vanished at once (${named.join(', ')}): ${wouldMove} units would move${before}, ` +
-    `more than ${allowed} of ${placedUnits}; they stay until the machines return or the brake is released`
-  )
+  const isOverLimit = wouldMove + moved > allowed
+  const limit = isOverLimit ? `${before}, more than ${allowed} of ${placedUnits}` : ''
+  const facts = `(${named.join(', ')}): ${wouldMove} ${wouldMove === 1 ? 'unit' : 'units'} would move${limit}`
+  const until = 'they stay until the machines return or the brake is released'
+  if (isOverLimit && lostCount > 1) return `${lostCount} machines vanished at once ${facts}; ${until}`
+  // The brake goes on holding while the numbers fall, because the rest of the machines may be about to return.
+  const missing = lostCount === 1 ? '1 machine is' : `${lostCount} machines are`
+  return `${missing} still missing ${facts}; ${until}, or for one brake_window after others have returned`
 }

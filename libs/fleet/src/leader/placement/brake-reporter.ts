@@ -13,17 +13,19 @@ import type { PlacedUnitCounts } from './incremental-plan.ts'
 
 /** The returned function logs when the brake engages, applies to a different set of lost machines, or disengages. */
 export function createBrakeLog(events: LeaderContext['events']) {
-  let loggedMachines = ''
-  return ({ state, wasReleased }: RescheduleBrakeVerdict): void => {
+  let logged: readonly string[] = []
+  return ({ state, wasReleased }: RescheduleBrakeVerdict, view: ClusterView): void => {
     if (state.kind === 'held') {
       const machines = state.reason.lostMachines
-      const isNews = loggedMachines !== machines.join()
-      loggedMachines = machines.join()
+      const isNews = logged.join() !== machines.join()
+      logged = machines
       events.brakeHolds({ text: renderBrakeReason(state.reason), machines, units: state.reason.wouldMove }, isNews)
     } else if (state.kind === 'idle') {
-      const how = wasReleased ? 'somebody released it' : 'the machines are back'
-      if (loggedMachines !== '') events.brakeEnds({ how })
-      loggedMachines = ''
+      const missing = logged.filter((id) => !view.machines.has(id)).length
+      const outcome =
+        missing === 0 ? 'the machines are back' : `it no longer waits for the missing machines (${missing})`
+      if (logged.length > 0) events.brakeEnds({ how: wasReleased ? 'somebody released it' : outcome })
+      logged = []
     }
   }
 }

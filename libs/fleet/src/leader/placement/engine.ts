@@ -52,7 +52,7 @@ export function createEngine(
       preview: () => held.preview(new Set(absent.unconfirmed)),
     })
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
-    logBrake(verdict)
+    logBrake(verdict, view)
     const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
     lastVerdict = { atMs: startedMs, withheld }
     // Before the plan, because a task may take a unit off the machine that has to be recorded.
