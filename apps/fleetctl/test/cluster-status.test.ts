@@ -1,5 +1,7 @@
 import { FleetApiError } from '@cluster/fleet-api'
+import { KvError } from '@cluster/kv'
 import { expect, it } from 'vitest'
+import { openFaultyCluster } from './faulty-cluster.ts'
 import { readOnlyRunningWorld, runningWorld, service } from './running-world.ts'
 import { refusal } from './spy-client.ts'
 import { first, fleetctlIn, loseMachine, third } from './world.ts'
@@ -85,8 +87,8 @@ it('status names a machine that has a good certificate, and is away', async () =
     { machineId: '4d'.repeat(16), notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false },
   ]
   const { exit, stdout } = await fleetctlIn(world, ['status'])
-  const said = ' is away\n  -> start it; if it is permanently gone: fleetctl machine revoke 4d4d4d4d\n'
-  expect([exit, stdout]).toEqual([1, expect.stringContaining(said)])
+  const said = / is away\n.*\n.*: fleetctl doctor\n {2}-> if it is permanently gone: fleetctl machine revoke 4d4d4d4d\n/
+  expect([exit, stdout]).toEqual([1, expect.stringMatching(said)])
 })
 
 it('status passes on what a store member complains of', async () => {
@@ -130,6 +132,15 @@ it('status reports an unreachable fleetd', async () => {
   const seen = await fleetctlIn(world, ['status'], { isTerminal: true })
   expect(seen).toMatchObject({ exit: 1, stdout: '' })
   expect(seen.stderr).toContain('Error asking the cluster: fleetd is away')
+})
+
+it('status on a machine that reaches no member says that it cannot tell', async () => {
+  await using faulty = await openFaultyCluster()
+  faulty.ports.listOnAgent = () => Promise.reject(new KvError('kv/unavailable', 'no member answers'))
+  faulty.cluster.cut(3)
+  await faulty.cluster.clock.advance(6000)
+  const { exit, stdout, stderr } = await faulty.fleetctlOn(3, ['status'])
+  expect([exit, stdout, stderr]).toEqual([1, '', expect.stringContaining('so it cannot tell the state of the cluster')])
 })
 
 it('status accepts a store of one member, and says that none may fail', async () => {

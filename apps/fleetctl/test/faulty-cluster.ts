@@ -16,6 +16,10 @@ export type ModelMember = {
   votes: boolean
   isBroken: boolean
   stall?: FleetStoreMember['stall']
+  /** What its machine answers while it does not. */
+  silence?: FleetStoreMember['silence']
+  /** A firewall keeps the agent from it. */
+  isBlocked?: boolean
 }
 
 export type FaultyCluster = Awaited<ReturnType<typeof openFaultyCluster>>
@@ -24,7 +28,11 @@ export type FaultyCluster = Awaited<ReturnType<typeof openFaultyCluster>>
 export async function openFaultyCluster() {
   const members: ModelMember[] = [0, 1, 2].map((index) => ({ index, votes: true, isBroken: false }))
   const cutOff = new Set<number>()
-  const ports = { certificates: async (): Promise<readonly FleetCertificate[]> => [] }
+  const ports = {
+    certificates: async (): Promise<readonly FleetCertificate[]> => [],
+    listOnAgent: async (): Promise<readonly FleetStoreMember[]> =>
+      (await list()).map((state, at) => (members[at]?.isBlocked ? { ...state, unreachedPort: 2379 } : state)),
+  }
   const peerUrlOf = (index: number): string => `https://10.0.0.${index + 1}:2380`
   const answers = ({ index, isBroken }: ModelMember): boolean =>
     !isBroken && !cutOff.has(index) && cluster.machines[index]?.isRunning() === true
@@ -38,6 +46,7 @@ export async function openFaultyCluster() {
       leads: member === members.find((one) => one.votes && acknowledges(one)),
       behind: answers(member) ? 0 : undefined,
       stall: answers(member) ? member.stall : undefined,
+      silence: answers(member) ? undefined : member.silence,
     }))
   const store = {
     list,
@@ -53,7 +62,7 @@ export async function openFaultyCluster() {
       hostName: `m${index + 1}`,
       config: { isAgent: index === 3 },
       ports: {
-        ...(index === 3 ? { remoteStore: store } : { store }),
+        ...(index === 3 ? { remoteStore: { list: () => ports.listOnAgent() } } : { store }),
         certificates: () => ports.certificates(),
         readLog: async function* () {},
       },

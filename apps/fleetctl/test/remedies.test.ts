@@ -19,6 +19,8 @@ type Scenario = {
   readonly cause: (faulty: FaultyCluster) => Promise<unknown>
   /** What the message of the problem says, as printed. */
   readonly says: RegExp
+  /** By default, the last resort of a remedy is typed if it has one. */
+  readonly typesFirstStep?: true
 } & (
   | /** The problem is gone, or the output of the command explains it. */ { readonly result: 'gone' | RegExp }
   | /** The file in tools/lab that calls `typeRemedy` for this kind. */ { readonly typedIn: string }
@@ -120,10 +122,38 @@ async function startWithBackup(faulty: FaultyCluster, schedule = 'daily') {
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
   'store-quorum': [
     {
-      when: 'two of three members are down',
-      cause: (faulty) => lose(faulty, 1, 2),
+      when: 'the disks of two of three members hang',
+      cause: async ({ members }) => members.slice(1).map((member) => Object.assign(member, { stall: 'log' })),
       says: /the store has no quorum: 1 of 3/,
-      result: /takes no changes until 1 more member can be reached/,
+      result: /The store takes no changes until 1 more member can be reached/,
+    },
+  ],
+  'store-unknown': [
+    {
+      when: 'two of three members are silent',
+      cause: (faulty) => lose(faulty, 1, 2),
+      says: /cannot tell whether the store has a quorum: it reaches 1 of 3/,
+      typedIn: 'e2e-install/status.e2e.test.ts',
+    },
+  ],
+  unreachable: [
+    {
+      when: 'a firewall keeps an agent from two members',
+      async cause({ members, cluster }) {
+        for (const member of members.slice(1)) member.isBlocked = true
+        cluster.machine(3).fleet().checkStoreAccess()
+        await cluster.clock.advance(2000)
+      },
+      says: /m4 cannot reach m2 and m3 at port 2379\n.*\n.*cut off from the cluster if m1 fails/,
+      typedIn: 'e2e-install/status.e2e.test.ts',
+    },
+  ],
+  'not-serving': [
+    {
+      when: 'the clock of a member is wrong',
+      cause: (faulty) => lose(faulty, 2).then(() => Object.assign(faulty.members[2] ?? {}, { silence: 'certificate' })),
+      says: /machine m3 answers, but refuses our certificate.*compare the clocks\n +its units may still run there/,
+      typedIn: 'e2e-install/status.e2e.test.ts',
     },
   ],
   'data-backup': [
@@ -199,7 +229,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       when: 'a member is down',
       cause: (faulty) => lose(faulty, 2),
       says: /the store member m3 at \S+ does not answer/,
-      result: /If https:\/\/10.0.0.3:2380 does not come back: /,
+      typedIn: 'e2e-install/status.e2e.test.ts',
     },
     {
       when: 'a member was added and has never started',
@@ -450,6 +480,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       cause: async (faulty) => certifyAll(faulty, { 0: { hostName: 'm4' } }),
       says: /the agent m4 reports the host name of a member/,
       result: /is an agent, but reports the name of a member: m4/,
+      typesFirstStep: true,
     },
     {
       when: 'a machine does not finish its shutdown',
@@ -624,6 +655,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
         await faulty.cluster.powerOn(3)
       },
       says: /db.service is on m\d without the data that it has left on m4 \(StateDirectory=db\)/,
+      typesFirstStep: true,
       result: 'gone',
     },
     {
@@ -653,7 +685,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
         await startWithBackup(faulty)
         await lose(faulty, 3)
       },
-      says: /db.service waits: its data is on m4, which is down\n.*restore its backup of .* UTC on another machine/,
+      says: /db.service waits: its data is on m4, which is down\n.*\n.*restore its backup of .* UTC on another machine/,
       result: /db.service is restored on m\d/,
     },
     {
@@ -741,6 +773,10 @@ async function expectReasonsInWhy(faulty: FaultyCluster): Promise<void> {
 
 const cases = problemKinds.flatMap((kind) => scenarios[kind].map((scenario) => ({ kind, ...scenario })))
 
+/** What must not come before a harmless step, in commands or in words. `secret recover` only adds a key. */
+const irreversible =
+  /\b(revoke|replace|forget|remove|(?<!secret )recover|restore|rejoin|destroy)\b|--force|--leave-data/
+
 /** Causes the problem, and types its remedy. It reads only fields, and returns the texts. */
 async function runScenario({ kind, ...scenario }: (typeof cases)[number]) {
   await using faulty = await openFaultyCluster()
@@ -750,19 +786,24 @@ async function runScenario({ kind, ...scenario }: (typeof cases)[number]) {
   const problem = (await readProblems(faulty)).find((each) => each.kind === kind) ?? expect.unreachable(status)
   expect(exit).toBe(1)
   await expectReasonsInWhy(faulty)
+  const { lastResort, ...first } = problem.remedy
+  expect([...problem.reasons, first.text, first.command].join('\n')).not.toMatch(irreversible)
   if ('typedIn' in scenario) {
     const test = readFileSync(new URL(`../../../tools/lab/${scenario.typedIn}`, import.meta.url), 'utf8')
-    expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
+    expect(test).toMatch(new RegExp(`type(Remedy|FirstStep)\\([^)]*'${kind}'`))
     return { status }
   }
   // The printed command has the names of machines in place of their IDs.
-  const words = problem.remedy.command?.split(' ') ?? []
+  const step = scenario.typesFirstStep ? first : (lastResort ?? first)
+  if (step !== first && first.command?.startsWith('fleetctl data'))
+    expect(await faulty.fleetctlOn(0, first.command.split(' ').slice(1))).toMatchObject({ exit: 0 })
+  const words = step.command?.split(' ') ?? []
   const command =
     [...status.matchAll(/-> (.*)/g)]
       .map(([, line = '']) => line.split(' ').slice(-words.length))
       .find((printed) => words.every((word, at) => word === printed[at] || /^[\da-f]{32}$/.test(word)))
       ?.join(' ') ?? expect.unreachable(status)
-  const output = await type(faulty, { ...problem.remedy, command }, file)
+  const output = await type(faulty, { ...step, command }, file)
   if (scenario.result !== 'gone') return { status, output }
   await faulty.cluster.clock.advance(5000)
   // A drain leaves its machine cordoned.
@@ -793,6 +834,22 @@ it.each([
   certifyAll(faulty, differences)
   await faulty.cluster.clock.advance(2000)
   expect(await readProblems(faulty)).toEqual([])
+})
+
+it('an agent that reaches one member gives the same status as a member', async () => {
+  await using faulty = await openFaultyCluster()
+  const { cluster, members, fleetctlOn } = faulty
+  const published = async () => (await cluster.client.anomalies()).unreachedMembers
+  for (const member of members.slice(1)) member.isBlocked = true
+  const onAgent = await fleetctlOn(3, ['status'])
+  expect(onAgent.stdout).toMatch(/failure tolerance 1\n.*m4 cannot reach m2 and m3 at port 2379/s)
+  expect(await published()).toBeUndefined()
+  await cluster.clock.advance(4000)
+  expect(await fleetctlOn(0, ['status'])).toEqual(onAgent)
+  for (const member of members) member.isBlocked = false
+  cluster.machine(3).fleet().checkStoreAccess()
+  await cluster.clock.advance(100)
+  expect(await published()).toBeUndefined()
 })
 
 it('docs/operating.md explains every kind of problem', () => {

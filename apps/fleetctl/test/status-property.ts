@@ -109,7 +109,7 @@ async function startRun(faulty: FaultyCluster) {
       .filter((index) => hasBeenDownLong(`log.service ${index}`, runsOn(index, 'log.service')))
       .map((index) => `log.service|machine m${index + 1} `)
     const looping = [...crashLoops].flatMap(([unit, crashes]) => (crashes * stepMs >= outageMsMax ? [unit] : []))
-    if (failureTolerance() < 0) return ['no quorum']
+    if (failureTolerance() < 0) return ['has no quorum|whether the store has a quorum']
     const learners = members.filter(({ votes }) => !votes).map(({ index }) => `member m${index + 1} .* does not`)
     const isIntolerant = failureTolerance() === 0 && members.filter(({ votes }) => votes).length > 1
     return [...down, ...missingGlobal, ...looping, ...learners, ...(isIntolerant ? ['no failure tolerance'] : [])]

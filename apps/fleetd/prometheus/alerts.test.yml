@@ -40,6 +40,19 @@ tests:
               summary: 'The store does not survive the failure of one more member.'
               description: Run "fleetctl status" on a member.
 
+  - name: a member that cannot tell whether the store has a quorum raises the same alert
+    interval: 1m
+    input_series:
+      - { series: 'fleet_problems{job="fleet",instance="a",kind="store-unknown"}', values: 1x10 }
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: FleetStoreNoFailureTolerance
+        exp_alerts:
+          - exp_labels: { job: fleet, severity: critical }
+            exp_annotations:
+              summary: 'The store does not survive the failure of one more member.'
+              description: Run "fleetctl status" on a member.
+
   - name: a unit that changes between bad states raises one alert, and healthy units none
     interval: 1m
     input_series:

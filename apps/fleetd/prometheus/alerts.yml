@@ -20,10 +20,11 @@ groups:
           description: Run "fleetctl status" on a member.
 
       - alert: FleetStoreNoFailureTolerance
-        # A store of one member has none by design.
+        # A store of one member has none by design. A member that reaches too few others reports no number.
         expr: |
           min by (job) (fleet_store_failure_tolerance) < 1
           and max by (job) (fleet_problems{kind=~"store-tolerance|store-quorum"}) > 0
+          or max by (job) (fleet_problems{kind="store-unknown"}) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -80,7 +81,7 @@ groups:
         # All kinds but those of units and the failure tolerance, which have their own rules. Maintenance may take a while.
         expr: |
           max by (job, kind) (fleet_problems{
-            kind!~"store-tolerance|store-quorum|unreadable|failed|restarting|not-ready|stopped|stray|outdated|not-loaded|starting|waiting"
+            kind!~"store-tolerance|store-quorum|store-unknown|unreadable|failed|restarting|not-ready|stopped|stray|outdated|not-loaded|starting|waiting"
           }) > 0
         for: 30m
         labels: { severity: warning }

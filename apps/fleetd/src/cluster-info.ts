@@ -21,4 +21,4 @@ export function createClusterInfoReader(
 }
 
 /** `fleetctl cluster` puts the join port, which also serves the API, directly after the peer port. */
-const joinUrlOf = (peerUrl: string): string => peerUrl.replace(/\d+$/, (port) => String(Number(port) + 1))
+export const joinUrlOf = (peerUrl: string): string => peerUrl.replace(/\d+$/, (port) => String(Number(port) + 1))

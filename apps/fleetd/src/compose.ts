@@ -106,7 +106,10 @@ async function startFleetd(
   onClose('units', async () => units[Symbol.asyncDispose]())
   const { programFolder } = process
   await trust?.followRevocations()
-  const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics })
+  const onObstacle = (reason: unknown): void => gate.setObstacle('store', reason)
+  let checkStoreAccess: (() => void) | undefined
+  const onMemberChange = (): void => checkStoreAccess?.()
+  const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics, onObstacle }, onMemberChange)
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
   if (isAgent && splitApiPrefix(config.etcdServers).api === 'v3')
@@ -183,6 +186,7 @@ async function startFleetd(
     log,
     meter: metrics.meter,
   })
+  checkStoreAccess = fleet.checkStoreAccess
   // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
   const api = withConsole(withGzip(fleet.api), chooseConsoleSite(config, { isAgent, programFolder }))
@@ -275,7 +279,11 @@ type OpenedKv = {
 }
 
 /** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */
-async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Promise<OpenedKv> {
+async function openKv(
+  config: FleetdConfig,
+  options: EmbeddedStoreOptions,
+  onMemberChange: () => void,
+): Promise<OpenedKv> {
   const { onClose, log } = options
   if (config.storeDir !== '') {
     // Imported lazily, because most machines do not embed the store.
@@ -309,6 +317,7 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     endpoints: config.etcdServers,
     members: known && { before: await known.read(), keep: known.write },
     memory: { path: apiPath, ...createCheckpointFile(apiPath) },
+    onMemberChange,
     log,
   })
   onClose('store', async () => kv[Symbol.asyncDispose]())

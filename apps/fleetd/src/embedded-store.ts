@@ -29,7 +29,12 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
   readonly metrics: Metrics
+  /** Receives why the store has not opened yet, and `undefined` when that is over. */
+  readonly onObstacle?: ((reason: unknown) => void) | undefined
 }
+
+/** How long the store may take to open before fleetd looks for a reason, and how often it looks again. */
+const explainEveryMs = 3000
 
 /** Agents may write through v3 but may not compact, so the store does. Kubernetes keeps its history as long. */
 const v3RetentionMs = 300_000
@@ -72,8 +77,10 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
     const waiting = { log, clock, signal, onWait }
     const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, name, peers, waiting)
+    let opened: EmbeddedStore | undefined
     const store = await openStore({
       dir: directory,
+      readMemberStates: async () => (opened && (await others?.probe(opened))) ?? [],
       serve: listen,
       tls,
       access: allowedHostHeaders(config),
@@ -92,6 +99,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       await start.finish(error)
       throw withFleetdHint(error, config, peers?.own)
     })
+    opened = store
     await start.finish()
     // The request of "cluster recover" does not apply to a replica that is opened again.
     isForcedNewCluster = config.storeForceNewCluster
@@ -107,7 +115,25 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     (await connectOtherMembers({ ...config, storeForceNewCluster: isForcedNewCluster }, peers, { ...options, signal }))
   // The cluster waits 20 s for a fleetd that restarts. A new member first receives all data, which may take longer.
   const startTimeoutMs = hasRaftLog(directory) ? 10_000 : 60_000
-  const store = await openStoreWithFallback({ open, others, startTimeoutMs, clock, log, signal })
+  const started = new AbortController()
+  let waitReason: unknown
+  const explainWait = async (): Promise<void> => {
+    for (await clock.sleep(explainEveryMs, started.signal); !started.signal.aborted; ) {
+      const reason = waitReason ?? (await others?.explainWait())
+      if (!started.signal.aborted) options.onObstacle?.(reason)
+      await clock.sleep(explainEveryMs, started.signal)
+    }
+  }
+  void explainWait()
+  const onProblem = (error: unknown): void => {
+    waitReason = error
+  }
+  const store = await openStoreWithFallback({ open, others, startTimeoutMs, onProblem, clock, log, signal }).finally(
+    () => {
+      started.abort()
+      options.onObstacle?.(undefined)
+    },
+  )
   options.signal.removeEventListener('abort', abort)
   onClose('store', () => {
     closing.abort()

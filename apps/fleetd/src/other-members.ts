@@ -1,12 +1,15 @@
 /** The clients with which a member of the store reaches the other members, while its own store is unhealthy. */
 import { FleetError, type StoreMembers } from '@cluster/fleet'
+import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createHttpClient } from '@cluster/http'
 import { connectEtcd2, createV2Api, type V2Members } from '@cluster/kv-client'
+import { needsSecondSource } from '@cluster/kv-client/internal'
 import type { EmbeddedStore } from '@cluster/kv-server'
-import { createMemberDirectory, readMemberStates, type StoreWithFallback } from '@cluster/kv-server/internal'
-import { systemRandom as random } from '@cluster/prelude/system'
+import { createMemberDirectory, type StoreWithFallback } from '@cluster/kv-server/internal'
+import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { type FleetdConfig, watchProbeIntervalMs } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
+import { explainMissingQuorum, probeMembers } from './member-probe.ts'
 import { readRememberedPeerUrls, type StorePeers } from './store-peers.ts'
 
 /** Creates the clients without connecting. They are closed at shutdown. */
@@ -42,14 +45,23 @@ export async function connectOtherMembers(
     await change(api.members)
   }
 
+  /** The client URLs of the other members, healthy ones first. */
+  const endpoints = () => (directory.otherClientUrls().length === 0 ? [] : kv.endpoints())
+
   return {
     kv,
     async find(local: EmbeddedStore | undefined): Promise<boolean> {
       await directory.refresh(local?.members)
       return directory.otherClientUrls().length > 0
     },
-    /** The client URLs of the other members, healthy ones first. */
-    endpoints: () => (directory.otherClientUrls().length === 0 ? [] : kv.endpoints()),
+    endpoints,
+    /** The states of the members as this one sees them, without asking any of them about another. */
+    probe: async (local: EmbeddedStore) => (await probeMembers(await local.members.list(), client)).states,
+    /** Why the local store, which has not opened, finds no quorum; `undefined` if enough members answer. */
+    async explainWait(): Promise<Error | undefined> {
+      const listed = seeds.filter((url) => url !== own).map((url) => ({ id: url, name: '', peerUrls: [url] }))
+      return explainMissingQuorum((await probeMembers(listed, client)).states, clock.nowMs())
+    },
     /** The store's membership for fleet's API. Each member is asked for its own state. */
     membersOf(
       store: StoreWithFallback<EmbeddedStore>,
@@ -60,18 +72,24 @@ export async function connectOtherMembers(
         listPeers,
         localProblem: store.problem,
         async list() {
-          // The trouble of this member may be that it cannot reach the peer ports. The client ports then tell the truth.
-          const [atPeerPorts, atClientPorts] = await Promise.all([
-            listPeers().then((listed) => readMemberStates(listed, client)),
-            store.usesOthers() ? kv.memberStates().catch(() => []) : [],
-          ])
-          const states = atPeerPorts.map(
-            (state) => atClientPorts.find(({ id, behind }) => id === state.id && behind !== undefined) ?? state,
-          )
+          const probing = listPeers().then((listed) => probeMembers(listed, client))
+          const isComplete = probing.then(({ failed }) => failed.size === 0)
+          // A member that does not answer here may only be cut off from this machine, or only at its peer port.
+          const isDoubted = await needsSecondSource(isComplete, clock)
+          const second = isDoubted && endpoints().length > 0 ? kv.memberStates().catch(() => []) : []
+          const { states: own, failed } = await probing
+          const atClientPorts: readonly FleetStoreMember[] = failed.size > 0 ? await second : []
+          const states = own.map((state) => {
+            const other = failed.has(state.id) ? atClientPorts.find(({ id }) => id === state.id) : undefined
+            // The store itself reports the links between members, as their `peerProblems`.
+            if (other?.behind !== undefined) return { ...other, unreachedPort: undefined }
+            return { ...state, silence: state.silence ?? other?.silence }
+          })
           if (states.some(({ behind }) => behind !== undefined)) return states
           const at = states.flatMap(({ peerUrls }) => peerUrls).join(', ')
-          throw new FleetError('fleet/silent-store', `no member of the store says how it is, at ${at}`, {
-            hint: 'ask a fleetd that keeps the store; for an etcd, use etcdctl',
+          const message = 'this machine reaches no member of the store, so it cannot tell the state of the cluster'
+          throw new FleetError('fleet/silent-store', `${message}: no answer from ${at}`, {
+            hint: 'they may be down, or only cut off from here: run "fleetctl doctor" here and there',
           })
         },
         add: (peerUrl) => healthy()?.add([peerUrl]) ?? changeMembers((members) => members.add([peerUrl])),

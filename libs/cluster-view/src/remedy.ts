@@ -8,9 +8,9 @@ import { sentence } from './text.ts'
 type ProblemText = Pick<ClusterProblem, 'message' | 'reasons' | 'remedy'>
 type Naming = Pick<Cluster, 'argument' | 'withLabels'>
 
-/** A remedy as its advice, which is empty if there is none, and its command. */
+/** The first step of a remedy as its advice, which is empty if there is none, and its command. */
 export function showRemedy(naming: Naming, remedy: Remedy) {
-  const { command, ...advice } = withMachineArguments(remedy, (id) => shellQuoted(naming.argument(id)))
+  const { command, lastResort, ...advice } = withMachineArguments(remedy, (id) => shellQuoted(naming.argument(id)))
   const text = sentence(naming, describeRemedy(advice))
   return { text: text && command ? `${text}:` : text, command }
 }
@@ -18,5 +18,6 @@ export function showRemedy(naming: Naming, remedy: Remedy) {
 export function showProblem(naming: Naming, { message, reasons, remedy }: ProblemText, tone: Tone): Notice {
   const { text, command } = showRemedy(naming, remedy)
   const lines = [message, ...reasons].map((line) => sentence(naming, line))
-  return { tone, lines: text === '' ? lines : [...lines, text], command }
+  const more = remedy.lastResort && { lastResort: showRemedy(naming, remedy.lastResort) }
+  return { tone, lines: text === '' ? lines : [...lines, text], command, ...more }
 }

@@ -10,7 +10,13 @@ export type Tone = 'failed' | 'waiting' | 'progress' | 'ok' | 'idle'
 export type Status = { readonly tone: Tone; readonly word: string }
 
 /** Sentences that the reader must not miss, and a command to copy. */
-export type Notice = { readonly tone: Tone; readonly lines: readonly string[]; readonly command?: string | undefined }
+export type Notice = {
+  readonly tone: Tone
+  readonly lines: readonly string[]
+  readonly command?: string | undefined
+  /** What to do if that does not help. It may be irreversible, so it comes last. */
+  readonly lastResort?: { readonly text: string; readonly command?: string | undefined } | undefined
+}
 
 /** How many rows of a list are in a state, and the term of the list's filter that shows them. */
 export type StateCount = Status & { readonly count: number; readonly term: string }

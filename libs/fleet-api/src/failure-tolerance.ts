@@ -14,3 +14,12 @@ export function failureTolerance(members: readonly FleetStoreMember[]): number {
   // Without a quorum the healthy members have no leader either, and need no repair.
   return Math.min(working + voters.filter(({ stall }) => stall === 'no-leader').length - quorum, -1)
 }
+
+/**
+ * Whether so many voters are silent that they could have a quorum among themselves. A negative failure tolerance then
+ * says only that no change is possible from the machine that has answered.
+ */
+export function isQuorumUnknown(members: readonly FleetStoreMember[]): boolean {
+  const voters = members.filter(({ votes }) => votes)
+  return 2 * voters.filter(({ behind }) => behind === undefined).length > voters.length
+}

@@ -23,7 +23,7 @@ export {
 export { describeEvent, describeInterruption, eventSentence } from './describe-event.ts'
 export { eventFactSchema } from './event-fact.ts'
 export { lastTimeOf } from './event-log-schema.ts'
-export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
+export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { openApiDocument } from './openapi.ts'
 export { decodePageToken, encodePageToken } from './page-token.ts'

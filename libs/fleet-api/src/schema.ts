@@ -637,6 +637,12 @@ export const anomalies = wireObject({
     ),
   ),
   staleMachines: withOpenApiDescription('IDs of machines that are up but cannot publish unit states', stringArray),
+  unreachedMembers: withOpenApiDescription(
+    'Working members of the store that a machine says it cannot reach; absent if there are none',
+    v.optional(
+      v.array(wireObject({ machineId: withWireName('machineID', v.string()), member: v.string(), port: v.number() })),
+    ),
+  ),
   unreadableUnits: withOpenApiDescription(
     'Units whose keys in the store are damaged; the list of units omits them',
     v.array(wireObject({ name: v.string(), problem: v.string() })),
@@ -678,9 +684,17 @@ const storeMember = wireObject({
   ),
   peerUrls: withWireName('peerURLs', stringArray),
   problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
+  silence: withOpenApiDescription(
+    "Why it has no state although its machine answers: a certificate is refused, or that fleetd's store is not open",
+    v.optional(v.picklist(['certificate', 'no-store'])),
+  ),
   stall: withOpenApiDescription(
     'Why it cannot acknowledge entries although it answers: its log cannot be written, or it reaches no leader',
     v.optional(v.picklist(['log', 'no-leader'])),
+  ),
+  unreachedPort: withOpenApiDescription(
+    'The port at which the answering machine cannot reach it. Its state is then that which another member sees',
+    v.optional(v.number()),
   ),
   votes: withOpenApiDescription('False for a learner, until it has nearly caught up', v.boolean()),
 })
@@ -695,6 +709,10 @@ export const storeMembership = wireObject({
     v.number(),
   ),
   members: v.array(storeMember),
+  observer: withOpenApiDescription(
+    'The ID of the answering machine, if a member has unreachedPort',
+    v.optional(v.string()),
+  ),
   localProblem: withOpenApiDescription(
     'Why the store of the answering machine is down, with the remedy. That machine uses the other members meanwhile',
     v.optional(v.string()),

@@ -20,6 +20,7 @@ import { createGrantOpener } from './agent/open-grant.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
 import { createSecretSets, type SecretSetStorage } from './agent/secret-sets.ts'
+import { createStoreAccess } from './agent/store-access.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
@@ -134,6 +135,8 @@ export type Fleet = {
   readonly isServing: () => boolean
   /** The names and states of this machine's units as one line of JSON, as fleet prints it on SIGUSR1. */
   readonly dumpState: () => string
+  /** Lists the members of `remoteStore`, and publishes those that only this machine cannot reach. Call it when one is lost or back. */
+  readonly checkStoreAccess: () => void
   /** Changes the machine's metadata, capacity or address without restarting anything. */
   readonly reconfigure: (change: Partial<Omit<FleetMachine, 'id' | 'bootId' | 'hostId'>>) => void
 }
@@ -156,19 +159,22 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const base = await createContext(options, () => machine)
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const context = { ...base, logs: readLog && createRemoteLogs(base, readLog) }
-  const { observed, registration, checkpointer, clock } = context
+  const { observed, registration, checkpointer, storeAccess, clock } = context
   const { startApiWorker: startWorker, version } = options
   const { config, policy, here } = context
   const settings = { prefix: config.prefix, policy, version, agent: config.isAgent ? here.machine : undefined }
   const workers = startWorker && createWorkerPool({ ...context, startWorker, settings })
+  const remoteStore = storeAccess && { list: storeAccess.list, observer: here.machine }
   const controllers: readonly Controller[] = [
     ...agentControllers(context),
     ...(config.engineDisabled ? [] : leaderControllers(context)),
     context.eventWriter,
+    ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
   ]
 
   return {
-    ...createApis(options, context, workers),
+    ...createApis({ ...options, remoteStore }, context, workers),
+    checkStoreAccess: () => storeAccess?.check(),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
     dumpState: () => JSON.stringify(Object.assign({}, ...controllers.map((controller) => controller.dumpState?.()))),
@@ -242,6 +248,9 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const { rebooter = { refusal: 'it has no means to' } } = options
   const boot = { bootId, rebootRefusal: 'refusal' in rebooter ? rebooter.refusal : undefined }
+  const storeAccess =
+    options.remoteStore &&
+    createStoreAccess({ ...options.remoteStore, onChange: (): void => registration.refresh(), clock, random })
   const registration = createRegistration({
     ...shared,
     machine: () => {
@@ -256,6 +265,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         hostName,
         capacity,
         recipient: age?.machineKey.recipient,
+        unreached: storeAccess?.unreached(),
         ...boot,
         ...abilities,
       }
@@ -291,6 +301,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     units,
     observed,
     registration,
+    storeAccess,
     runtimeCache,
     checkpointer,
   }

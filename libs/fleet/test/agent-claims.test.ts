@@ -52,7 +52,7 @@ const machine = {
   checked: 'id publicIp',
   own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale agentKeys capacity bootId rebootRefusal
     recipient`,
-  shown: 'version agent overlayNeedsIpv4',
+  shown: 'version agent overlayNeedsIpv4 unreached.member unreached.port',
 }
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', report: { ports: { auto: 20_000 } } }
 

@@ -18,6 +18,8 @@ export type ConnectEtcdOptions = EtcdConnectOptions & {
    * empty v3 keyspace would look as if all keys had been deleted.
    */
   readonly memory?: EtcdApiVersionFile | undefined
+  /** With `log`, the client checks each member twice a minute, and calls this when one stops answering or is back. */
+  readonly onMemberChange?: (() => void) | undefined
 }
 
 /** A small file that records the detected API across restarts. */
@@ -37,7 +39,7 @@ export type EtcdApiVersionFile = {
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore & EtcdMembers {
+export function connectEtcd({ memory, onMemberChange, ...given }: ConnectEtcdOptions): EtcdStore & EtcdMembers {
   const { api, endpoints: urls } = splitApiPrefix(given.endpoints)
   const options = { ...given, endpoints: urls }
   const v2 = connectEtcd2(options)
@@ -58,8 +60,9 @@ export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore
       if (text !== before) await memory?.write(text).catch(warn)
       const { log, clock = systemClock, random = systemRandom } = options
       if (log !== undefined) {
-        const members = [...new Set(urls.map(parseEndpoint))]
-        void monitorMemberHealth({ endpoints: members, ask: store.check, clock, random, log }, closing.signal)
+        const members = options.members === undefined ? [...new Set(urls.map(parseEndpoint))] : store.endpoints
+        const checks = { endpoints: members, ask: store.check, onChange: onMemberChange }
+        void monitorMemberHealth({ ...checks, clock, random, log }, closing.signal)
       }
       // Cache the client for the detected API, even if every caller that waited for the detection has aborted.
       found = store

@@ -10,4 +10,5 @@ export {
   localStoreDirectory,
   localStoreSockets,
 } from './local-store.ts'
+export { needsSecondSource } from './member-states.ts'
 export { canonicalKey } from './v2-api/target.ts'

@@ -3,7 +3,7 @@ import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { monitorMemberHealth } from './member-health.ts'
 
-function start(endpoints: readonly string[]) {
+function start(endpoints: readonly string[] | (() => readonly string[]), onChange?: () => void) {
   const clock = createManualClock()
   const lines: string[] = []
   const tell = (message: string, fields?: object): void => void lines.push(`${message} ${JSON.stringify(fields)}`)
@@ -13,7 +13,7 @@ function start(endpoints: readonly string[]) {
     if (down.has(endpoint)) throw new Error('it is off')
   }
   const stop = new AbortController()
-  const ended = monitorMemberHealth({ endpoints, ask, clock, random: seededRandom(1), log }, stop.signal)
+  const ended = monitorMemberHealth({ endpoints, onChange, ask, clock, random: seededRandom(1), log }, stop.signal)
   return { clock, lines, down, stop, ended }
 }
 
@@ -56,6 +56,25 @@ it('logs neither an outage of all members nor a short pause', async () => {
     await clock.advance(500)
   }
   expect(lines).toEqual([])
+  stop.abort()
+  await ended
+})
+
+it('follows members that are added later, and tells its caller of each change once', async () => {
+  const members = ['m1']
+  let changes = 0
+  const { clock, down, stop, ended } = start(
+    () => members,
+    () => changes++,
+  )
+  await clock.advance(60_000)
+  members.push('m2')
+  down.add('m2')
+  await clock.advance(120_000)
+  expect(changes).toBe(1)
+  down.clear()
+  await clock.advance(120_000)
+  expect(changes).toBe(2)
   stop.abort()
   await ended
 })

@@ -5,7 +5,10 @@ import { groupBy } from '@cluster/prelude/internal'
 import type { EtcdClientState } from './connect-options.ts'
 
 type ReportMembersOptions = Pick<EtcdClientState, 'clock' | 'random' | 'log'> & {
-  readonly endpoints: readonly string[]
+  /** A function if members come and go. */
+  readonly endpoints: readonly string[] | (() => readonly string[])
+  /** Called after a check in which a member has stopped answering, or answers again. */
+  readonly onChange?: (() => void) | undefined
   /** Checks one endpoint, and throws if it is unhealthy. */
   readonly ask: (endpoint: string) => Promise<void>
 }
@@ -22,9 +25,9 @@ const serverOf = (endpoint: string): string =>
 /** Checks all members periodically until the signal aborts. It does not report a total outage; failing requests do. */
 export async function monitorMemberHealth(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
   const { ask, clock, random, log } = options
-  const servers = [...groupBy(options.endpoints, serverOf).values()]
-  if (servers.length < 2) return
-  const endpoints = servers.map((addresses) => addresses.join())
+  const { endpoints: given } = options
+  const listServers = () => [...groupBy(typeof given === 'function' ? given().toSorted() : given, serverOf).values()]
+  if (typeof given !== 'function' && listServers().length < 2) return
   const away = new Set<string>()
   const failureOf = (addresses: readonly string[]): Promise<unknown> =>
     Promise.any(addresses.map((address) => ask(address))).then(
@@ -34,6 +37,10 @@ export async function monitorMemberHealth(options: ReportMembersOptions, signal:
   for (;;) {
     await clock.sleep(checkIntervalMs * (0.5 + random.next() / 2), signal)
     if (signal.aborted) return
+    const servers = listServers()
+    if (servers.length < 2) continue
+    const endpoints = servers.map((addresses) => addresses.join())
+    const awayBefore = [...away].join()
     const before = await Promise.all(servers.map(failureOf))
     const isNews = before.some((failure, at) => failure !== undefined && !away.has(endpoints[at] ?? ''))
     if (isNews) await clock.sleep(confirmMs, signal)
@@ -53,5 +60,6 @@ export async function monitorMemberHealth(options: ReportMembersOptions, signal:
         })
       }
     }
+    if ([...away].join() !== awayBefore) options.onChange?.()
   }
 }

@@ -8,7 +8,8 @@ async function startServer(answers: Record<string, unknown> = {}) {
   const listener = await serve(
     async (request) => {
       headers.push(...request.headers.map(([name]) => name.toLowerCase()))
-      return request.path in answers ? { status: 200, body: JSON.stringify(answers[request.path]) } : { status: 404 }
+      const answer = answers[request.target] ?? answers[request.path]
+      return answer === undefined ? { status: 404 } : { status: 200, body: JSON.stringify(answer) }
     },
     { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } },
   )
@@ -47,6 +48,35 @@ it("reports etcd's failed health check, and asks the endpoint itself if the memb
   expect(await read(proxy.url)).toMatchObject([
     { peerUrls: [proxy.url], votes: true, behind: 0, problems: ['its health check fails: ALARM NOSPACE'] },
   ])
+})
+
+/** Three members of which this client reaches only `a`. Nothing listens on port 1. */
+async function readThroughOne(answers: Record<string, unknown>) {
+  const a = await startServer(answers)
+  const blocked = ['b', 'c'].map((id) => listed(id, 'http://127.0.0.1:1'))
+  a.answers['/v2/members'] = { members: [listed('a', a.url), ...blocked] }
+  return (await read(a.url)).slice(1)
+}
+const follower = { member: 'a', leader: 'b', appliedIndex: 9, voters: ['a', 'b', 'c'], problems: [] }
+
+it('gives a member that it cannot reach the state that another member sees', async () => {
+  const members = [
+    { id: 'b', leads: true, behind: 0, problems: ['slow disk'] },
+    { id: 'c', leads: false, silence: 'certificate' },
+  ]
+  expect(await readThroughOne({ '/status': follower, '/status?members': { members } })).toMatchObject([
+    { id: 'b', leads: true, behind: 0, problems: ['slow disk'], unreachedPort: 1 },
+    { id: 'c', behind: undefined, silence: 'certificate' },
+  ])
+})
+
+it.each([
+  ['follows a leader', { '/status': follower }, [1, 1]],
+  ['misses one of them too', { '/status': { ...follower, peerProblems: [{ about: 'c', text: '' }] } }, [1, undefined]],
+  ['has no leader', { '/status': { ...follower, leader: undefined } }, [undefined, undefined]],
+  ['is a healthy etcd', { '/health': { health: 'true' } }, [1, 1]],
+])('infers the state of two silent members from one without that view, which %s', async (_, answers, ports) => {
+  expect((await readThroughOne(answers)).map(({ unreachedPort }) => unreachedPort)).toEqual(ports)
 })
 
 it('fails if nothing answers a health check', async () => {

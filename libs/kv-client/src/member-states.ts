@@ -1,7 +1,8 @@
 /** Reads the members of an etcd or kvd cluster, and the health of each, through their client ports. */
 
-import { readText } from '@cluster/http'
+import { isRequestNotSentError, readText } from '@cluster/http'
 import { KvError } from '@cluster/kv'
+import { type Clock, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { resolveEndpoint } from './endpoints.ts'
 import type { V2Connection } from './exchange.ts'
@@ -21,6 +22,10 @@ export type EtcdMemberState = Omit<V2Member, 'clientUrls'> & {
   readonly peerProblems?: readonly { readonly about: string; readonly text: string }[] | undefined
   /** Why a member of kvd cannot acknowledge entries, although it answers. */
   readonly stall?: v.InferOutput<typeof reportSchema>['stall']
+  /** Why a member inside fleetd has no state although its machine answers, as another member has found. */
+  readonly silence?: 'certificate' | 'no-store' | undefined
+  /** The port at which this client cannot reach a member that works. The other fields then come from another member. */
+  readonly unreachedPort?: number | undefined
 }
 
 /** The part of a connection that reports on the store's members. */
@@ -33,27 +38,98 @@ type ListedMember = V2Member & { readonly isLearner?: boolean | undefined }
 
 const answerMs = 3000
 
+/** How long the members may take to answer before those that do are asked about the others. */
+const hedgeMs = 500
+
 /**
- * Asks all members in parallel. If the store does not list its members, or none of them can be reached at the URLs
- * that they advertise (as behind a proxy), each endpoint counts as one member.
+ * Asks all members in parallel. One that does not answer has the state that the others see, because the fault may be
+ * this client's. If the store does not list its members, or none of them can be reached at the URLs that they advertise
+ * (as behind a proxy), each endpoint counts as one member.
  *
  * @throws KvError `kv/unavailable` if nothing answers
  */
 export async function readEtcdMemberStates(connection: V2Connection): Promise<readonly EtcdMemberState[]> {
   const endpoints = connection.endpoints.all
-  const listed = await firstAnswer(endpoints, (endpoint) => listMembers(connection, endpoint))
+  const unavailable = (cause?: unknown) =>
+    new KvError('kv/unavailable', `no member of the store answers its health check, at ${endpoints.join(', ')}`, {
+      cause,
+    })
+  const listed = await Promise.any(endpoints.map((endpoint) => listMembers(connection, endpoint))).catch(
+    ({ errors }: AggregateError) => {
+      if (errors.every(isNotReached))
+        throw unavailable(errors.find((one) => isClusterError(one, 'http/tls')) ?? errors[0])
+      return undefined
+    },
+  )
   const asMembers = endpoints.map((url) => ({ id: url, name: '', peerUrls: [url], clientUrls: [url] }))
   for (const members of listed === undefined ? [asMembers] : [listed, asMembers]) {
     const states = await askMembers(connection, members)
     if (states.some(({ behind }) => behind !== undefined)) return states
   }
-  throw new KvError('kv/unavailable', `no member of the store answers its health check, at ${endpoints.join(', ')}`)
+  throw unavailable()
+}
+
+const isNotReached = (error: unknown): boolean => isRequestNotSentError(error) || isClusterError(error, 'http/timeout')
+
+/** Whether an answer is incomplete, or slow enough that a second source should be asked meanwhile. */
+export async function needsSecondSource(isComplete: Promise<boolean>, clock: Pick<Clock, 'sleep'>): Promise<boolean> {
+  const decided = new AbortController()
+  try {
+    return !(await Promise.race([isComplete, clock.sleep(hedgeMs, decided.signal).then(() => false)]))
+  } finally {
+    decided.abort()
+  }
 }
 
 async function askMembers(connection: V2Connection, members: readonly ListedMember[]) {
-  const reports = await Promise.all(
-    members.map(({ clientUrls }) => firstAnswer(clientUrls, (url) => readReport(connection, url))),
-  )
+  const asked = members.map(({ clientUrls }) => firstAnswer(clientUrls, (url) => readReport(connection, url)))
+  const all = Promise.all(asked)
+  const isComplete = all.then((reports) => !reports.includes(undefined))
+  const views = (await needsSecondSource(isComplete, connection.clock))
+    ? asked.map(async (report, at) =>
+        (await report)?.member === undefined
+          ? undefined
+          : firstAnswer(members[at]?.clientUrls ?? [], (url) => readViewOfMembers(connection, url)),
+      )
+    : []
+  const reports = await all
+  const states = toStates(members, reports)
+  if (await isComplete) return states
+  const seen = (await Promise.all(views)).flatMap((view) => view ?? [])
+  const known = seen.length > 0 ? seen : inferStates(states, reports)
+  return states.map((state, at): EtcdMemberState => {
+    if (state.behind !== undefined) return state
+    const sightings = known.filter(({ id }) => id === state.id)
+    const working = sightings.find(({ behind }) => behind !== undefined)
+    if (working !== undefined) return { ...state, ...working, unreachedPort: portOf(members[at]?.clientUrls[0]) }
+    return { ...state, silence: sightings.find(({ silence }) => silence !== undefined)?.silence }
+  })
+}
+
+/**
+ * For etcd, kvd and earlier versions of fleetd, which do not tell how they see the others. A member that follows a leader
+ * proves a quorum. If that needs silent members, those about which it does not complain count as working.
+ */
+function inferStates(
+  states: readonly EtcdMemberState[],
+  reports: readonly (Report | undefined)[],
+): readonly Sighting[] {
+  const voters = states.filter(({ votes }) => votes)
+  const silent = voters.filter(({ behind }) => behind === undefined)
+  const witness = reports.find((report) => report?.hasLeader === true)
+  if (witness === undefined || 2 * silent.length < voters.length) return []
+  return silent
+    .filter(({ id }) => !witness.peerProblems?.some(({ about }) => about === id))
+    .map(({ id }) => ({ id, leads: witness.leader === id, behind: 0 }))
+}
+
+function portOf(url = ''): number | undefined {
+  if (!URL.canParse(url)) return undefined
+  const { port, protocol } = new URL(url)
+  return Number(port) || (protocol === 'https:' ? 443 : 80)
+}
+
+function toStates(members: readonly ListedMember[], reports: readonly (Report | undefined)[]) {
   const [latest] = reports.filter((report) => report !== undefined).sort((a, b) => b.appliedIndex - a.appliedIndex)
   return members.map(({ id, name, peerUrls, isLearner }, at): EtcdMemberState => {
     const report = reports[at]
@@ -118,24 +194,52 @@ const reportSchema = v.object({
 })
 const healthSchema = v.object({ health: v.union([v.string(), v.boolean()]), reason: optionalString })
 
+type Report = v.InferOutput<typeof reportSchema> & { readonly hasLeader: boolean }
+
 /** Reads kvd's `/status`, or else etcd's `/health`. */
-async function readReport(connection: V2Connection, url: string): Promise<v.InferOutput<typeof reportSchema>> {
+async function readReport(connection: V2Connection, url: string): Promise<Report> {
   const status = await request(connection, 'GET', url, '/status')
-  if (status.status === 200) return parseBody(reportSchema, status.text)
+  if (status.status === 200) {
+    const report = parseBody(reportSchema, status.text)
+    return { ...report, hasLeader: report.leader !== undefined && report.stall === undefined }
+  }
   const { health, reason } = parseBody(healthSchema, (await request(connection, 'GET', url, '/health')).text)
+  const hasLeader = String(health) === 'true'
   const problem = `its health check fails${reason === '' ? '' : `: ${reason}`}`
-  return { appliedIndex: 0, problems: String(health) === 'true' ? [] : [problem] }
+  return { appliedIndex: 0, problems: hasLeader ? [] : [problem], hasLeader }
+}
+
+/** A member as another one sees it. */
+const sightingSchema = v.object({
+  ...v.partial(v.pick(reportSchema, ['problems', 'peerProblems', 'stall'])).entries,
+  id: v.string(),
+  leads: v.boolean(),
+  behind: v.optional(v.number()),
+  silence: v.fallback(v.optional(v.picklist(['certificate', 'no-store'])), undefined),
+})
+type Sighting = v.InferOutput<typeof sightingSchema>
+
+/** The member asks the others first, so this may take twice as long as its own state. */
+async function readViewOfMembers(connection: V2Connection, url: string): Promise<readonly Sighting[]> {
+  const { text } = await request(connection, 'GET', url, '/status?members', 2 * answerMs)
+  return parseBody(v.object({ members: optionalArray(sightingSchema) }), text).members
 }
 
 /** Sends no credentials: these routes need none, and the URLs come from the store. */
-async function request({ client, socketPath }: V2Connection, method: 'GET' | 'POST', endpoint: string, target: string) {
+async function request(
+  { client, socketPath }: V2Connection,
+  method: 'GET' | 'POST',
+  endpoint: string,
+  target: string,
+  timeoutMs = answerMs,
+) {
   const body = method === 'POST' ? '{}' : undefined
   const response = await client.fetch({
     socketPath,
     ...resolveEndpoint(endpoint, target),
     method,
     body,
-    timeToHeadersMs: answerMs,
+    timeToHeadersMs: timeoutMs,
     idleTimeoutMs: answerMs,
   })
   return { status: response.status, text: await readText(response.body, { sizeBytesMax: 64 * 1024 }) }

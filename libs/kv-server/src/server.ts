@@ -117,6 +117,8 @@ export type ServerOptions = {
   readonly clock?: Pick<Clock, 'nowMs' | 'monotonicMs'> | undefined
   /** Renders the body of `/metrics`. By default it is empty. */
   readonly renderMetrics?: () => Promise<MetricsText>
+  /** The states of all members as this one sees them, as JSON values, for `/status?members`. By default there are none. */
+  readonly readMemberStates?: (() => Promise<readonly unknown[]>) | undefined
   /** Called when a client changes the log level through the HTTP API. */
   readonly setLogLevel?: (level: LogLevel) => void
   readonly processFacts?: ExpvarProcessInfo | undefined
@@ -386,6 +388,7 @@ function assembleHandler(
       return renderMetrics()
     },
     meter,
+    readMemberStates: options.readMemberStates,
     setLogLevel: options.setLogLevel ?? (() => undefined),
     processFacts: options.processFacts ?? noFacts,
     // A long election timeout means a slow network, on which a healthy cluster needs longer too.

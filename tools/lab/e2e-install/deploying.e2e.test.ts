@@ -141,7 +141,9 @@ it('the database keeps its counter through a reboot, a power cut, and destroy an
 
   await cluster.lab.kill(home)
   await untilProblems(cluster, other, 'the waiting database', (all) =>
-    all.some(({ message, remedy }) => message.includes('db.service') && remedy.command?.includes('--leave-data')),
+    all.some(
+      ({ message, remedy }) => message.includes('db.service') && remedy.lastResort?.command?.includes('--leave-data'),
+    ),
   )
   await cluster.lab.boot(home)
   expect(await incrementCounter()).toBe(4)

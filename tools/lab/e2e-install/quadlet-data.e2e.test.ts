@@ -46,7 +46,7 @@ END
 
   await lab.kill(machine)
   await untilProblems(cluster, machine === 'm1' ? 'm2' : 'm1', 'the waiting unit', (all) =>
-    all.some(({ message, remedy }) => message.includes(name) && remedy.command?.includes('--leave-data')),
+    all.some(({ message, remedy }) => message.includes(name) && remedy.lastResort?.command?.includes('--leave-data')),
   )
   await lab.boot(machine)
   expect(await increment()).toEqual({ machine, count: 3 })

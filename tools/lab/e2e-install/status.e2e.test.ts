@@ -1,9 +1,9 @@
 /** The sections "Status" and "Monitoring" of docs/operating.md, on packaged machines. */
 import { spawnSync } from 'node:child_process'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { type GuideLab, lastLine, openPackagedCluster } from './guide.ts'
-import { typeRemedy, untilProblems } from './remedy.ts'
+import { typeFirstStep, typeRemedy, untilProblems } from './remedy.ts'
 
 const operating = readMarkedBlocks('operating.md')
 
@@ -12,6 +12,14 @@ beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 3, agents: 1, spare: 1 })
 }, 600_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+afterEach(async ({ task }) => {
+  if (task.result?.state !== 'fail') return
+  for (const machine of ['m1', 'm2', 'm3', 'm4']) {
+    const script = 'fleetctl status; journalctl -u fleetd -o short-precise -n 25'
+    console.error(machine, await cluster.sh(machine, `set +e; ${script}`).catch(String))
+  }
+})
 
 const untilWell = (machine: string) => untilProblems(cluster, machine, 'no problems', (all) => all.length === 0)
 
@@ -94,6 +102,87 @@ it('a clone is named with both addresses, does no harm, and joins after the reme
 it('the remedy removes a machine that is permanently gone', async () => {
   await cluster.lab.kill('m5')
   await typeRemedy(cluster, 'away', 'm1')
+  await untilWell('m1')
+})
+
+/** Drops or rejects what a machine sends to the store's ports of these addresses. */
+const block = (machine: string, addresses: string, verdict: string) =>
+  cluster.sh(
+    machine,
+    `nft 'add table inet test; add chain inet test output { type filter hook output priority 0; }'
+    nft 'add rule inet test output ip daddr { ${addresses} } tcp dport 2379-2381 ${verdict}'`,
+  )
+const unblock = (machine: string) => cluster.sh(machine, 'nft delete table inet test')
+const statusOn = (machine: string) => cluster.sh(machine, 'fleetctl status 2>&1 || :')
+
+it('an agent that reaches one member has the status of the members, which name its missing links', async () => {
+  await block('m4', '172.30.0.12, 172.30.0.13', 'drop')
+  // Nobody asks the agent, so it must notice this by itself.
+  const { message, output } = await typeFirstStep(cluster, 'unreachable', 'm2', 'm4')
+  expect(message).toContain('at port 2379')
+  expect(output).toContain('open TCP port 2379')
+  const onMember = await statusOn('m1')
+  expect(onMember).toMatch(/failure tolerance 1\n.*node4 cannot reach node2 and node3 at port 2379/s)
+  const problemsIn = (text: string): string => text.slice(text.indexOf('\n\n'))
+  const onAgent = await statusOn('m4')
+  expect([problemsIn(onAgent), onAgent]).toEqual([problemsIn(onMember), expect.stringContaining('failure tolerance 1')])
+  await block('m4', '172.30.0.11', 'reject with tcp reset')
+  await untilProblems(cluster, 'm4', 'no verdict', ([first]) => /cannot tell the state/.test(first?.message ?? ''))
+  await unblock('m4')
+  await untilWell('m4')
+  await untilWell('m1')
+})
+
+it('a member that reaches no other does not claim a lost quorum, also when it starts', async () => {
+  await block('m3', '172.30.0.11, 172.30.0.12', 'reject with tcp reset')
+  const { output } = await typeFirstStep(cluster, 'store-unknown', 'm3', 'm3')
+  expect(output).toContain('no firewall rejects port 2380')
+  await cluster.sh('m3', 'systemctl restart --no-block fleetd')
+  await untilProblems(cluster, 'm3', 'its reason', ([first]) => /gets no answer from/.test(first?.message ?? ''))
+  await unblock('m3')
+  await untilWell('m3')
+})
+
+const clockAhead = `const Real = Date, now = () => Real.now() + 400 * 86400e3
+  globalThis.Date = new Proxy(Real, {
+    construct: (_, given) => (given.length === 0 ? new Real(now()) : new Real(...given)),
+    get: (_, name) => (name === "now" ? now : Real[name]),
+  })`
+
+it('a member whose clock is 400 days ahead is not called away, and says itself why it cannot serve', async () => {
+  const { sh } = cluster
+  // The lab's machines share one clock, so only this fleetd gets another time.
+  await sh(
+    'm3',
+    `mkdir -p /run/systemd/system/fleetd.service.d
+    echo '${clockAhead}' > /run/clock.cjs
+    printf '[Service]\\nExecStart=\\nExecStart=/usr/lib/cluster/node/bin/node /usr/bin/fleetd --log-format=journal\\nEnvironment=NODE_OPTIONS=--require=/run/clock.cjs\\n' > /run/systemd/system/fleetd.service.d/clock.conf
+    systemctl daemon-reload; systemctl restart --no-block fleetd`,
+  )
+  const { message, output } = await typeFirstStep(cluster, 'not-serving', 'm1', 'm3')
+  expect([message, output]).toEqual([1, 2].map(() => expect.stringContaining('compare the clocks')))
+  for (const machine of ['m2', 'm4']) {
+    const said = await statusOn(machine)
+    expect(said).toMatch(/machine node3 answers, but refuses our certificate.*\n +its units may still run there/)
+    expect(said).not.toMatch(/is away|revoke|store remove/)
+  }
+  expect(await sh('m3', 'timeout 5 fleetctl status 2>&1 || :')).toContain('compare the clocks')
+  await sh(
+    'm3',
+    'rm /run/systemd/system/fleetd.service.d/clock.conf; systemctl daemon-reload; systemctl restart fleetd',
+  )
+  await untilWell('m1')
+})
+
+it('a member whose store was deleted answers, and doctor there names the remedy', async () => {
+  await cluster.sh('m3', 'systemctl stop fleetd; rm -r /var/lib/fleet/store; systemctl start fleetd')
+  await untilProblems(cluster, 'm4', 'an empty store', (all) =>
+    all.some(({ message }) => /store is empty/.test(message)),
+  )
+  const { output } = await typeFirstStep(cluster, 'store', 'm1', 'm3')
+  expect(output).toContain('fleetctl cluster rejoin')
+  expect(await cluster.sh('m1', 'fleetctl store || :')).not.toContain('store remove')
+  await cluster.sh('m3', 'fleetctl cluster rejoin --yes')
   await untilWell('m1')
 })
 

@@ -23,7 +23,7 @@ export const StatusText = ({ tone, word, className = 'row' }: Status & { readonl
 type CalloutProps = Pick<Notice, 'tone'> & Partial<Notice> & { readonly children?: ReactNode }
 
 /** A box for something that the reader must not miss. Its first paragraph has the colour. */
-export const Callout = ({ tone, lines = [], command, children }: CalloutProps) => (
+export const Callout = ({ tone, lines = [], command, lastResort, children }: CalloutProps) => (
   <div className="callout" data-tone={tone}>
     <Icon name={tone} />
     <div>
@@ -31,6 +31,8 @@ export const Callout = ({ tone, lines = [], command, children }: CalloutProps) =
         <p key={line}>{line}</p>
       ))}
       {command && <Command text={command} />}
+      {lastResort && <p>{lastResort.text}</p>}
+      {lastResort?.command && <Command text={lastResort.command} />}
       {children}
     </div>
   </div>

@@ -2,6 +2,7 @@
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import { type FleetStoreMembership, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import { isQuorumUnknown } from '@cluster/fleet-api/internal'
 import { type ClusterStatus, type MachinesById, type Remedy, readClusterStatus } from '@cluster/fleet-ops'
 import {
   describeRemedy,
@@ -12,6 +13,7 @@ import {
   machinesById,
   pluralize,
   problemKinds,
+  remedySteps,
   withMachineArguments,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
@@ -76,14 +78,16 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
 }
 
 function storeLine({ mayFail, members }: FleetStoreMembership): string {
-  const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `failure tolerance ${mayFail}`
+  const where = isQuorumUnknown(members) ? ' from here' : ''
+  const state =
+    mayFail < 0 ? `no changes${where} until ${-mayFail} more can be reached` : `failure tolerance ${mayFail}`
   return `${pluralize(members.length, 'store member')}: ${state}`
 }
 
 /** Labels the machine on which to type a command, and shortens a machine ID in the command itself. */
 function remedyText(remedy: Remedy, machines: MachinesById | undefined): string {
-  const machine = remedy.machine && withMachineLabels(remedy.machine, machines)
-  return describeRemedy({ ...withMachineArguments(remedy, (id) => id.slice(0, 8)), machine })
+  const [text, machine] = [remedy.text, remedy.machine].map((part) => part && withMachineLabels(part, machines))
+  return describeRemedy({ ...withMachineArguments(remedy, (id) => id.slice(0, 8)), text, machine })
 }
 
 function problemLines(status: ClusterStatus): readonly string[] {
@@ -102,7 +106,7 @@ function problemLines(status: ClusterStatus): readonly string[] {
         ...[message, ...reasons.slice(0, reasonsMax).map((reason) => `  ${reason}`)].map((line) =>
           withMachineLabels(line, machines),
         ),
-        `  -> ${remedyText(remedy, machines)}`,
+        ...remedySteps(remedy).map((step) => `  -> ${remedyText(step, machines)}`),
       ])
     const more = all.slice(shownPerKindMax)
     if (more.length === 0) return lines

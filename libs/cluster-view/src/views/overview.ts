@@ -1,4 +1,5 @@
 /** The overview: whether a person must do something. Its verdict is that of `fleetctl status`. */
+import { isQuorumUnknown } from '@cluster/fleet-api/internal'
 import type { ClusterProblem } from '@cluster/fleet-ops'
 import { compareNames, formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
@@ -88,7 +89,7 @@ function clause(count: number, noun: string, singular: string, plural: string): 
 function headlineOf(cluster: Cluster): string {
   const topicOf = (problem: ClusterProblem): string => {
     const [category, tone] = problemTraits[problem.kind]
-    if (problem.kind === 'brake' || problem.kind === 'store-quorum') return problem.kind
+    if (['brake', 'store-quorum', 'store-unknown'].includes(problem.kind)) return problem.kind
     if (category === 'unit') return tone === 'progress' ? 'starting' : 'unit'
     if (category === 'machine' && problem.about === undefined) return 'cluster'
     return plainMachineState(cluster, problem) ?? category
@@ -104,6 +105,7 @@ function headlineOf(cluster: Cluster): string {
   const updates = count('application') + paused
   const urgent = [
     ...when('store-quorum', 'the store has no quorum'),
+    ...when('store-unknown', 'most members of the store are not reached'),
     ...when('brake', 'the brake holds'),
     ...clause(count('lost'), 'machine', 'is lost', 'are lost'),
     ...clause(updates, 'update', 'needs attention', 'need attention'),
@@ -122,7 +124,7 @@ function headlineOf(cluster: Cluster): string {
     ...clause(count('cordoned'), 'machine', 'is cordoned', 'are cordoned'),
     ...clause(count('starting'), 'unit', 'is not ready yet', 'are not ready yet'),
   ]
-  const isOutage = count('store-quorum') + count('brake') + count('lost') > 0
+  const isOutage = count('store-quorum') + count('store-unknown') + count('brake') + count('lost') > 0
   if (!isOutage && updates > 0 && count('unit') > 0)
     return `${counted(updates, 'update')} and ${counted(count('unit'), 'unit')} need attention`
   const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
@@ -169,6 +171,7 @@ function storeFact({ details: { store, unanswered } }: Cluster): Fact {
   const term = 'Store'
   if (store === undefined) return { term, text: unanswered.length > 0 ? 'unknown' : 'no replicas' }
   const voters = store.members.filter(({ votes }) => votes).length
+  if (isQuorumUnknown(store.members)) return { term, text: 'not reached', tone: 'failed' }
   if (store.mayFail < 0) return { term, text: 'no quorum', tone: 'failed' }
   if (store.mayFail > 0) return { term, text: `tolerates ${countOf(store.mayFail, 'failure')}` }
   return voters === 1 ? { term, text: 'no replicas' } : { term, text: 'tolerates no failure', tone: 'waiting' }

@@ -1,6 +1,6 @@
 /** The store: how many members may fail, and the certificates and backups that go with it. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { canAcknowledge } from '@cluster/fleet-api/internal'
+import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/internal'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import {
   describeFaultTolerance,
@@ -49,7 +49,7 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
   const quorum =
     voters.length === 1
       ? 'It has a single voting member.'
-      : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.`
+      : `${working} can commit${isQuorumUnknown(voters) ? ' as far as this machine sees' : ''}, and a change needs ${Math.floor(voters.length / 2) + 1}.`
   return {
     headline,
     detail:

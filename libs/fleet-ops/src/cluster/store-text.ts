@@ -1,13 +1,32 @@
 /** The sentences about the store and its members. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import { isQuorumUnknown } from '@cluster/fleet-api/internal'
 import type { Remedy } from '../health/remedy.ts'
 import { pluralize } from '../text.ts'
 
 /** How messages and commands name a member: by its peer URL. */
 export const storeMemberAddress = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
 
+/** What a member does that has no state, although its machine answers. */
+export const silenceTexts: Readonly<Record<NonNullable<FleetStoreMember['silence']>, string>> = {
+  certificate: 'answers, but refuses our certificate, or has one that is not valid here: compare the clocks',
+  'no-store': 'answers, but its store is empty, waits or has failed',
+}
+
+/** The last resort without a quorum. */
+export const recoverRemedy: Remedy = {
+  text: 'only if they are permanently lost, on a member that is left',
+  command: 'fleetctl cluster recover',
+}
+
 /** A member's state: `leads`, `follows, 3 changes behind`, `does not answer`. */
-export function describeStoreMember({ name, votes, leads, behind, stall }: FleetStoreMember): string {
+export function describeStoreMember(member: FleetStoreMember): string {
+  const { unreachedPort: port } = member
+  return `${describeRole(member)}${port === undefined ? '' : `; not reached from here at port ${port}`}`
+}
+
+function describeRole({ name, votes, leads, behind, silence, stall }: FleetStoreMember): string {
+  if (silence !== undefined) return silence === 'certificate' ? 'certificate refused' : 'has no open store'
   if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
   if (stall !== undefined) return stall === 'log' ? 'cannot write its log' : 'reaches no leader'
   if (leads) return 'leads'
@@ -17,18 +36,24 @@ export function describeStoreMember({ name, votes, leads, behind, stall }: Fleet
 
 /** How many failures the store tolerates, and then how to improve that. */
 export function describeFaultTolerance({ isExternal, mayFail, members }: FleetStoreMembership): [string, ...Remedy[]] {
-  if (mayFail < 0)
-    return [
-      `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached`,
-      { text: 'If they are permanently lost, on a member that is left', command: 'fleetctl cluster recover' },
-    ]
+  if (mayFail < 0) {
+    const until = `takes no changes until ${pluralize(-mayFail, 'more member')} can be reached`
+    const doctor = { text: 'To find the cause, on each member', command: 'fleetctl doctor' }
+    const recover = { ...recoverRemedy, text: 'Only if they are permanently lost, on a member that is left' }
+    if (!isQuorumUnknown(members)) return [`The store ${until}`, doctor, recover]
+    const doubt = { text: 'This machine cannot tell whether the others are down, or have a quorum without it.' }
+    return [`From here, the store ${until}`, doubt, doctor, recover]
+  }
   const voters = members.filter(({ votes }) => votes).length
   const advice = members.flatMap((member): readonly Remedy[] => {
     if (member.behind !== undefined) return []
     const place = storeMemberAddress(member)
     if (isExternal) return [{ text: `Start the member at ${place}, or remove it with etcdctl or kvctl.` }]
+    const state = member.silence === undefined ? 'does not answer' : silenceTexts[member.silence]
+    const doctor = { text: `${place} ${state}. On its machine`, command: 'fleetctl doctor' }
+    if (member.silence !== undefined) return [doctor]
     if (member.name === '') return [{ text: `${place} joins as soon as its fleetd runs.` }]
-    return [{ text: `If ${place} does not come back`, command: `fleetctl store remove ${place}` }]
+    return [doctor, { text: `If ${place} does not come back`, command: `fleetctl store remove ${place}` }]
   })
   const tolerated = mayFail === 0 ? 'no member failure' : pluralize(mayFail, 'member failure')
   if (mayFail === 0 && voters < 3 && advice.length === 0) {

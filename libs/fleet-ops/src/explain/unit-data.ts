@@ -7,7 +7,7 @@ import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'
 import { type ProblemText, subjectText } from '../health/problem.ts'
-import { describeRemedy } from '../health/remedy.ts'
+import type { Remedy } from '../health/remedy.ts'
 import { shellQuoted } from '../text.ts'
 
 /** A unit that runs at its home or nowhere. `owner` is the unit whose data that is: itself, or a companion. */
@@ -96,21 +96,28 @@ function adviseOnAbsentHome(
     const text = `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then`
     const summary = `${waits} was on ${successor.id} before that machine was replaced or restored`
     const restore = findWayWithData(backup, false, to)
-    const remedy = restore
+    const lastResort = restore
       ? { text: restore.text, command: restore.command }
       : { text, command: leaveDataCommand(owner, to) }
-    return subjectText('waiting', unit, summary, remedy)
+    return subjectText('waiting', unit, summary, { ...listCopies(owner), lastResort })
   }
-  const advise = (state: string, text: string, command = leaveDataCommand(owner)) =>
-    subjectText('waiting', unit, `${waits} is on ${home}, which ${state}`, { text, command })
+  const advise = (state: string, remedy: Remedy) =>
+    subjectText('waiting', unit, `${waits} is on ${home}, which ${state}`, remedy)
   if (known?.reboot?.state === 'cleared')
-    return advise('reboots', 'it starts when that machine is back; see', 'fleetctl reboot')
-  const { text, command } = findWayWithData(backup, false) ?? { text: 'start it without that data' }
+    return advise('reboots', { text: 'it starts when that machine is back; see', command: 'fleetctl reboot' })
+  const { text, command = leaveDataCommand(owner) } = findWayWithData(backup, false) ?? {
+    text: 'start it without that data',
+  }
   const elsewhere = `${text} on another machine`
   return known === undefined
-    ? advise('is no longer in the cluster', elsewhere, command)
-    : advise('is down', `bring that machine back, or ${elsewhere}`, command)
+    ? advise('is no longer in the cluster', { ...listCopies(owner), lastResort: { text: elsewhere, command } })
+    : advise('is down', { text: 'bring that machine back', lastResort: { text: `or ${elsewhere}`, command } })
 }
+
+const listCopies = (unit: string): Remedy => ({
+  text: 'see which copies are left',
+  command: `fleetctl data list ${shellQuoted(unit)}`,
+})
 
 function adviseOnLeftData(
   { unit, machine, data, leftOn }: UnprotectedUnit,
@@ -122,15 +129,17 @@ function adviseOnLeftData(
   const giveUp = { text: 'to give that data up', command: leaveDataCommand(unit, machineArgument(machine, machines)) }
   const afterwards = 'afterwards, add Sticky=yes to [X-Fleet] so that it stays with its data'
   const origin = machines.get(first)
-  if (origin === undefined) return subjectText('data', unit, summary, giveUp, afterwards)
+  if (origin === undefined)
+    return subjectText('data', unit, summary, { ...listCopies(unit), lastResort: giveUp }, afterwards)
   const name = machineArgument(first, machines)
   const goBack = `fleetctl move ${shellQuoted(unit)} ${name}`
   if (!isMachineUp(origin)) {
-    return subjectText('data', unit, summary, giveUp, `${first} is down; when it is back: ${goBack}`, afterwards)
+    const remedy = { text: `${first} is down; when it is back`, command: goBack, lastResort: giveUp }
+    return subjectText('data', unit, summary, remedy, afterwards)
   }
   const uncordon = origin.cordon === undefined ? '' : `fleetctl uncordon ${name} && `
-  const remedy = { text: 'to go back to that data', command: `${uncordon}${goBack}` }
-  return subjectText('data', unit, summary, remedy, describeRemedy(giveUp), afterwards)
+  const remedy = { text: 'to go back to that data', command: `${uncordon}${goBack}`, lastResort: giveUp }
+  return subjectText('data', unit, summary, remedy, afterwards)
 }
 
 /** What to do after fleetd has refused to move a unit; nothing unless it is sticky. @param to a machine as an argument */

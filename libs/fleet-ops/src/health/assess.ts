@@ -32,7 +32,12 @@ import { type ClusterProblem, problemKinds } from './problem.ts'
 import { storeProblem } from './problem-text.ts'
 import { explainByReboots, rebootProblems } from './reboot-checks.ts'
 import { secretProblems } from './secret-checks.ts'
-import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
+import {
+  localStoreProblems,
+  storeMemberProblems,
+  storeToleranceProblems,
+  unreachedMemberProblems,
+} from './store-checks.ts'
 import { separateTransitions, type WorkInProgress } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth } from './unit-health.ts'
@@ -79,6 +84,7 @@ const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[]
   unansweredProblems,
   storeToleranceProblems,
   storeMemberProblems,
+  unreachedMemberProblems,
   localStoreProblems,
 ]
 

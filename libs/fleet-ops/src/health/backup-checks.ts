@@ -10,6 +10,7 @@ import {
   restoreCommand,
   transferUnderWay,
 } from '../data/backups.ts'
+import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, subjectText } from './problem.ts'
 import type { WorkInProgress } from './transitions.ts'
@@ -100,7 +101,11 @@ export function backupProblem(
       'restore',
       about,
       summary,
-      again(restoreCommand(about)),
+      {
+        text: 'mend the cause; see',
+        command: `fleetctl data list ${shellQuoted(about)}`,
+        lastResort: again(restoreCommand(about)),
+      },
       ...(failure?.hint ? [failure.hint] : []),
     )
     return { code: 'restore-failed', about, failure, ...text }

@@ -13,6 +13,7 @@ import type {
   FleetUnitState,
   RescheduleBrakeStatus,
 } from '@cluster/fleet-api/browser'
+import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
@@ -67,7 +68,8 @@ export async function readClusterFacts(
   const ask = <Answer>(subject: string, request: Promise<Answer>): Promise<Answer | undefined> =>
     ifSupported(request).catch((error: unknown) => note(subject, error))
 
-  const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
+  const membership = fleet.store(signal).catch(undefinedIfNotFound)
+  const store = await ask('the members of the store', membership)
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
   try {
     const { listed, ...facts } = await awaitFields({
@@ -89,7 +91,11 @@ export async function readClusterFacts(
     const machines = machinesById(listed.map((each) => ({ ...each, apiMetadata: details.get(each.id)?.apiMetadata })))
     return { ...facts, nowMs: clock.nowMs(), store, machines, knownMachines, certificates, applications, unanswered }
   } catch (error) {
-    if (store === undefined) throw error
+    if (store === undefined) {
+      // A machine that reaches no member says so in its answer about the store.
+      const first: unknown = await membership.catch((reason: unknown) => reason)
+      throw isFleetApiError(first) && first.answer?.code === 'fleet/silent-store' ? first : error
+    }
     note('the machines and units', error)
     return { store, unanswered: unanswered.slice(-1) }
   }

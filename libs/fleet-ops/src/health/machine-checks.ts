@@ -7,8 +7,13 @@ import type { ClusterProblem } from './problem.ts'
 import { machineProblem, storeProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 
-/** Machines that are down, or that have a certificate and never registered. */
-export function awayProblems({ machines, knownMachines, certificates }: ClusterFacts): readonly ClusterProblem[] {
+/** Machines that are down, or that have a certificate and never registered. One whose ports answer is not called away. */
+export function awayProblems({
+  machines,
+  knownMachines,
+  certificates,
+  store,
+}: ClusterFacts): readonly ClusterProblem[] {
   const certified = new Set(certificates.map(({ machineId }) => machineId))
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))
   return [...new Set([...stateOf.keys(), ...certified])]
@@ -16,6 +21,9 @@ export function awayProblems({ machines, knownMachines, certificates }: ClusterF
     .map((id): ClusterProblem => {
       const isCertified = certified.has(id)
       if (certified.size > 0 && !isCertified) return machineProblem({ code: 'revoked', about: id })
+      const { behind, silence } = store?.members.find(({ name }) => name === id) ?? {}
+      if (behind !== undefined || silence !== undefined)
+        return machineProblem({ code: 'not-serving', about: id, silence })
       return machineProblem({ code: stateOf.get(id) === 'shut-down' ? 'shut-down' : 'lost', about: id, isCertified })
     })
 }

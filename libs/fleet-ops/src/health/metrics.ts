@@ -1,7 +1,7 @@
 /** The health of a cluster as Prometheus gauges. apps/fleetd/prometheus/alerts.yml has alert rules for them. */
 
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { canAcknowledge } from '@cluster/fleet-api/internal'
+import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/internal'
 import type { Meter } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude/internal'
 import type { ClusterStatus } from './assess.ts'
@@ -31,7 +31,7 @@ export function recordHealthMetrics(meter: Meter, status: ClusterStatus, nowMs: 
     ...Object.fromEntries(problemKinds.map((kind) => [kind, 0])),
     ...countBy(problems, ({ kind }) => kind),
   })
-  if (store !== undefined) {
+  if (store !== undefined && !isQuorumUnknown(store.members)) {
     meter.gauge('fleet_store_failure_tolerance', 'Members of the store that may fail now').set(store.mayFail)
     setAll('fleet_store_members', 'Members of the store', 'state', {
       ...{ voter: 0, learner: 0, down: 0 },

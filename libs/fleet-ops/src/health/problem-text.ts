@@ -2,6 +2,7 @@
 import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
+import { recoverRemedy, silenceTexts } from '../cluster/store-text.ts'
 import { formatUtcMinute } from '../format-age.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
 import {
@@ -28,6 +29,9 @@ const readLog = (machine?: string): Remedy => ({
   command: 'journalctl -u fleetd -n 50',
 })
 
+/** The first step for a machine whose trouble only that machine knows. */
+const doctorOn = (machine: string): Remedy => ({ machine, command: 'fleetctl doctor' })
+
 const renderedBy =
   <Found extends Finding>(describe: (finding: Found) => ProblemText) =>
   (finding: Found): ClusterProblem => ({ ...finding, ...describe(finding) })
@@ -37,6 +41,11 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
   const show = fleetctl('store')
   const member = 'url' in found ? `the store member ${found.name && `${found.name} `}at ${found.url}` : ''
   switch (found.code) {
+    case 'quorum-unknown': {
+      const message = `the machine that was asked cannot tell whether the store has a quorum: it reaches ${found.working} of ${found.voters} voting members`
+      const remedy = { ...fleetctl('doctor', 'on that machine, and on the other members'), lastResort: recoverRemedy }
+      return problemText('store-unknown', message, remedy, 'the others may be down, or only cut off from that machine')
+    }
     case 'no-quorum':
     case 'no-tolerance': {
       const voters = `${found.working} of ${found.voters} voting members ${found.isStalled ? 'can commit' : 'answer'}`
@@ -45,11 +54,15 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
       return problemText('store-tolerance', message, show)
     }
     case 'member-not-started': {
-      const remedy = fleetctl(`store remove ${found.url}`, 'start fleetd there, or take the member out')
+      const lastResort = fleetctl(`store remove ${found.url}`, 'to take the member out')
+      const remedy = { ...fleetctl('doctor', 'start fleetd there; if it runs, on that machine'), lastResort }
       return problemText('store', `${member} has never started`, remedy)
     }
-    case 'member-silent':
-      return problemText('store', `${member} does not answer`, show, ...found.reports)
+    case 'member-silent': {
+      const state = found.silence === undefined ? 'does not answer' : silenceTexts[found.silence]
+      const remedy = found.isExternal ? show : fleetctl('doctor', 'on its machine')
+      return problemText('store', `${member} ${state}`, remedy, ...found.reports)
+    }
     case 'member-learner':
       return problemText('store', `${member} does not vote yet`, show)
     case 'member-stalled':
@@ -82,6 +95,7 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
 
 const stallTexts = { log: 'it cannot write its log', 'no-leader': 'it reaches no leader' }
 const namedUnitsMax = 50
+const joinWithAnd = (names: readonly string[]): string => names.join(', ').replace(/, (?!.*, )/, ' and ')
 
 /** A problem of one machine. */
 export const machineProblem = renderedBy((found: MachineFinding) => {
@@ -91,13 +105,32 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
     case 'lost':
     case 'shut-down': {
       const verb = found.isCertified ? 'revoke' : 'forget'
-      const remedy = fleetctl(`machine ${verb} ${id}`, 'start it; if it is permanently gone')
-      return problemText('away', `machine ${id} is ${found.code === 'lost' ? 'away' : 'shut down'}`, remedy)
+      const lastResort = fleetctl(`machine ${verb} ${id}`, 'if it is permanently gone')
+      if (found.code === 'shut-down')
+        return problemText('away', `machine ${id} is shut down`, { text: 'start it', lastResort })
+      const remedy = { ...doctorOn(id), text: 'start it, or find out why it is silent', lastResort }
+      return problemText('away', `machine ${id} is away`, remedy, 'if it is only cut off, its units still run there')
+    }
+    case 'not-serving': {
+      const state = found.silence === undefined ? 'answers, but sends no heartbeats' : silenceTexts[found.silence]
+      return problemText(found.code, `machine ${id} ${state}`, doctorOn(id), 'its units may still run there')
+    }
+    case 'members-unreached': {
+      const { members, ports, reached } = found
+      const message = `${id} cannot reach ${joinWithAnd(members)} at port ${ports.join(', ')}`
+      const risk = reached.length === 1 ? [`it is cut off from the cluster if ${reached[0]} fails`] : []
+      return problemText(
+        'unreachable',
+        message,
+        doctorOn(id),
+        'the store works there: check firewalls and routes',
+        ...risk,
+      )
     }
     case 'revoked': {
-      const remedy = fleetctl(`machine replace ${id}`, 'to print its line again')
-      const advice = 'if none will come, revoke it once more; its units then move'
-      return problemText('away', `machine ${id} is revoked, and waits for a successor`, remedy, advice)
+      const text = 'to print a new line (if no successor will come, revoke it once more; its units then move)'
+      const remedy = { text: 'paste its line on the successor', lastResort: fleetctl(`machine replace ${id}`, text) }
+      return problemText('away', `machine ${id} is revoked, and waits for a successor`, remedy)
     }
     case 'cordoned':
     case 'draining':
@@ -143,8 +176,9 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       )
     case 'host-name-taken': {
       const message = `the agent ${id} reports the host name of a member: ${found.hostName}`
-      const advice = 'give it another host name and restart its fleetd, or revoke it if it is not yours; see'
-      return problemText('machine', message, fleetctl('list-machines', advice))
+      const remedy = fleetctl('list-machines', 'give it another host name and restart its fleetd; see')
+      const lastResort = fleetctl(`machine revoke ${id}`, 'if it is not yours')
+      return problemText('machine', message, { ...remedy, lastResort })
     }
     case 'stale': {
       const message = `${id} cannot report the states of its units: its fleetd cannot read systemd or use the store`
@@ -176,10 +210,9 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
 function addressRemedy({ about, reportedIp, isPlausible, isAgent }: Finding & { code: 'address-mismatch' }): Remedy {
   const label = `machine label ${about} ${addressLabel}=${reportedIp}`
   if (isPlausible) return fleetctl(label, "if you know that the reported address is this machine's")
-  const correct = 'correct public_ip in its fleet.conf'
-  return isAgent
-    ? fleetctl(`machine revoke ${about}`, `${correct}; if that is not the cause, it may be stolen`)
-    : fleetctl('list-machines', `${correct}, and restart its fleetd; see`)
+  const correct = fleetctl('list-machines', 'correct public_ip in its fleet.conf, and restart its fleetd; see')
+  const lastResort = fleetctl(`machine revoke ${about}`, 'if that is not the cause, it may be stolen')
+  return isAgent ? { ...correct, lastResort } : correct
 }
 
 /** A problem of a certificate, of the CA, or of a backup. */
@@ -209,8 +242,9 @@ export const certificateProblem = renderedBy((found: CertificateFinding) => {
     }
     case 'rotation-waits': {
       const message = `the rotation of the CA waits for ${id}, and the old CA is still trusted`
-      const advice = `${found.isUp ? 'if that lasts, revoke' : 'start or revoke'} the machine, then`
-      return problemText('authority', message, fleetctl('cluster rotate-ca', advice))
+      const first = found.isUp ? doctorOn(found.about) : { text: 'start the machine' }
+      const lastResort = fleetctl('cluster rotate-ca', 'when it works again, or you have revoked it')
+      return problemText('authority', message, { ...first, lastResort })
     }
     case 'ca-expiring': {
       const message = `the CA expires at ${end}, and no certificate is renewed beyond that`
@@ -274,7 +308,10 @@ export const unitProblem = renderedBy(({ code, about, machineId, isGlobal, reaso
     : fleetctl(`drain ${machineId}`, 'if this lasts, move its units away')
   switch (code) {
     case 'unreadable':
-      return text(code, 'cannot be used', onUnit('destroy', 'remove it, then start it from its file'))
+      return text(code, 'cannot be used', {
+        text: 'make sure that you have its file',
+        lastResort: onUnit('destroy', 'remove it, and start it again from that file'),
+      })
     case 'failed':
       return text(code, `failed on ${machineId}`)
     case 'restarting':

@@ -2,21 +2,25 @@
 import type {
   ApplicationStatus,
   FleetReboot,
+  FleetStoreMember,
   JobResult,
   UnitFailureReason,
   UnitStatusKind,
 } from '@cluster/fleet-api/browser'
 import type { BackupFailure } from '../data/backups.ts'
-import { describeRemedy, type Remedy } from './remedy.ts'
+import { describeRemedy, type Remedy, withReversibleFirstStep } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
 export const problemKinds = [
   'store-quorum',
+  'store-unknown',
   'store',
   'store-tolerance',
+  'unreachable',
   'unanswered',
   'duplicate-id',
   'reboot',
+  'not-serving',
   'away',
   'address',
   'address-mismatch',
@@ -54,9 +58,12 @@ type General<Code, Fields = unknown> = Readonly<{ code: Code; about?: undefined 
 type AboutMember<Code, Fields = unknown> = About<Code, { name: string; url: string } & Fields>
 
 export type StoreFinding =
-  | General<'no-quorum' | 'no-tolerance', { working: number; voters: number; isStalled: boolean }>
+  | General<'no-quorum' | 'quorum-unknown' | 'no-tolerance', { working: number; voters: number; isStalled: boolean }>
   | AboutMember<'member-not-started' | 'member-learner'>
-  | AboutMember<'member-silent', { reports: readonly string[] }>
+  | AboutMember<
+      'member-silent',
+      { reports: readonly string[]; silence: FleetStoreMember['silence']; isExternal: boolean }
+    >
   | AboutMember<'member-stalled', { stall: 'log' | 'no-leader' }>
   | AboutMember<'member-report', { detail: string }>
   | General<'local-store-down' | 'brake', { detail: string }>
@@ -66,6 +73,8 @@ export type StoreFinding =
 
 export type MachineFinding =
   | About<'lost' | 'shut-down', { isCertified: boolean }>
+  | About<'not-serving', { silence: FleetStoreMember['silence'] }>
+  | About<'members-unreached', { members: readonly string[]; ports: readonly number[]; reached: readonly string[] }>
   | About<'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
   | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
   | About<'no-address' | 'overlay-needs-ipv4'>
@@ -125,8 +134,9 @@ export type ProblemText = {
 /** Something that needs an operator's attention. The keys are part of the JSON output of `fleetctl status`. */
 export type ClusterProblem = Finding & ProblemText
 
-/** The texts of a problem. */
-export function problemText(kind: ProblemKind, message: string, remedy: Remedy, ...reasons: string[]): ProblemText {
+/** The texts of a problem. Its first advice is never irreversible, whatever `given` begins with. */
+export function problemText(kind: ProblemKind, message: string, given: Remedy, ...reasons: string[]): ProblemText {
+  const remedy = withReversibleFirstStep(given)
   return { kind, message, reasons, remedy, next: describeRemedy(remedy) }
 }
 

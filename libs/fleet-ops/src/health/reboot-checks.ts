@@ -48,7 +48,7 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
       if (kind === 'store-tolerance') return members.length > 0
       if (kind === 'store') return members.some(({ id }) => id === about)
       if (kind === 'engine') return ids.has(engine?.machineId ?? '')
-      return kind === 'waiting' ? units.has(about) : kind === 'away' && ids.has(about)
+      return kind === 'waiting' ? units.has(about) : (kind === 'away' || kind === 'not-serving') && ids.has(about)
     },
   }
 }

@@ -8,11 +8,14 @@ export const getAnomalies: RouteHandler<'anomalies'> = async ({ readView }, { si
   toAnomalies(await readView(1, signal))
 
 export function toAnomalies({ machines, records, unreadableUnits }: ClusterView): FleetAnomalies {
+  const sorted = valuesByKeyOrder(machines)
+  const unreached = sorted.flatMap(({ id, unreached = [] }) => unreached.map((each) => ({ machineId: id, ...each })))
   return {
     duplicateMachines: [...records.duplicateMachine]
       .filter(([machineId]) => machines.has(machineId))
       .map(([machineId, { publicIp }]) => ({ machineId, primaryIp: publicIp })),
-    staleMachines: valuesByKeyOrder(machines).flatMap(({ id, isStale }) => (isStale ? [id] : [])),
+    staleMachines: sorted.flatMap(({ id, isStale }) => (isStale ? [id] : [])),
+    unreachedMembers: unreached.length === 0 ? undefined : unreached,
     unreadableUnits: valuesByKeyOrder(unreadableUnits).map(({ name, problem }) => ({ name, problem })),
   }
 }

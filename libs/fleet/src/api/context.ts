@@ -105,8 +105,8 @@ export type ApiContext = {
   readonly authority?: AuthorityPort | undefined
   /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
-  /** Lists the members of a store of which this fleetd is not a member. */
-  readonly remoteStore?: Pick<StoreMembers, 'list'> | undefined
+  /** Lists the members of a store of which this fleetd is not a member. `createFleet` sets `observer` to the machine's ID. */
+  readonly remoteStore?: (Pick<StoreMembers, 'list'> & { readonly observer?: string }) | undefined
   /** This machine's ID, if it has only an agent's rights in the store. API callers are then limited to those rights. */
   readonly agent?: string | undefined
 }

@@ -3,6 +3,7 @@ import type { FleetStoreMember } from '@cluster/fleet-api/browser'
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/internal'
 import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { FleetError } from '../errors.ts'
 import type { ApiContext, RouteHandler, StoreMembers } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -15,11 +16,19 @@ export const getStoreStatus: RouteHandler<'store'> = async (context) =>
 /** `undefined` if the store is embedded without peers. */
 export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'remoteStore' | 'agent'>) {
   const { store, remoteStore, agent } = context
-  const members = await (store ?? remoteStore)?.list()
+  const members = await (store ?? remoteStore)?.list().catch(explainIsolation)
   if (members === undefined) return undefined
   // Only a store inside fleetd has agents.
   const isExternal = (store === undefined && agent === undefined) || undefined
-  return { isExternal, mayFail: failureTolerance(members), members, localProblem: store?.localProblem?.() }
+  const observer = members.some(({ unreachedPort }) => unreachedPort !== undefined) ? remoteStore?.observer : undefined
+  return { isExternal, mayFail: failureTolerance(members), members, observer, localProblem: store?.localProblem?.() }
+}
+
+function explainIsolation(cause: unknown): never {
+  if (!isClusterError(cause, 'kv/unavailable')) throw cause
+  const message = 'this machine reaches no member of the store, so it cannot tell the state of the cluster'
+  const hint = 'the members may be down, or only cut off from here. If a certificate is refused, compare the clocks'
+  throw new FleetError('fleet/silent-store', message, { hint, cause })
 }
 
 export const addStoreMember: RouteHandler<'addStoreMember'> = async (

@@ -48,6 +48,10 @@ export type JobObject = {
   readonly skipsRun?: boolean | undefined
 }
 
+/** A member of the store, by its ID, and the port at which a machine cannot reach it. */
+export type UnreachedMember = { readonly member: string; readonly port: number }
+export const unreachedMembersMax = 9
+
 /** The value that a machine publishes under its machine key. */
 export type MachineObject = {
   readonly id: string
@@ -78,6 +82,8 @@ export type MachineObject = {
   readonly overlayNeedsIpv4?: true | undefined
   /** The age recipient to which its secrets are encrypted. */
   readonly recipient?: string | undefined
+  /** The working members of the store that it cannot reach. Self-reported, so only informational. */
+  readonly unreached?: readonly UnreachedMember[] | undefined
 }
 
 /** What the cluster remembers of a machine, also while it is down. The leader writes it. Not in fleet. */
@@ -217,9 +223,15 @@ export const encodeMachine = (machine: MachineObject): string =>
     RebootRefusal: machine.rebootRefusal,
     Recipient: machine.recipient,
     OverlayNeedsIPv4: machine.overlayNeedsIpv4,
+    Unreached: machine.unreached,
   })
 
 const bootIdSchema = absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/)))
+
+const unreachedMemberSchema = v.object({
+  member: v.pipe(v.string(), v.maxLength(100)),
+  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
+})
 
 export const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
@@ -238,6 +250,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   rebootRefusal: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
   overlayNeedsIpv4: absentIfInvalid(v.literal(true)),
   recipient: absentIfInvalid(v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))),
+  unreached: absentIfInvalid(v.pipe(v.array(unreachedMemberSchema), v.maxLength(unreachedMembersMax))),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {

@@ -33,6 +33,8 @@ export type StoreWithFallbackOptions<Local extends LocalReplica> = {
   readonly others: OtherMembers<Local> | undefined
   /** How long a start that reports nothing may take before the other members are used. */
   readonly startTimeoutMs: number
+  /** Receives each error for which the local replica waits or has failed. */
+  readonly onProblem?: ((error: unknown) => void) | undefined
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>
   readonly log: Logger
   /** Ends the supervision. It must also abort `open`. */
@@ -86,6 +88,7 @@ export async function openStoreWithFallback<Local extends LocalReplica>(
     const text = describeError(error).join('; ')
     if (text !== problem) log.error("this machine's store is down", { problem: text })
     problem = text
+    options.onProblem?.(error)
   }
   const use = (route: KvRoute, reason?: string): void => {
     if (route === remote) log.warn('using the other members of the store', { reason })

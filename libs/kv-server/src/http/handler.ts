@@ -18,10 +18,10 @@ import { createCors } from './cors.ts'
 import { createHealthHandler } from './health.ts'
 import { handleSetLogLevel, type LogLevel } from './local-log.ts'
 import {
+  createStatusHandler,
   type ExpvarProcessInfo,
   respondDebugVars,
   respondMachines,
-  respondStatus,
   respondVersion,
 } from './member-info.ts'
 import { createApiMetrics, type MetricsText, respondMetrics } from './metrics.ts'
@@ -46,6 +46,8 @@ export type ClientApiHandlerOptions = {
   readonly renderMetrics: () => Promise<MetricsText>
   /** Counts requests. Its metrics must be among those that `renderMetrics` shows. */
   readonly meter?: Meter | undefined
+  /** Adds the states of all members to `/status?members`. */
+  readonly readMemberStates?: (() => Promise<readonly unknown[]>) | undefined
   readonly setLogLevel: (level: LogLevel) => void
   readonly processFacts: ExpvarProcessInfo
   /** Allowed CORS origins; `*` allows all. */
@@ -72,7 +74,7 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
     ...createProbeHandlers(replica, timers, options.healthTimeoutMs).map(
       ([path, probe]) => [path, allow(['GET'], probe)] as const,
     ),
-    ['/status', allow(['GET'], (exchange) => respondStatus(exchange, replica))],
+    ['/status', allow(['GET'], createStatusHandler(replica, options.readMemberStates))],
     ['/clock/reset', allow(['POST'], createClockResetHandler(replica, authorizer))],
     ['/new', createDiscoveryTokenHandler(replica, authorizer)],
     ['/v2/machines', allow(['GET', 'HEAD'], (exchange) => respondMachines(exchange, replica))],

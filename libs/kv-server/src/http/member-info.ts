@@ -1,10 +1,11 @@
-/** The informational endpoints, such as `/version`. They read only local memory, so they work without a leader. */
+/** The informational endpoints, such as `/version`. They work without a leader. */
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'
 import { etcdVersion } from '../defaults.ts'
 import { canAllMembersReadV3, readClusterVersion, readMembers } from '../membership.ts'
 import type { Replica } from '../replica/replica.ts'
+import type { RouteHandler } from './api-ports.ts'
 import { respondJson, respondText } from './plain-answers.ts'
 
 /** `/version`: the versions of this server and of the cluster, which is at v3 once all members can read v3 entries. */
@@ -15,11 +16,30 @@ export function respondVersion(exchange: Exchange, { store }: Replica): void {
   respondJson(exchange, 200, `{"etcdserver":"${etcdVersion}","etcdcluster":"${escapeGoJson(cluster)}"}`)
 }
 
-/** `/status`, which etcd lacks: this member's state and problems. */
-export function respondStatus(exchange: Exchange, { status, appliedIndex }: Replica): void {
-  const { memberId: member, leaderId: leader, comparedIndex, problems, peerProblems, stall, voters } = status
-  const json = JSON.stringify({ member, leader, appliedIndex, comparedIndex, problems, peerProblems, stall, voters })
-  respondJson(exchange, 200, byteStringOf(`${json}\n`))
+/**
+ * `/status`, which etcd lacks: this member's state and problems. `?members` adds those of all members, for a client that
+ * cannot reach some of them. Concurrent requests share one read, so that many clients cost the members little.
+ */
+export function createStatusHandler(
+  replica: Replica,
+  readMemberStates?: () => Promise<readonly unknown[]>,
+): RouteHandler {
+  let reading: Promise<readonly unknown[] | undefined> | undefined
+  const respond = (exchange: Exchange, members?: readonly unknown[]): void => {
+    const { status, appliedIndex } = replica
+    const { memberId: member, leaderId: leader, comparedIndex, problems, peerProblems, stall, voters } = status
+    const own = { member, leader, appliedIndex, comparedIndex, problems, peerProblems, stall, voters }
+    respondJson(exchange, 200, byteStringOf(`${JSON.stringify({ ...own, members })}\n`))
+  }
+  return (exchange, _path, query) => {
+    if (query !== 'members' || readMemberStates === undefined) return respond(exchange)
+    reading ??= readMemberStates()
+      .catch(() => undefined)
+      .finally(() => {
+        reading = undefined
+      })
+    void reading.then((members) => respond(exchange, members))
+  }
 }
 
 /** `/v2/machines`: the client URLs of all members in byte order, joined by a comma and a space, no newline. */

@@ -41,7 +41,17 @@ export async function waitForRest(operator: Operator, timeoutMs: number): Promis
 }
 
 /** The problems that a cluster without faults has only between two steps. */
-const transientKinds = ['not-loaded', 'outdated', 'stray', 'stale', 'engine', 'away', 'unanswered', 'unreadable']
+const transientKinds = [
+  'not-loaded',
+  'outdated',
+  'stray',
+  'stale',
+  'engine',
+  'away',
+  'not-serving',
+  'unanswered',
+  'unreadable',
+]
 
 const readTroubles = async (operator: Operator): Promise<readonly ClusterProblem[]> =>
   (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
@@ -108,7 +118,7 @@ async function hasLastingTrouble(operator: Operator): Promise<boolean> {
 }
 
 /** The commands that a remedy names to explain a problem, not to end it. */
-const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events)/
+const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events|data list)/
 
 /**
  * The operator corrects no cause that a refusal names: neither the files of a halted update, nor the labels without
@@ -128,12 +138,18 @@ async function isRightlyRefused(operator: Operator, line: string): Promise<boole
   )
 }
 
+/** The last resort, if the first step only looks. `doctor` needs a real machine. */
+function commandOf({ command = '', lastResort }: ClusterProblem['remedy']): string {
+  const onlyLooks = /^$|^fleetctl (doctor|data list|list-machines)/.test(command)
+  return onlyLooks ? (lastResort?.command ?? command.replace('fleetctl doctor', '')) : command
+}
+
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
 export async function typeRemedies(operator: Operator): Promise<readonly ClusterProblem[]> {
   const treated: ClusterProblem[] = []
   const typed = new Set<string>()
   for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
-    for (const line of /^fleetctl (.*)/.exec(trouble.remedy.command ?? '')?.[1]?.split(' && fleetctl ') ?? []) {
+    for (const line of /^fleetctl (.*)/.exec(commandOf(trouble.remedy))?.[1]?.split(' && fleetctl ') ?? []) {
       if (!explaining.test(line) && !(await isRightlyRefused(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)
