@@ -21,10 +21,8 @@ const rarelyNeeded = [
   'machines/tunnel',
   'open-context',
   'prompt',
-  'setup/founding',
-  'setup/joining',
   'setup/name-server',
-  'setup/rescue',
+  'setup/run-setup',
   'shared/removal-effects',
   'watched-list',
 ].map((name) => `src/${name}.ts`)

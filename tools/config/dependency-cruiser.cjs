@@ -155,6 +155,8 @@ module.exports = {
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
           '^libs/trust/src/trust-directory\\.ts$',
+          // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
+          '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // The data directory, for decideMemberOrProxy and openProxy.
           '^libs/kv-server/src/discovery/cluster-files\\.ts$',
         ],
@@ -245,7 +247,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: sources('prelude', 'pure', 'adapter', 'service'),
-        pathNot: ['^libs/(kv-client|kv-server)/', tests],
+        pathNot: ['^libs/(kv-client|kv-server)/', '^libs/machine-setup/src/system/', tests],
       },
       to: { path: '^libs/(kv-client|kv-server)/' },
     },

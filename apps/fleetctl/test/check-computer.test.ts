@@ -2,9 +2,9 @@ import { FleetApiError } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops/internal'
 import { checkHost } from '@cluster/fleet-ops/internal'
 import { HttpError } from '@cluster/http'
+import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
-import { parseFleetConf } from '../src/files/fleet-conf.ts'
 
 const files: Readonly<Record<string, string>> = {
   '/sys/fs/cgroup/cgroup.controllers': 'cpu memory\n',

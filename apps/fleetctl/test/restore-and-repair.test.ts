@@ -3,13 +3,15 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { jsonResponse, readText, readTlsFiles, serve } from '@cluster/http'
 import { openStore } from '@cluster/kv-server'
+import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
+import { filesBesideStore } from '@cluster/machine-setup/layout'
 import { readCertificate } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import { seededRandom, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
+import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { createJoinHandler, type JoinMember, openTrustMember, readJoinToken } from '@cluster/trust'
 import { ageCipher } from '@cluster/trust/age'
 import {
@@ -21,7 +23,6 @@ import {
   writeMachineCredentials,
 } from '@cluster/trust/files'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { parseFleetConf } from '../src/files/fleet-conf.ts'
 import type { FleetctlOptions } from './run-fleetctl.ts'
 import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 import { first, fleetctlIn, readOnlyEmptyWorld, second, third } from './world.ts'
@@ -43,6 +44,12 @@ function createMachine(id: string, hostName: string) {
     config,
     store,
     files,
+    /** Every file and folder, with its content. */
+    disk: () =>
+      readdirSync(home, { recursive: true, withFileTypes: true }).map((entry) => {
+        const path = join(entry.parentPath, entry.name)
+        return [path, entry.isFile() ? readFileSync(path, 'base64') : '']
+      }),
     storage: createFileCredentialStorage(files),
     setting: (key: string) => parseFleetConf(readFileSync(config, 'utf8'))(key),
     fleetctl: async (words: string, options?: FleetctlOptions) =>
@@ -83,10 +90,13 @@ async function startCluster() {
   )
   const members: JoinMember[] = []
   const changes: string[] = []
+  /** How many more requests get the answer of a fleetd that is starting. */
+  const starting = { requests: 0 }
   const answerJoin = createJoinHandler({ authority, listMembers: async () => members, clock: systemClock })
   const server = await serve(
     async (request) => {
       const { method, path, body } = request
+      if (starting.requests-- > 0) return jsonResponse(503, { error: { code: 503, message: 'fleetd is starting' } })
       if (!path.startsWith('/v2/members')) return answerJoin(request)
       changes.push(`${method} ${path} ${await readText(body, { sizeBytesMax: 1000 })}`.trim())
       return method === 'POST'
@@ -137,7 +147,7 @@ async function startCluster() {
     writeFileSync(join(m1.home, 'key'), (await authority.keyring()).backupKey)
     return `cluster restore --yes --port ${port} --key-file ${m1.home}/key ${m1.home}/backup 127.0.0.9`
   }
-  return { m1, m2, server, members, changes, peerUrlAt, token, backUp }
+  return { m1, m2, kv, port, server, starting, members, changes, peerUrlAt, token, backUp }
 }
 
 describe('restore', () => {
@@ -245,4 +255,65 @@ describe('join', () => {
     expect(readCertificate(readFileSync(files.certFile)).extensions.subjectAltName[0]?.value).toBe('127.0.0.9')
     expect(readFileSync(files.keyFile, 'utf8')).toBe(key)
   })
+})
+
+it('join names the address that is not of this machine, as the outer one behind NAT', async () => {
+  const token = `https://127.0.0.1:1#${'0'.repeat(64)}.store-00000000.${'a'.repeat(43)}`
+  const { exit, stderr } = await createMachine(third, 'new').fleetctl('cluster join --store 192.0.2.12', {
+    stdin: token,
+  })
+  expect(exit).toBe(1)
+  expect(stderr).toMatch(/"192.0.2.12" is not an address of this machine\n.*NAT/)
+  expect(stderr).not.toContain('firewall')
+})
+
+it('readdress on an agent waits for members that are starting, and then says so in words', async () => {
+  const { token, starting, port } = await startCluster()
+  const { fleetctl } = createMachine(third, 'new')
+  await fleetctl('cluster join 127.0.0.8', { stdin: await token('agent') })
+  const readdress = `machine readdress 127.0.0.9 --members 127.0.0.1 --port ${port}`
+  starting.requests = 2
+  expect(await fleetctl(readdress)).toMatchObject({
+    ...done,
+    stderr: 'The members are not ready yet. Waiting for them.\n',
+  })
+  starting.requests = Infinity
+  const late = await fleetctl(`${readdress} --timeout 1`)
+  expect(late).toMatchObject(refusal('is not ready: fleetd is starting\n'))
+  expect(late.stderr).not.toMatch(/[{}]|recover/)
+  const closed = await fleetctl(`${readdress.replace('127.0.0.1', '127.0.0.7')} --timeout 1`)
+  expect(closed).toMatchObject(refusal('the members are still not ready'))
+})
+
+it('a dry run prints the steps or fails as the real run does, and changes nothing anywhere', async () => {
+  const { m1, m2, kv, server, members, changes, token, backUp } = await startCluster()
+  // A new member checks the peer port too, and this one has a single listener.
+  members.splice(0, 1, { id: 'a', name: first, peerUrl: server.url, clientUrl: server.url, isUp: true })
+  const [fresh, agent] = [createMachine(third, 'new'), createMachine('4'.repeat(32), 'agent')]
+  const [usedToken, agentToken, restore] = [await token('agent'), await token('agent'), await backUp()]
+  await agent.fleetctl('cluster join 127.0.0.8', { stdin: usedToken })
+  const port = await threeFreePorts()
+  const memberToken = await token('member')
+  const everything = async () => [[m2, fresh, agent].map(({ disk }) => disk()), await kv.range('/'), [...changes]]
+  const before = await everything()
+  const prints = (text: string) => ({ exit: 0, stdout: expect.stringContaining(text) })
+  for (const [machine, line, stdin, expected] of [
+    [fresh, 'cluster init 127.0.0.9', '', prints('peer_address = "https://127.0.0.9:2380"')],
+    [fresh, 'cluster join 127.0.0.9', agentToken, prints(`Get a certificate from ${server.url}`)],
+    [
+      fresh,
+      `cluster join 127.0.0.9 --port ${port}`,
+      memberToken,
+      prints(`Add the member https://127.0.0.9:${port + 1}`),
+    ],
+    [fresh, 'cluster join 127.0.0.9', usedToken, refusal('the token has been used once')],
+    [fresh, restore, '', refusal('still runs at')],
+    [m2, 'cluster rejoin', '', prints("Remove this machine's former member b")],
+    [m2, 'machine readdress 127.0.0.9', '', refusal("does not have the key of the cluster's CA")],
+    [m1, 'cluster init', '', refusal('has been a member')],
+  ] as const)
+    expect(await machine.fleetctl(`${line} --dry-run`, { stdin }), line).toMatchObject(expected)
+  await server.close(0)
+  expect(await fresh.fleetctl(`${restore} --dry-run`)).toMatchObject(prints('Write the store of the backup'))
+  expect(await everything()).toEqual(before)
 })

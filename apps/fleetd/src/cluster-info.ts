@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
 import type { StoreMembersApi } from '@cluster/kv-server'
+import { siblingUrl } from '@cluster/trust/internal/ports'
 import type { FleetdConfig } from './config.ts'
 
 /** Returns undefined unless this machine is a member of a cluster that has its own CA. */
@@ -13,12 +14,9 @@ export function createClusterInfoReader(
   if (listPeers === undefined || [trustDir, apiCafile, apiCrlfile].includes('')) return undefined
   return async () => ({
     members: (await listPeers()).flatMap(({ name, peerUrls }) =>
-      peerUrls.slice(0, 1).map((peerUrl) => ({ machineId: name, url: joinUrlOf(peerUrl) })),
+      peerUrls.slice(0, 1).map((peerUrl) => ({ machineId: name, url: siblingUrl(peerUrl, 'peer', 'join') })),
     ),
     authorities: await readFile(apiCafile, 'utf8'),
     revocationLists: await readFile(apiCrlfile, 'utf8'),
   })
 }
-
-/** `fleetctl cluster` puts the join port, which also serves the API, directly after the peer port. */
-export const joinUrlOf = (peerUrl: string): string => peerUrl.replace(/\d+$/, (port) => String(Number(port) + 1))

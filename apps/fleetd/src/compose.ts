@@ -15,6 +15,7 @@ import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
+import { trustFiles } from '@cluster/machine-setup/layout'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
@@ -301,7 +302,7 @@ async function openKv(
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.
-  const known = config.trustDir === '' ? undefined : createCheckpointFile(join(config.trustDir, 'store-members'))
+  const known = config.trustDir === '' ? undefined : createCheckpointFile(trustFiles(config.trustDir).storeMembers)
   const access = {
     usesLocalStore: usesLocalStore(config),
     username: config.etcdUsername || undefined,

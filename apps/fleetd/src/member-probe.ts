@@ -4,7 +4,7 @@ import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpClient } from '@cluster/http'
 import { readMemberStates } from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
-import { joinUrlOf } from './cluster-info.ts'
+import { siblingUrl } from '@cluster/trust/internal/ports'
 
 type Client = Pick<HttpClient, 'fetch'>
 
@@ -36,7 +36,7 @@ async function findSilence(peerUrl: string, error: unknown, client: Client): Pro
   const isCut = isClusterError(error, 'http/connection-reset')
   if (!peerUrl.startsWith('https:') || !(isCut || isClusterError(error, 'http/connection-refused'))) return undefined
   try {
-    ;(await client.fetch({ url: `${joinUrlOf(peerUrl)}/join`, timeToHeadersMs: 1000 })).discard()
+    ;(await client.fetch({ url: `${siblingUrl(peerUrl, 'peer', 'join')}/join`, timeToHeadersMs: 1000 })).discard()
     return isCut ? 'certificate' : 'no-store'
   } catch (second) {
     return isClusterError(second, 'http/tls') ? 'certificate' : undefined

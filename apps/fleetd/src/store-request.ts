@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { filesBesideStore } from '@cluster/fleet-api/internal'
+import { asidePath, filesBesideStore } from '@cluster/machine-setup/layout'
 import { describeError, type Logger } from '@cluster/prelude'
 
 /** Reads the request, and carries out a reset. A refused or interrupted `force` is not tried again. */
@@ -11,7 +11,7 @@ export async function takeStoreRequest(directory: string, log: Logger) {
   const files = filesBesideStore(resolve(directory))
   const request = await readFile(files.request, 'utf8').catch(() => undefined)
   if (request === 'reset' && existsSync(directory)) {
-    const aside = `${resolve(directory)}.before-${new Date().toISOString().replace(/:|\.\d+/g, '')}`
+    const aside = asidePath(resolve(directory), Date.now())
     await rename(directory, aside)
     log.info('the old copy of the store is moved aside; delete it when the cluster is healthy', { directory: aside })
   }

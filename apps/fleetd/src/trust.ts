@@ -2,16 +2,16 @@
 
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
 import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
-import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2 } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
+import { filesBesideStore, trustFiles } from '@cluster/machine-setup/layout'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {
@@ -24,6 +24,7 @@ import {
   TrustError,
 } from '@cluster/trust'
 import { createBackupDirectory, openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { siblingUrl } from '@cluster/trust/internal/ports'
 import { certificatesOf, createAuthorityPort } from './authority.ts'
 import { badConfigError, type FleetdConfig } from './config.ts'
 import {
@@ -75,7 +76,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
     random,
     log,
   }
-  const seenAddress = createCheckpointFile(join(config.trustDir, 'seen-address'))
+  const seenAddress = createCheckpointFile(trustFiles(config.trustDir).seenAddress)
   const manager = await openTrustManager(config.trustDir, {
     ...common,
     hasLostAddress: (address) => hasLostAddress(address, seenAddress),
@@ -148,13 +149,12 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
 /** The client URLs of the other members, from the configuration and from the lists that earlier runs have saved. */
 async function knownMemberUrls(config: FleetdConfig): Promise<readonly string[]> {
   const { storeDir, trustDir, etcdServers, peers, peerAddress } = config
-  const path = storeDir === '' ? join(trustDir, 'store-members') : filesBesideStore(storeDir, trustDir).peers
+  const path = storeDir === '' ? trustFiles(trustDir).storeMembers : filesBesideStore(storeDir, trustDir).peers
   const saved = (await readFile(path, 'utf8').catch(() => '')).split(/\s+/)
   const urls = [...saved, ...(storeDir === '' ? splitApiPrefix(etcdServers).endpoints : peers)].filter(
     (url) => url.startsWith('https://') && url !== peerAddress,
   )
-  // A member's port for clients is the one before its peer port.
-  return storeDir === '' ? urls : urls.map((url) => url.replace(/\d+$/, (port) => String(Number(port) - 1)))
+  return storeDir === '' ? urls : urls.map((url) => siblingUrl(url, 'peer', 'client'))
 }
 
 /** Whether one of the known members accepts a connection. */

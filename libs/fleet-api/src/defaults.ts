@@ -18,23 +18,6 @@ export const defaultSupervisorDirectory = '/run/fleet/process'
 /** Run on a copy of a machine: stops fleetd, removes the original's keys, and writes a new machine ID. */
 export const newMachineIdCommand = `systemctl disable --now fleetd.socket fleetd && rm -rf ${defaultStateDirectory}/trust && sed -i /^machine_id/d ${defaultConfigFile} && systemd-id128 new > /etc/machine-id`
 
-/**
- * What the next start of fleetd does with its store, once: `bootstrap` founds a cluster, `force` goes on without the other
- * members, and `reset` moves the data aside and joins again. fleetd does it itself, so that socket activation cannot start
- * it in the middle of the change.
- */
-export type StoreRequest = 'bootstrap' | 'force' | 'reset'
-
-/**
- * A member's files outside `store_dir`: a `StoreRequest`, the reason why fleetd refused it, and the last known peer URLs.
- * Those are in `trust_dir` if there is one, where they outlast the deletion of the store.
- */
-export const filesBesideStore = (storeDirectory: string, trustDirectory = '') => ({
-  request: `${storeDirectory}.request`,
-  refusal: `${storeDirectory}.refusal`,
-  peers: trustDirectory === '' ? `${storeDirectory}.peers` : `${trustDirectory}/store-peers`,
-})
-
 /** The size limit of a secret's value. */
 export const secretBytesMax = 64 * 1024
 

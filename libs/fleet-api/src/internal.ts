@@ -15,9 +15,7 @@ export {
   defaultStateDirectory,
   defaultStoreEndpoint,
   defaultSupervisorDirectory,
-  filesBesideStore,
   newMachineIdCommand,
-  type StoreRequest,
   secretBytesMax,
 } from './defaults.ts'
 export { describeEvent, describeInterruption, eventSentence } from './describe-event.ts'

@@ -12,6 +12,7 @@ import { joinPem } from '@cluster/pki/internal'
 import * as v from 'valibot'
 import { armor, dearmor, isArmored } from './age-cipher.ts'
 import { appendMac, hasValidMac } from './backup-mac.ts'
+import { caHistorySchema } from './ca-history.ts'
 import { TrustError } from './errors.ts'
 import { assembleKeyring, type Keyring, sealKeyring, secretsOf, secretsSchema } from './keyring.ts'
 import { caRecordSchema, parseRecord } from './records.ts'
@@ -39,6 +40,8 @@ export type ClusterBackup = {
     readonly address?: string | undefined
   }[]
   readonly keyring: Keyring
+  /** The fingerprints of the CAs that the cluster had had until then. Absent in the backups of earlier versions. */
+  readonly caHistory?: readonly string[] | undefined
   readonly revocationLists: readonly RevocationList[]
   readonly store: StoreContent
 }
@@ -54,6 +57,7 @@ const headerSchema = v.object({
     v.object({ machine: v.string(), hostName: v.optional(v.string()), address: v.optional(v.string()) }),
   ),
   ca: caRecordSchema,
+  caHistory: caHistorySchema,
   secrets: secretsSchema,
   revocationLists: v.string(),
   store: v.object({ index: v.number(), term: v.number(), version: v.number() }),
@@ -61,7 +65,7 @@ const headerSchema = v.object({
 
 /** Authenticates and encrypts a backup with the key in its keyring. It yields to the event loop between the parts of the store. */
 export async function encodeBackup(backup: Omit<ClusterBackup, 'hasMac'>): Promise<string> {
-  const { keyring, revocationLists, members, store, ...facts } = backup
+  const { keyring, revocationLists, members, caHistory = [], store, ...facts } = backup
   const { parts, ...position } = store
   async function* frames(): AsyncGenerator<Uint8Array> {
     const header: v.InferOutput<typeof headerSchema> = {
@@ -70,6 +74,7 @@ export async function encodeBackup(backup: Omit<ClusterBackup, 'hasMac'>): Promi
       members: [...members],
       ca: await sealKeyring(keyring, []),
       secrets: secretsOf(keyring),
+      caHistory: [...caHistory],
       revocationLists: joinPem(revocationLists),
       store: position,
     }
@@ -135,9 +140,18 @@ export async function decodeBackup(
   const parts: Uint8Array[] = []
   for (let at = headerEnd + 1; at + 4 <= plain.length; at += 4 + plain.readUInt32BE(at))
     parts.push(plain.subarray(at + 4, at + 4 + plain.readUInt32BE(at)))
-  const { createdAtMs, programVersion, members, ca, secrets, store } = header
+  const { createdAtMs, programVersion, members, ca, caHistory, secrets, store } = header
   const [keyring, revocationLists] = [await assembleKeyring(ca, secrets), readRevocationLists(header.revocationLists)]
-  return { hasMac, createdAtMs, programVersion, members, keyring, revocationLists, store: { ...store, parts } }
+  return {
+    hasMac,
+    createdAtMs,
+    programVersion,
+    members,
+    keyring,
+    caHistory,
+    revocationLists,
+    store: { ...store, parts },
+  }
 }
 
 /**

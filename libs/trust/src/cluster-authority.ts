@@ -104,6 +104,10 @@ export type ClusterAuthority = {
   readonly verifyToken: (secret: string) => Promise<MachineRole>
   /** Issues a certificate. A repeated request with the same key succeeds. @throws `trust/refused`, `trust/key-refused`, PkiError */
   readonly admit: (request: AdmissionRequest) => Promise<Admission>
+  /** The ID under which `admit` would admit the machine. It writes nothing. @throws as `admit` would */
+  readonly previewAdmission: (request: AdmissionRequest) => Promise<string>
+  /** The fingerprints of the CAs that the cluster has had, as far as this member knows, oldest first. */
+  readonly caHistory: () => Promise<readonly string[]>
   /**
    * Revokes a machine's key for good. Returns false if no machine has had that ID.
    *
@@ -172,6 +176,11 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
       const proof = await forStrangers(() => authenticate(tables, request, clock.nowMs()))
       return await oneAtATime(async () => await admit(options, await keyring(), request, proof))
     },
+    async previewAdmission(request) {
+      const proof = await forStrangers(() => authenticate(tables, request, clock.nowMs()))
+      return await oneAtATime(async () => await previewAdmission(options, await keyring(), request, proof))
+    },
+    caHistory: async () => (await options.storage.readCaHistory?.()) ?? [],
     async revoke(machine, keep) {
       const revoked = await machines.update(machine, (record) => record && revokedRecord(record, keep))
       return revoked !== undefined
@@ -277,16 +286,18 @@ async function authenticate(
   return { tokenId, role, csr, keyId }
 }
 
+type Proof = Awaited<ReturnType<typeof authenticate>>
+
 async function admit(
   options: ClusterAuthorityOptions,
   keyring: Keyring,
   { secret, address, machine: wanted, hostName }: AdmissionRequest,
-  { tokenId, role, csr, keyId }: Awaited<ReturnType<typeof authenticate>>,
+  { tokenId, role, csr, keyId }: Proof,
 ): Promise<Admission> {
   const { tokens, machines } = createTrustTables(options)
   const time = { nowMs: options.clock.nowMs(), lifetimeMs: options.lifetimeMs }
   const { nowMs } = time
-  checkAddressScope(address, addressInCertificate((await readMachineCredentials(options.storage)).certificate))
+  await checkAddress(options, address)
   let machine = wanted
   // The use is counted first. If the next write fails, the same key can repeat its request.
   const token =
@@ -303,25 +314,9 @@ async function admit(
           return used.token
         })
   const written = await machines.update(machine, async (record = emptyRecord) => {
-    const current = record.current?.keyId === keyId ? record.current : undefined
-    if (token === undefined && (current === undefined || expiryOf(current) < nowMs)) throw needsToken()
-    if (record.revokedKeyIds.includes(keyId)) throw needsToken()
-    if (token !== undefined && record !== emptyRecord) checkIdIsFree({ machine, keyId }, record, token, nowMs)
-    // Repeated requests must not grow the ledger, and later the CRL.
-    const isSigned = current?.issued.at(-1)?.ca === keyring.signer.certificate.fingerprint
-    if (current?.role === role && current.address === address && current.renewAtMs > nowMs && isSigned) return record
-    if (current !== undefined && hasTooManyCertificates(current, nowMs))
-      throw refusal(
-        `machine ${machine} has had too many certificates`,
-        `on a member: fleetctl machine replace ${machine}`,
-      )
-    // A container's requests come from the address of its machine, so a stolen key alone must not get that address.
-    const isUnapprovedMove = token === undefined && role === 'agent' && current?.address !== address
-    if (isUnapprovedMove && isAddressTaken(await machines.list(), address))
-      throw refusal(
-        `another machine has a certificate for ${address}`,
-        'if this machine has that address too, paste the line of "fleetctl token create" here',
-      )
+    if (await keepsCertificate(machines, keyring, record, { machine, keyId, role, address, token, nowMs }))
+      return record
+    const current = credentialOfKey(record, keyId)
     const origin = current ?? { joinedAtMs: nowMs, token: tokenId }
     return withCertificate(
       record,
@@ -331,6 +326,67 @@ async function admit(
   })
   const authorities = keyring.authorities.map(({ certificate }) => certificate)
   return { machine, role, certificate: readCertificate(written?.current?.certificate ?? ''), authorities }
+}
+
+/** Makes the checks of `admit` on what is stored, and returns the ID that the machine would get. */
+async function previewAdmission(
+  options: ClusterAuthorityOptions,
+  keyring: Keyring,
+  { secret, address, machine: wanted, hostName }: AdmissionRequest,
+  { tokenId, role, keyId }: Proof,
+): Promise<string> {
+  const { tokens, machines } = createTrustTables(options)
+  const nowMs = options.clock.nowMs()
+  await checkAddress(options, address)
+  const applicant = { machine: wanted, keyId, hostName }
+  const { machine, token } =
+    tokenId === undefined || secret === undefined
+      ? { machine: wanted, token: undefined }
+      : useToken(verifyToken(await tokens.get(tokenId), secret, nowMs), applicant, await machines.list(), nowMs)
+  const record = (await machines.get(machine)) ?? emptyRecord
+  await keepsCertificate(machines, keyring, record, { machine, keyId, role, address, token, nowMs })
+  return machine
+}
+
+const checkAddress = async ({ storage }: ClusterAuthorityOptions, address: string): Promise<void> =>
+  checkAddressScope(address, addressInCertificate((await readMachineCredentials(storage)).certificate))
+
+const credentialOfKey = ({ current }: MachineRecord, keyId: string) => (current?.keyId === keyId ? current : undefined)
+
+type Claim = Applicant & {
+  readonly role: MachineRole
+  readonly address: string
+  readonly token: TokenRecord | undefined
+  readonly nowMs: number
+}
+
+/** Whether the recorded certificate serves as it is; otherwise the machine may have a new one. @throws `trust/refused` */
+async function keepsCertificate(
+  machines: TrustTables['machines'],
+  keyring: Keyring,
+  record: MachineRecord,
+  { machine, keyId, role, address, token, nowMs }: Claim,
+): Promise<boolean> {
+  const current = credentialOfKey(record, keyId)
+  if (token === undefined && (current === undefined || expiryOf(current) < nowMs)) throw needsToken()
+  if (record.revokedKeyIds.includes(keyId)) throw needsToken()
+  if (token !== undefined && record !== emptyRecord) checkIdIsFree({ machine, keyId }, record, token, nowMs)
+  // Repeated requests must not grow the ledger, and later the CRL.
+  const isSigned = current?.issued.at(-1)?.ca === keyring.signer.certificate.fingerprint
+  if (current?.role === role && current.address === address && current.renewAtMs > nowMs && isSigned) return true
+  if (current !== undefined && hasTooManyCertificates(current, nowMs))
+    throw refusal(
+      `machine ${machine} has had too many certificates`,
+      `on a member: fleetctl machine replace ${machine}`,
+    )
+  // A container's requests come from the address of its machine, so a stolen key alone must not get that address.
+  const isUnapprovedMove = token === undefined && role === 'agent' && current?.address !== address
+  if (isUnapprovedMove && isAddressTaken(await machines.list(), address))
+    throw refusal(
+      `another machine has a certificate for ${address}`,
+      'if this machine has that address too, paste the line of "fleetctl token create" here',
+    )
+  return false
 }
 
 const needsToken = (): TrustError =>

@@ -6,6 +6,10 @@ export type TrustErrorCode =
   | 'trust/not-joined'
   /** The join endpoint is not the one that the token names, has failed, or cannot be reached in both directions. */
   | 'trust/join-failed'
+  /** The host of the join endpoint is up, and nothing listens on the port. */
+  | 'trust/not-listening'
+  /** The member at the join endpoint is starting, or its store has no quorum. A later attempt may succeed. */
+  | 'trust/not-ready'
   /** The CA does not do what was asked: the token is not valid, the machine is unknown, or its ID is taken. */
   | 'trust/refused'
   /** The joining machine's key was revoked, and a new key may be admitted. */

@@ -1,24 +1,27 @@
-/** The joining machine's side of `POST /join/check` and `POST /join`. */
+/** The joining machine's side of `POST /join/check`, `/join/preview` and `/join`. */
 
 import { createHttpClient, fetchServerCertificates, readText } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import { readCertificate } from '@cluster/pki'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { hasCause } from '@cluster/prelude/internal'
-import type * as v from 'valibot'
+import * as v from 'valibot'
 import { TrustError } from './errors.ts'
 import {
   checkPath,
   checkResponseSchema,
   type JoinCheck,
   type JoinMember,
+  type JoinPreview,
   type JoinRequest,
   type JoinResponse,
   joinPath,
   joinResponseSchema,
-  joinUrlBeside,
   keyRefusedStatus,
+  previewPath,
+  previewResponseSchema,
 } from './join-protocol.ts'
+import { siblingUrl } from './member-ports.ts'
 import { parseRecord } from './records.ts'
 import type { JoinToken } from './token.ts'
 
@@ -36,10 +39,25 @@ export type JoinTarget = Pick<JoinToken, 'url' | 'fingerprints'> & {
  * Exchanges a token and a certificate request for the machine's credentials. The secret is sent only to a server whose
  * certificate was issued by a CA that the token names.
  *
- * @throws `trust/join-failed`; `trust/refused`; `trust/key-refused` if a request with a new key may succeed
+ * @throws `trust/join-failed`; `trust/not-listening`; `trust/not-ready`; `trust/refused`; `trust/key-refused` if a request
+ *   with a new key may succeed
  */
 export const joinCluster = (target: JoinTarget, request: Omit<JoinRequest, 'secret'>): Promise<JoinResponse> =>
   post(target, joinPath, request, joinResponseSchema)
+
+/**
+ * Asks what `joinCluster` would give. The member uses no token and issues nothing.
+ *
+ * @returns undefined if the member is of a version that has no preview
+ * @throws the errors with which `joinCluster` would fail
+ */
+export async function previewJoin(
+  target: JoinTarget,
+  request: Omit<JoinRequest, 'secret'>,
+): Promise<JoinPreview | undefined> {
+  const reply = await send(target, previewPath, request)
+  return reply.status === 404 ? undefined : readReply(target, reply, previewResponseSchema)
+}
 
 /**
  * Checks the network between this machine and every member that is up, without using up the token. The members' ports are
@@ -51,7 +69,7 @@ export async function checkJoinNetwork(target: JoinTarget, ports: readonly numbe
   const first = await post(target, checkPath, { ports }, checkResponseSchema)
   const { address } = first
   const checkMember = async ({ peerUrl, clientUrl }: JoinMember): Promise<readonly string[]> => {
-    const [host, url] = [urlHostname(peerUrl), joinUrlBeside(peerUrl)]
+    const [host, url] = [urlHostname(peerUrl), siblingUrl(peerUrl, 'peer', 'join')]
     const needed = [...(clientUrl === undefined ? [] : [clientUrl]), ...(ports.length > 0 ? [peerUrl] : [])]
     const outgoing = needed.map(async (one) => {
       const { port } = new URL(one)
@@ -81,9 +99,15 @@ export async function checkJoinNetwork(target: JoinTarget, ports: readonly numbe
 export const askJoinEndpoint = (target: JoinTarget): Promise<JoinCheck> =>
   post(target, checkPath, { ports: [] }, checkResponseSchema)
 
-async function post<Value>(target: JoinTarget, path: string, request: object, schema: v.GenericSchema<unknown, Value>) {
+const post = async <Value>(target: JoinTarget, path: string, request: object, schema: Schema<Value>) =>
+  readReply(target, await send(target, path, request), schema)
+
+type Schema<Value> = v.GenericSchema<unknown, Value>
+type Reply = { readonly status: number; readonly text: string }
+
+async function send(target: JoinTarget, path: string, request: object): Promise<Reply> {
   const { url } = target
-  const { status, text } = await exchange(target, path, request).catch((cause: unknown) => {
+  return await exchange(target, path, request).catch((cause: unknown) => {
     if (!isClusterError(cause) || !cause.code.startsWith('http/')) throw cause
     if (hasCause(cause, 'CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'))
       throw failure(
@@ -91,11 +115,25 @@ async function post<Value>(target: JoinTarget, path: string, request: object, sc
         `check the clock of this machine, which says ${new Date().toISOString()}: timedatectl set-ntp true`,
       )
     if (cause.code === 'http/tls') throw failure(describeError(cause).join('; '), 'make a token on another member')
-    throw failure(
+    throw new TrustError(
+      hasCause(cause, 'ECONNREFUSED') ? 'trust/not-listening' : 'trust/join-failed',
       `${url} cannot be reached: ${cause.message}`,
-      `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`,
+      {
+        hint: `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`,
+      },
     )
   })
+}
+
+/** A fleetd that has not started answers in the format of its API. */
+const apiErrorSchema = v.object({ error: v.object({ message: v.string() }) })
+
+function readReply<Value>({ url }: JoinTarget, { status, text }: Reply, schema: Schema<Value>): Value {
+  if (status === 503) {
+    const [reason = ''] = (parseRecord(apiErrorSchema, text)?.error.message ?? text).trim().split('\n')
+    const hint = 'try again when "fleetctl status" works on that member'
+    throw new TrustError('trust/not-ready', `${url} is not ready: ${reason}`, { hint })
+  }
   if (status >= 300) {
     const [reason = '', ...hints] = text.trim().split('\n')
     const code =

@@ -1,8 +1,10 @@
-/** The JSON of `POST /join/check` and `POST /join`, shared by the server and the client. */
+/** The JSON of `POST /join/check`, `/join/preview` and `/join`, shared by the server and the client. */
 import * as v from 'valibot'
+import { caHistorySchema } from './ca-history.ts'
 
 export const joinPath = '/join'
 export const checkPath = '/join/check'
+export const previewPath = '/join/preview'
 
 /** The status with which the server asks for a new key. */
 export const keyRefusedStatus = 410
@@ -32,6 +34,7 @@ export const checkResponseSchema = v.object({
   blocked: v.array(v.object({ port, reason: v.string() })),
   members: v.array(memberSchema),
   nowMs: v.number(),
+  caHistory: caHistorySchema,
 })
 
 export const joinRequestSchema = v.object({
@@ -52,13 +55,16 @@ export const joinResponseSchema = v.object({
   /** The address that the request came from. The certificate is issued for it. */
   address: filled,
   members: v.array(memberSchema),
+  caHistory: caHistorySchema,
 })
+
+export const previewResponseSchema = v.pick(joinResponseSchema, ['machine', 'address', 'members'])
 
 /** A member of the store, as a joining machine sees it. */
 export type JoinMember = Readonly<v.InferOutput<typeof memberSchema>>
 /**
  * A member's answer to `checkJoinNetwork`: this machine's address as the member sees it, the ports that it could not
- * reach, the members, and its wall time in ms.
+ * reach, the members, its wall time in ms, and the fingerprints of the CAs that the cluster has had.
  */
 export type JoinCheck = Readonly<v.InferOutput<typeof checkResponseSchema>>
 /**
@@ -69,9 +75,5 @@ export type JoinRequest = Readonly<v.InferOutput<typeof joinRequestSchema>>
 /** A new machine's ID and credentials, its address as the cluster sees it, and the members of the store. */
 export type JoinResponse = Readonly<v.InferOutput<typeof joinResponseSchema>>
 
-/** The join endpoint of a member: the port after its peer port. */
-export function joinUrlBeside(peerUrl: string): string {
-  const url = new URL(peerUrl)
-  url.port = String(Number(url.port) + 1)
-  return url.origin
-}
+/** What a `JoinResponse` would say, without the credentials. */
+export type JoinPreview = Readonly<v.InferOutput<typeof previewResponseSchema>>

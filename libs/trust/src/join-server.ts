@@ -13,16 +13,21 @@ import {
   checkRequestSchema,
   type JoinCheck,
   type JoinMember,
+  type JoinPreview,
   type JoinResponse,
   joinPath,
   joinRequestSchema,
   keyRefusedStatus,
+  previewPath,
 } from './join-protocol.ts'
 import { tokenIdIn } from './token.ts'
 
 /** The options of `createJoinHandler`. */
 export type JoinHandlerOptions = {
-  readonly authority: Pick<ClusterAuthority, 'admit' | 'verifyToken' | 'revocationLists'>
+  readonly authority: Pick<
+    ClusterAuthority,
+    'admit' | 'previewAdmission' | 'verifyToken' | 'revocationLists' | 'caHistory'
+  >
   /** The current members, which a joining machine learns about. */
   readonly listMembers: () => Promise<readonly JoinMember[]>
   readonly clock: Pick<Clock, 'nowMs'>
@@ -42,14 +47,24 @@ type Call = {
  */
 const openLimits = { perAddressMax: 32, totalMax: 512 } as const
 
-/** The HTTP handler for `POST /join` and `/join/check`. Serve it over TLS without client authentication, with the CA in the server's chain. */
+const routes = new Map([
+  [joinPath, admit],
+  [checkPath, check],
+  [previewPath, preview],
+])
+
+/**
+ * The HTTP handler for `POST /join`, `/join/check` and `/join/preview`. Serve it over TLS without client authentication,
+ * with the CA in the server's chain.
+ */
 export function createJoinHandler(options: JoinHandlerOptions): Handler {
   const open = new Set<{ readonly source: string }>()
   const isFullFor = (source: string): boolean =>
     open.size >= openLimits.totalMax ||
     [...open].filter((one) => one.source === source).length >= openLimits.perAddressMax
   return async ({ method, path, peer, body }) => {
-    if (method !== 'POST' || ![joinPath, checkPath].includes(path) || peer.kind !== 'tcp')
+    const answer = routes.get(path)
+    if (method !== 'POST' || answer === undefined || peer.kind !== 'tcp')
       return textResponse(404, 'machines join here, by "fleetctl cluster join"')
     // The certificate is for the source address of the connection, so a machine cannot claim another machine's address.
     const address = peer.address.replace(/^::ffff:/, '')
@@ -60,7 +75,7 @@ export function createJoinHandler(options: JoinHandlerOptions): Handler {
     if (isFullFor(slot.source)) return textResponse(429, 'too many requests to join at once\npaste the line again')
     open.add(slot)
     try {
-      return await (path === joinPath ? admit : check)(options, call)
+      return await answer(options, call)
     } catch (error) {
       if (!isClusterError(error)) throw error
       const lines = describeError(error)
@@ -85,13 +100,29 @@ async function check(options: JoinHandlerOptions, { json, address }: Call): Prom
   }
   const probed = (await authority.verifyToken(secret)) === 'member' ? ports : []
   const [blocked, members] = await Promise.all([Promise.all(probed.map(probe)), listMembers()])
-  const response: JoinCheck = { address, blocked: blocked.flat(), members: [...members], nowMs: clock.nowMs() }
+  const response: JoinCheck = {
+    address,
+    blocked: blocked.flat(),
+    members: [...members],
+    nowMs: clock.nowMs(),
+    caHistory: [...(await authority.caHistory())],
+  }
+  return jsonResponse(200, response)
+}
+
+const badRequest = (): HttpResponse => textResponse(400, 'the ID of a machine has 32 hex digits')
+
+async function preview({ authority, listMembers }: JoinHandlerOptions, { json, address }: Call) {
+  const parsed = v.safeParse(joinRequestSchema, json)
+  if (!parsed.success) return badRequest()
+  const machine = await authority.previewAdmission({ ...parsed.output, secret: parsed.output.secret, address })
+  const response: JoinPreview = { machine, address, members: [...(await listMembers())] }
   return jsonResponse(200, response)
 }
 
 async function admit({ authority, listMembers }: JoinHandlerOptions, { json, address, record }: Call) {
   const parsed = v.safeParse(joinRequestSchema, json)
-  if (!parsed.success) return textResponse(400, 'the ID of a machine has 32 hex digits')
+  if (!parsed.success) return badRequest()
   const { secret } = parsed.output
   const { machine, role, certificate, authorities } = await authority.admit({ ...parsed.output, secret, address })
   record(
@@ -106,6 +137,7 @@ async function admit({ authority, listMembers }: JoinHandlerOptions, { json, add
     revoked: joinPem(await authority.revocationLists()),
     address,
     members: [...(await listMembers())],
+    caHistory: [...(await authority.caHistory())],
   }
   return jsonResponse(200, response)
 }

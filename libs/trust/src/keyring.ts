@@ -6,6 +6,7 @@ import { createPublicKey, type KeyObject, randomBytes } from 'node:crypto'
 import {
   type Authority,
   authorityFromCertificate,
+  type Certificate,
   createAuthority,
   readCertificate,
   readKey,
@@ -39,8 +40,15 @@ export type Secrets = v.InferOutput<typeof secretsSchema>
  */
 export const validFrom = new Date('2020-01-01T00:00:00Z')
 
-const createCa = (now: Date): Promise<Authority> =>
-  createAuthority({ subject: `cluster ${randomBytes(4).toString('hex')}`, pathLength: 0, now, notBefore: validFrom })
+const caLifetimeMs = 3650 * 24 * 3_600_000
+
+function createCa(now: Date): Promise<Authority> {
+  const subject = `cluster ${randomBytes(4).toString('hex')}`
+  return createAuthority({ subject, pathLength: 0, now, notBefore: validFrom, lifetimeMs: caLifetimeMs })
+}
+
+/** When a cluster's CA was made, in ms since the Unix epoch. Its `notBefore` does not tell: that is `validFrom`. */
+export const caCreatedAtMs = ({ notAfter }: Certificate): number => +notAfter - caLifetimeMs
 
 export const createBackupKey = async (): Promise<string> => (await import('./age.ts')).generateX25519Identity()
 

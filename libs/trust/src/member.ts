@@ -49,7 +49,7 @@ export async function openTrustMember(given: TrustMemberOptions, signal: AbortSi
         : [],
     )
     const members = [{ machine, hostName: given.hostName, address: records.get(machine)?.current?.address }, ...others]
-    const facts = { createdAtMs: clock.nowMs(), programVersion, members }
+    const facts = { createdAtMs: clock.nowMs(), programVersion, members, caHistory: await authority.caHistory() }
     return await encodeBackup({ ...facts, keyring, revocationLists, store: await dumpStore() })
   }
   const schedule = createBackupSchedule({ ...options, ...given.backups, create: createBackup })

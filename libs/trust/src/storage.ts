@@ -29,6 +29,8 @@ export type MachineCredentialStorage = {
   readonly read: (part: keyof MachineCredentials | 'key') => Promise<string>
   /** Replaces one part of the credentials. */
   readonly write: (part: keyof MachineCredentials, pem: string) => Promise<void>
+  /** The fingerprints of every CA that has been written here, and of their predecessors, oldest first. */
+  readonly readCaHistory?: (() => Promise<readonly string[]>) | undefined
   /** This member's copy of the CA; `undefined` if it has none. */
   readonly readAuthority: () => Promise<LocalAuthority | undefined>
   /** Replaces this member's copy of the CA. */

@@ -16,6 +16,7 @@ import {
 import { joinPem } from '@cluster/pki/internal'
 import type { ClusterBackup } from './backup.ts'
 import type { BackupDirectory } from './backup-schedule.ts'
+import { mergeCaHistories } from './ca-history.ts'
 import { TrustError } from './errors.ts'
 import { type Founder, issueFounderCredentials } from './founding.ts'
 import { issueInterim } from './issue.ts'
@@ -24,6 +25,7 @@ import { readMachineCredentials, readMachineKey } from './machine-trust.ts'
 import { parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentialStorage, type MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
+import { parsePemOrEmpty } from './trust-bundle.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
 /** The paths in a trust directory. */
@@ -34,6 +36,8 @@ export type TrustDirectoryPaths = {
   readonly crlFile: string
   /** A member's copy of the CA, encrypted for `keyFile`. */
   readonly authorityFile: string
+  /** The fingerprints of the CAs that the cluster has had, one on each line. */
+  readonly caHistoryFile: string
 }
 
 /** The paths in the trust directory `directory`. */
@@ -43,17 +47,45 @@ export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPat
   caFile: join(directory, 'ca.crt'),
   crlFile: join(directory, 'ca.crl'),
   authorityFile: join(directory, 'authority.json'),
+  caHistoryFile: join(directory, 'ca-history'),
 })
 
 const writeSecret = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o600, fsync: true })
 
+const writePublic = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o644, fsync: true })
+
+const writeCaHistory = ({ caHistoryFile }: TrustDirectoryPaths, history: readonly string[]) =>
+  writePublic(caHistoryFile, history.map((fingerprint) => `${fingerprint}\n`).join(''))
+
+const fingerprintsIn = (pem: string): readonly string[] =>
+  parsePemOrEmpty(readCertificates, pem).map(({ fingerprint }) => fingerprint)
+
+/**
+ * The fingerprints of the CAs that a machine trusts, and of all that its cluster has had, which includes those. A file that
+ * is missing or cannot be read has none.
+ */
+export async function readCaFingerprints(
+  files: TrustDirectoryPaths,
+): Promise<{ readonly trusted: readonly string[]; readonly history: readonly string[] }> {
+  const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+  const trusted = fingerprintsIn(await read(files.caFile))
+  const saved = (await read(files.caHistoryFile)).match(/^[0-9a-f]{64}$/gm) ?? []
+  return { trusted, history: mergeCaHistories(saved, trusted) }
+}
+
 /** The `MachineCredentialStorage` that is backed by these files. */
 export function createFileCredentialStorage(files: TrustDirectoryPaths): MachineCredentialStorage {
   const { authorityFile } = files
+  const readCaHistory = async () => (await readCaFingerprints(files)).history
   const paths = { certificate: files.certFile, authorities: files.caFile, revoked: files.crlFile, key: files.keyFile }
   return {
     read: (part) => readFile(paths[part], 'utf8'),
-    write: (part, pem) => writeFileAtomic(paths[part], pem, { mode: 0o644, fsync: true }),
+    async write(part, pem) {
+      // First, so that no crash loses the fingerprint of a CA that is dropped.
+      if (part === 'authorities' && existsSync(files.caFile)) await writeCaHistory(files, await readCaHistory())
+      await writePublic(paths[part], pem)
+    },
+    readCaHistory,
     readAuthority: async () =>
       existsSync(authorityFile) ? parseRecord(localAuthoritySchema, await readFile(authorityFile, 'utf8')) : undefined,
     writeAuthority: (authority) => writeSecret(authorityFile, JSON.stringify(authority)),
@@ -66,7 +98,11 @@ export type MachineKey = { readonly keyFile: string; readonly keyText: string; r
 async function openKeyFile(machine: string, keyFile: string): Promise<MachineKey> {
   await ensureDirectoryAsync(dirname(keyFile), 0o700)
   if (!existsSync(keyFile)) await writeSecret(keyFile, renderKey(await createKey()))
-  const keyText = await readFile(keyFile, 'utf8')
+  return await peekKeyFile(machine, keyFile)
+}
+
+async function peekKeyFile(machine: string, keyFile: string): Promise<MachineKey> {
+  const keyText = existsSync(keyFile) ? await readFile(keyFile, 'utf8') : renderKey(await createKey())
   return { keyFile, keyText, request: (await createCsr({ subject: machine, key: await readKey(keyText) })).pem }
 }
 
@@ -78,14 +114,26 @@ export const createMachineCsr = (machine: string, { keyFile }: TrustDirectoryPat
 export const createNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
   openKeyFile(machine, `${keyFile}.next`)
 
-/** Stores the credentials that a machine received for a key. */
+/** As `createMachineCsr`, but a key that does not exist is made in memory only. */
+export const peekMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
+  peekKeyFile(machine, keyFile)
+
+/** As `createNextMachineCsr`, but a key that does not exist is made in memory only. */
+export const peekNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
+  peekKeyFile(machine, `${keyFile}.next`)
+
+/** Stores the credentials that a machine received for a key, and the fingerprints of the cluster's former CAs. */
 export async function writeMachineCredentials(
   files: TrustDirectoryPaths,
-  { certificate, authorities, revoked }: MachineCredentials,
+  { certificate, authorities, revoked, caHistory = [] }: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
   { keyFile }: Pick<MachineKey, 'keyFile'> = files,
 ): Promise<void> {
   const storage = createFileCredentialStorage(files)
+  const own = (await readCaFingerprints(files)).history
+  const given = [...caHistory, ...fingerprintsIn(authorities)]
   await storage.write('authorities', authorities)
+  // A machine that moves to another cluster forgets the CAs of the one that it leaves.
+  await writeCaHistory(files, mergeCaHistories(given.some((one) => own.includes(one)) ? own : [], given))
   await storage.write('revoked', revoked)
   // The CAs are appended, because joining machines compare their fingerprints with the token.
   await storage.write('certificate', certificate + authorities)
@@ -101,7 +149,7 @@ export async function writeMachineCredentials(
 export async function foundCluster(
   files: TrustDirectoryPaths,
   founder: Omit<Founder, 'key'>,
-  backup?: Pick<ClusterBackup, 'keyring' | 'revocationLists'>,
+  backup?: Pick<ClusterBackup, 'keyring' | 'revocationLists' | 'caHistory'>,
 ): Promise<void> {
   const next = await createNextMachineCsr(founder.machine, files)
   const keyring = backup?.keyring ?? (await createKeyring(new Date(founder.nowMs)))
@@ -110,7 +158,7 @@ export async function foundCluster(
     ...founder,
     key,
   })
-  await writeMachineCredentials(files, credentials, next)
+  await writeMachineCredentials(files, { ...credentials, caHistory: backup?.caHistory }, next)
   await createFileCredentialStorage(files).writeAuthority(backup === undefined ? { ca } : { ca, isRestored: true })
 }
 
@@ -135,8 +183,9 @@ export async function readdressMember(files: TrustDirectoryPaths, address: strin
 }
 
 /**
- * Whether a token belongs to a different cluster than this machine. A rotation waits for every machine with a valid certificate,
- * so an unknown CA can be the cluster's new one only if this machine's certificate has expired, or is an interim one.
+ * Whether a token belongs to a different cluster than this machine. A rotation waits for every machine with a valid
+ * certificate, and a restore brings back a CA from the machine's history. So an unknown CA can be the cluster's new one
+ * only if this machine's certificate has expired, or is an interim one.
  */
 export async function isTokenForOtherCluster(
   files: TrustDirectoryPaths,
@@ -145,7 +194,7 @@ export async function isTokenForOtherCluster(
 ): Promise<boolean> {
   const { keyFile, certFile, caFile } = files
   if (![keyFile, certFile, caFile].every(existsSync)) return false
-  if (readCertificates(await readFile(caFile)).some((one) => fingerprints.includes(one.fingerprint))) return false
+  if ((await readCaFingerprints(files)).history.some((one) => fingerprints.includes(one))) return false
   if ((await createFileCredentialStorage(files).readAuthority())?.isInterim) return false
   return +readCertificate(await readFile(certFile)).notAfter > nowMs
 }

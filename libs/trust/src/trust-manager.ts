@@ -194,7 +194,8 @@ async function writeChanges(
     await storage.write('certificate', joinPem([certificate, ...issuers]))
     log.info('the certificate of this machine was renewed', { until: certificate.notAfter.toISOString() })
   }
-  if (joinPem(revocationLists) !== joinPem(held.revocationLists)) {
+  // No list fits while "fleetctl cluster join" is between writing another CA and its CRL.
+  if (revocationLists.length > 0 && joinPem(revocationLists) !== joinPem(held.revocationLists)) {
     await storage.write('revoked', joinPem(revocationLists))
     const certificates = revocationLists.reduce((sum, { revoked }) => sum + revoked.size, 0)
     log.info('the list of revoked certificates has changed', { certificates })

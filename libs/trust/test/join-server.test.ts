@@ -148,7 +148,13 @@ it.each([
     throw refusal('the token is not of this cluster', '')
   }
   const handler = createJoinHandler({
-    authority: { admit: refuse, verifyToken: refuse, revocationLists: refuse },
+    authority: {
+      admit: refuse,
+      previewAdmission: refuse,
+      verifyToken: refuse,
+      revocationLists: refuse,
+      caHistory: refuse,
+    },
     listMembers: async () => [],
     clock: { nowMs: () => 0 },
   })

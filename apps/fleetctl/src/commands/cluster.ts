@@ -6,7 +6,7 @@ import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printDone, printErrorLines, printStderr, printUsage } from '../print/messages.ts'
-import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
+import { defineLocalSubcommand, machineFlags, setUp } from '../setup/local-command.ts'
 
 const addressHelp = 'ADDRESS is where other machines reach this one; name it if there are several.'
 
@@ -25,7 +25,7 @@ const init = defineLocalSubcommand('cluster', {
   ],
   flags: machineFlags,
   argsMax: 1,
-  run: async (context, { flags, args }) => await (await import('../setup/founding.ts')).init(context, flags, args[0]),
+  run: (context, { flags, args: [address] }) => setUp(context, flags, { kind: 'init', address }),
 })
 
 /** `join` does not wait for fleetd. */
@@ -39,10 +39,16 @@ const join = defineLocalSubcommand('cluster', {
     'Reads a token from stdin, as "token create" prints it. Checks the ports in both directions, gets a certificate, and\n' +
     `writes the configuration of fleetd. Needs root; start fleetd next.\n${addressHelp}`,
   examples: [{ line: 'fleetctl cluster join --store', about: 'One of the three machines that keep the store' }],
-  flags: { ...joinFlags, store: booleanFlag({ help: 'Refuse a token that does not make this machine a member' }) },
+  flags: {
+    ...joinFlags,
+    store: booleanFlag({ help: 'Refuse a token that does not make this machine a member' }),
+    force: booleanFlag({
+      help: 'Accept a CA that this machine has never known, as that of an old backup of its cluster',
+    }),
+  },
   argsMax: 1,
-  run: async (context, { flags, args }) =>
-    await (await import('../setup/joining.ts')).join(context, { ...flags, timeout: 0 }, args[0]),
+  run: (context, { flags, args: [address] }) =>
+    setUp(context, flags, { kind: 'join', address, needsStore: flags.store, isForced: flags.force }),
 })
 
 const restore = defineLocalSubcommand('cluster', {
@@ -64,7 +70,14 @@ const restore = defineLocalSubcommand('cluster', {
   run: async (context, { flags, args: [file, address] }) =>
     file === undefined
       ? printUsage(context, 'Name a backup', 'cluster restore --key-file backup.key cluster.backup')
-      : await (await import('../setup/founding.ts')).restore(context, flags, file, address),
+      : await setUp(context, flags, {
+          kind: 'restore',
+          backupFile: file,
+          keyFile: flags.keyFile || undefined,
+          address,
+          allowsOldKey: flags.allowOldKey,
+          isForced: flags.force,
+        }),
 })
 
 const rejoin = defineLocalSubcommand('cluster', {
@@ -74,7 +87,7 @@ const rejoin = defineLocalSubcommand('cluster', {
     'For a member whose copy is lost, damaged or outdated. The old copy is moved aside, and units keep running. Needs root.',
   flags: { ...machineFlags, ...confirmationFlags },
   argsMax: 0,
-  run: async (context, { flags }) => await (await import('../setup/rescue.ts')).rejoin(context, flags),
+  run: (context, { flags }) => setUp(context, flags, { kind: 'rejoin' }),
 })
 
 const recover = defineLocalSubcommand('cluster', {
@@ -85,7 +98,7 @@ const recover = defineLocalSubcommand('cluster', {
     'runs has more data. Needs root.',
   flags: { ...machineFlags, ...confirmationFlags },
   argsMax: 0,
-  run: async (context, { flags }) => await (await import('../setup/rescue.ts')).recover(context, flags),
+  run: (context, { flags }) => setUp(context, flags, { kind: 'recover' }),
 })
 
 const renew = defineFleetSubcommand('cluster', {

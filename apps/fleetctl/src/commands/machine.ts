@@ -23,7 +23,7 @@ import {
   refusal,
   unwrapOrThrow,
 } from '../print/messages.ts'
-import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
+import { defineLocalSubcommand, machineFlags, setUp } from '../setup/local-command.ts'
 import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
 import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
@@ -176,8 +176,8 @@ const readdress = defineLocalSubcommand('machine', {
     members: stringFlag({ placeholder: 'ADDRESS,...', help: 'The new addresses of all members' }),
   },
   argsMax: 1,
-  run: async (context, { flags, args }) =>
-    await (await import('../setup/rescue.ts')).readdress(context, flags, args[0]),
+  run: (context, { flags, args: [address] }) =>
+    setUp(context, flags, { kind: 'readdress', address, members: flags.members.split(',').filter(Boolean) }),
 })
 
 const certificates = defineFleetSubcommand('machine', {

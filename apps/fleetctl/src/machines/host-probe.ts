@@ -18,9 +18,9 @@ import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import type { HostProbe } from '@cluster/fleet-ops/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
+import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
-import { parseFleetConf } from '../files/fleet-conf.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 

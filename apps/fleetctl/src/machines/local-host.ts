@@ -6,9 +6,9 @@
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
+import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import type { RunProgram } from '../context.ts'
-import { parseFleetConf } from '../files/fleet-conf.ts'
 
 export { createFileReader } from '../files/local-files.ts'
 

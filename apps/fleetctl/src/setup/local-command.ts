@@ -3,6 +3,7 @@
 import {
   type CommandDeclaration,
   type CommandSummary,
+  confirmationFlags,
   defineCommand,
   type Flags,
   type FlagValues,
@@ -10,6 +11,7 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import { defaultConfigFile, defaultStateDirectory } from '@cluster/fleet-api/internal'
+import type { SetupRequest } from '@cluster/machine-setup'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag } from '../flags.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
@@ -27,9 +29,18 @@ export const machineFlags = {
     help: 'The first of three ports: for store clients, peers, and the API with joins (default 2379)',
   }),
   timeout: timeoutFlag(120),
+  dryRun: confirmationFlags.dryRun,
 }
 
-export type MachineFlags = FlagValues<typeof machineFlags>
+/** `join` does not wait, and only some commands ask. */
+export type SetupFlags = Omit<FlagValues<typeof machineFlags>, 'timeout'> & {
+  readonly timeout?: number
+  readonly yes?: boolean
+}
+
+/** Loads the procedures only when one runs. */
+export const setUp = async (context: CommandContext, flags: SetupFlags, request: SetupRequest): Promise<number> =>
+  await (await import('./run-setup.ts')).runSetup(context, flags, request)
 
 const remedies: Readonly<Record<string, string>> = {
   EACCES: 'run this command as root',

@@ -320,8 +320,8 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     about: 'a member asks the wrong port for revocations',
     promise: ['docs/security.md', '[^revoke-off]'],
     file: 'apps/fleetd/src/trust.ts',
-    find: 'Number(port) - 1',
-    replace: 'Number(port)',
+    find: "siblingUrl(url, 'peer', 'client')",
+    replace: "siblingUrl(url, 'peer', 'peer')",
     test: ['apps/fleetd/src/trust.test.ts', 'has the revocations'],
   },
   {

@@ -1,0 +1,62 @@
+/** Runs a procedure of `@cluster/machine-setup` for a command: shows its plan, asks, and prints its outcome. */
+
+import { confirm, renderLines } from '@cluster/cli'
+import {
+  describeConfirmation,
+  describeNotice,
+  describeOutcome,
+  describeStep,
+  executeSetup,
+  type Host,
+  prepareSetup,
+  refusalError,
+  type SetupRequest,
+} from '@cluster/machine-setup'
+import type { CommandContext } from '../context.ts'
+import { timeoutMsOf } from '../flags.ts'
+import { joinLine } from '../print/join-line.ts'
+import { printDone, printStderr } from '../print/messages.ts'
+import type { SetupFlags } from './local-command.ts'
+
+export async function runSetup(context: CommandContext, flags: SetupFlags, request: SetupRequest): Promise<number> {
+  const { dryRun, yes = false } = flags
+  const host = await hostOf(context, flags)
+  const prepared = await prepareSetup(host, request)
+  if (prepared.kind === 'refused') throw refusalError(prepared.refusal)
+  for (const notice of prepared.notices ?? []) host.notify(notice)
+
+  const { confirmation } = prepared
+  const { report = [], effects = [], question = '' } = confirmation ? describeConfirmation(confirmation) : {}
+  const steps = prepared.steps.flatMap(describeStep)
+  if (prepared.outcome === undefined) steps.push('Go on as that member answers. Its version cannot say in advance how')
+  const ended = await confirm(
+    context,
+    { dryRun, yes },
+    {
+      question,
+      plan: renderLines(report),
+      effects: dryRun ? [...effects, ...steps] : effects,
+      isHarmless: confirmation === undefined,
+    },
+  )
+  if (ended !== undefined) return ended
+
+  const { outcome, token } = await executeSetup(host, prepared)
+  return printDone(context, ...describeOutcome(outcome, token && joinLine(token)))
+}
+
+const hostOf = async (context: CommandContext, { timeout = 0, ...flags }: SetupFlags): Promise<Host> => ({
+  configFile: flags.config,
+  stateDirectory: flags.dir,
+  machineId: { given: flags.machineId, own: await context.host.machineId() },
+  port: flags.port,
+  timeoutMs: timeoutMsOf({ timeout }),
+  clock: context.clock,
+  signal: context.signal,
+  runProgram: context.runProgram,
+  askSecret: (secret) =>
+    secret === 'token'
+      ? context.ask('Paste the token:\n')
+      : context.askPassword('Paste the key that "fleetctl backup key" printed:\n'),
+  notify: (notice) => printStderr(context, describeNotice(notice)),
+})

@@ -1,0 +1,176 @@
+/** What the operator is told before, during and after a procedure, and the sentences for it. */
+import { formatAge, formatUtcMinute } from '@cluster/fleet-ops/internal'
+import { match } from 'ts-pattern'
+import { kvdDataDirectory } from './layout.ts'
+
+/** A warning, or a report of progress. */
+export type Notice =
+  | { readonly kind: 'clock-skew'; readonly skewMs: number }
+  | { readonly kind: 'backup-without-mac' }
+  /** The token's cluster has been restored to a CA that this machine has seen replaced. */
+  | { readonly kind: 'retired-ca' }
+  | { readonly kind: 'waiting-for-members' }
+  | { readonly kind: 'moved-aside'; readonly path: string; readonly to: string }
+
+/** One line. */
+export const describeNotice = (notice: Notice): string =>
+  match(notice)
+    .with(
+      { kind: 'clock-skew' },
+      ({ skewMs }) =>
+        `The clocks of this machine and the cluster differ by ${Math.round(skewMs / 1000)} s. On both: timedatectl set-ntp true`,
+    )
+    .with(
+      { kind: 'backup-without-mac' },
+      () => 'This backup has an earlier format without a MAC. It is authenticated by its copy of your key.',
+    )
+    .with(
+      { kind: 'retired-ca' },
+      () =>
+        'A restore has brought back a CA that had been replaced. Replace it again, on a member: fleetctl cluster rotate-ca',
+    )
+    .with({ kind: 'waiting-for-members' }, () => 'The members are not ready yet. Waiting for them.')
+    .with({ kind: 'moved-aside' }, ({ path, to }) => `${path} was moved to ${to}`)
+    .exhaustive()
+
+/** What the operator must agree to before the first step. */
+export type Confirmation =
+  | {
+      readonly kind: 'restore'
+      readonly createdAtMs: number
+      readonly replacesStore: boolean
+      /** Two if the backup was made during a rotation. */
+      readonly fingerprints: readonly string[]
+      readonly caAgeMs: number
+      /** This machine has seen the backup's CA replaced. A new machine cannot know. */
+      readonly isCaRetired: boolean
+    }
+  | { readonly kind: 'rejoin'; readonly store: string }
+  | { readonly kind: 'recover' }
+
+/** `report` is for every run, and `effects` for a person who is asked the question. */
+export function describeConfirmation(confirmation: Confirmation): {
+  readonly report: readonly string[]
+  readonly effects: readonly string[]
+  readonly question: string
+} {
+  return match(confirmation)
+    .with({ kind: 'restore' }, ({ createdAtMs, replacesStore, fingerprints, caAgeMs, isCaRetired }) => ({
+      report: [
+        ...fingerprints.map((fingerprint) => `The CA in this backup has the SHA-256 fingerprint ${fingerprint}`),
+        ...(fingerprints.length > 1
+          ? ['The backup was made during a rotation, which continues when every machine is back or revoked.']
+          : []),
+        `The ${fingerprints.length > 1 ? 'newer ' : ''}CA is ${formatAge(caAgeMs)} old. ${isCaRetired ? 'It has been replaced since the backup, so' : 'If it has been replaced since the backup,'} replace it again: fleetctl cluster rotate-ca`,
+        'Revocations since the backup are undone, and so are changes of users, passwords, secrets and the backup key. Repeat them.',
+      ],
+      effects: [
+        `Restores the cluster as of ${formatUtcMinute(createdAtMs)}, and revokes its former members.`,
+        ...(replacesStore ? ['The present store is moved aside. Units that the backup does not have stop.'] : []),
+      ],
+      question: 'Restore?',
+    }))
+    .with({ kind: 'rejoin' }, ({ store }) => ({
+      report: [],
+      effects: [`Moves ${store} aside, and gets a new copy from the other members.`],
+      question: 'Rejoin?',
+    }))
+    .with({ kind: 'recover' }, () => ({
+      report: [],
+      effects: ['Removes all other members from the store. Writes that this member never got are lost.'],
+      question: 'Continue with this member alone?',
+    }))
+    .exhaustive()
+}
+
+type FormerMember = { readonly machine: string; readonly name: string }
+
+/** The state of the machine after the last step. */
+export type Outcome =
+  | { readonly kind: 'founded'; readonly address: string }
+  | { readonly kind: 'grown' }
+  | {
+      readonly kind: 'joined'
+      readonly url: string
+      readonly address: string
+      readonly isMember: boolean
+      /** The machine was in the cluster, and only its certificate is new. */
+      readonly isUnchanged: boolean
+      /** The ID that the token has handed over, if that is not the machine's own. */
+      readonly successorOf: string | undefined
+      readonly needsRestart: boolean
+    }
+  | {
+      readonly kind: 'restored'
+      readonly createdAtMs: number
+      readonly predecessor: FormerMember
+      readonly vacant: readonly FormerMember[]
+      readonly isStarted: boolean
+    }
+  | { readonly kind: 'rejoined'; readonly store: string }
+  | { readonly kind: 'recovered' }
+  | { readonly kind: 'readdressed'; readonly address: string }
+  /** The store has no quorum until most members have moved too. */
+  | { readonly kind: 'readdressed-with-others'; readonly address: string }
+  /** The operator runs fleetd, and its next start does the rest. */
+  | { readonly kind: 'needs-restart' }
+
+const keepKey = 'Keep the key of its backups on another computer: fleetctl backup key'
+
+/** @param successorLine the shell line for the token that a `create-token` step has made */
+export const describeOutcome = (outcome: Outcome, successorLine?: string): readonly string[] =>
+  match(outcome)
+    .with({ kind: 'founded' }, ({ address }) => [
+      `This is the first machine of a new cluster, at ${address}. Start it, and print the line for the next two:`,
+      '  systemctl enable --now fleetd',
+      '  fleetctl token create --store',
+      keepKey,
+    ])
+    .with({ kind: 'grown' }, () => [
+      'This machine is now the first of a cluster, with the units and keys that it had. fleetd keeps the store; kvd is',
+      `switched off, and its old data stays in ${kvdDataDirectory}. Print the line for the next two machines:`,
+      '  fleetctl token create --store',
+      keepKey,
+    ])
+    .with({ kind: 'joined' }, ({ url, address, isMember, isUnchanged, successorOf, needsRestart }) => [
+      isUnchanged
+        ? 'This machine has a new certificate. Its configuration stays as it is.'
+        : `This machine is in the cluster of ${url}, at ${address}.`,
+      ...(successorOf === undefined
+        ? []
+        : [`It takes over the ID, the labels and the units of machine ${successorOf}.`]),
+      ...(needsRestart ? ['Restart its fleetd.'] : []),
+      ...(isMember ? [] : ['It runs units. Start and stop them on a machine that keeps the store.']),
+    ])
+    .with({ kind: 'restored' }, ({ createdAtMs, predecessor, vacant, isStarted }) => [
+      `The cluster is restored as of ${formatUtcMinute(createdAtMs)}. This machine has taken the place of ${predecessor.name}.`,
+      ...(isStarted ? [] : ['Start fleetd next.']),
+      'Agents that still run find the cluster again by a line of "fleetctl token create".',
+      ...describeVacancies(vacant, successorLine),
+    ])
+    .with({ kind: 'rejoined' }, ({ store }) => [
+      `This machine has a new copy of the store. If it had an old one, that is in ${store}.before-*`,
+    ])
+    .with({ kind: 'recovered' }, () => [
+      'This machine is now the only member of the store. "fleetctl status" lists the former members. For each one:',
+      '  if it is permanently gone: fleetctl machine replace NAME',
+      '  if it comes back, on that machine: fleetctl cluster rejoin',
+    ])
+    .with({ kind: 'readdressed' }, ({ address }) => [`This machine is at ${address} now.`])
+    .with({ kind: 'readdressed-with-others' }, ({ address }) => [
+      `This machine is set up for ${address}. Run the same command on every other machine; then: fleetctl status`,
+    ])
+    .with({ kind: 'needs-restart' }, () => ['Restart fleetd to finish.'])
+    .exhaustive()
+
+function describeVacancies(vacant: readonly FormerMember[], successorLine: string | undefined): readonly string[] {
+  if (vacant.length === 0) return []
+  const ids = vacant.map(({ machine }) => machine)
+  const names = vacant.map(({ name }) => name).join(' and ')
+  return [
+    `The units of ${names} wait for successors. If none will come: fleetctl machine revoke ${ids.join(' ')}`,
+    ...(successorLine === undefined
+      ? [`The line for the new members: fleetctl token create --replace ${ids.join()}`]
+      : ['Paste this line on each new member, one after the other. It is valid for a day:', successorLine]),
+  ]
+}

@@ -1,0 +1,84 @@
+/** What `join`, `rejoin` and `readdress` share: a certificate from a member, a place in the store, and fleet.conf. */
+import { err, ok, type Result } from '@cluster/prelude'
+import type { JoinPreview } from '@cluster/trust/internal'
+import type { Admission, Application, Facts, Machine } from '../facts.ts'
+import { filesBesideStore, memberUrls, trustFiles } from '../layout.ts'
+import type { Refusal } from '../refusal.ts'
+import type { Step } from '../step.ts'
+import { ask, type Plan, refuse } from './plan.ts'
+import { agentSettings, baseSettings, hasJoined, holdsOwnCertificate, memberSettings } from './settings.ts'
+
+/** `new-member` gives up the machine's copy of the store, even if that could go on. */
+type Role = 'agent' | 'member' | 'new-member'
+
+type Entry = JoinPreview & {
+  readonly steps: readonly Step[]
+  /** Whether a fleetd that runs must restart. */
+  readonly isChanged: boolean
+}
+
+/**
+ * Plans the way into the cluster, and lets `finish` add the end of the procedure. It is called twice for a real run: with
+ * the member's preview, and after the certificate has been granted.
+ */
+export function planAdmission(
+  { machine, admission }: Pick<Facts, 'machine'> & { readonly admission?: Admission | undefined },
+  wanted: Omit<Application, 'needsNewKey'> & { readonly role: Role },
+  finish: (entry: Entry) => Plan,
+): Plan {
+  const { role, ...rest } = wanted
+  // A machine that a token gave another ID, and that failed before it wrote fleet.conf, is no clone.
+  const needsNewKey = hasJoined(machine) && machine.certificate !== undefined && !holdsOwnCertificate(machine)
+  const application = { ...rest, needsNewKey }
+  if (admission === undefined) return ask({ kind: 'admission', application })
+  if (admission.kind === 'failed')
+    return refuse({ kind: admission.isUnready ? 'members-not-ready' : 'not-admitted', failures: admission.failures })
+  const obtain: readonly Step[] = admission.kind === 'granted' ? [] : [{ kind: 'obtain-certificate', application }]
+  if (admission.kind === 'unknown') return { kind: 'steps', steps: obtain }
+  const entering = role === 'agent' ? ok([]) : enterStore(machine, admission, role === 'new-member')
+  if (!entering.ok) return refuse(entering.error)
+  const changes = [...entering.value, ...configure(machine, admission, role)]
+  return finish({ ...admission, steps: [...obtain, ...changes], isChanged: changes.length > 0 })
+}
+
+/** Adds this machine to the store's members, unless it is one and has its data. */
+function enterStore(machine: Machine, joined: JoinPreview, givesUpData: boolean): Result<readonly Step[], Refusal> {
+  const { members } = joined
+  const { peer } = memberUrls(joined.address, machine.port)
+  const listed = members.find(({ name }) => name === joined.machine)
+  // A member that has been added, but has not started or not caught up, has no name yet.
+  const added = members.find(({ name, peerUrl }) => name === '' && peerUrl === peer)
+  if (!givesUpData && (listed === undefined ? added !== undefined : machine.hasStoreData)) return ok([])
+  const endpoints = members.flatMap(({ name, clientUrl, isUp }) =>
+    isUp && name !== joined.machine ? (clientUrl ?? []) : [],
+  )
+  if (endpoints.length === 0) return err({ kind: 'no-member-up' })
+  const old = listed ?? added
+  return ok([
+    ...(old === undefined ? [] : [{ kind: 'remove-member', endpoints, id: old.id } as const]),
+    // Requested before the addition, so that a crash in between cannot leave old data under a new member.
+    { kind: 'request-store', request: 'reset' },
+    { kind: 'add-member', endpoints, peerUrl: peer },
+  ])
+}
+
+function configure(machine: Machine, joined: JoinPreview, role: Role): readonly Step[] {
+  const { address, members } = joined
+  const { trust, store } = machine.paths
+  const otherPeers = members.flatMap(({ name, peerUrl }) => (name === joined.machine ? [] : peerUrl))
+  const settings = {
+    ...baseSettings(machine, joined.machine, address),
+    ...(role === 'agent'
+      ? agentSettings(members.flatMap(({ clientUrl }) => clientUrl ?? []))
+      : memberSettings(machine, address, otherPeers)),
+  }
+  if (Object.entries(settings).every(([key, value]) => isSameList(machine.settings[key], value))) return []
+  return [
+    { kind: 'write-settings', settings },
+    // The saved lists would take precedence, and may name only members that are gone.
+    { kind: 'remove', paths: [trustFiles(trust).storeMembers, filesBesideStore(store, trust).peers] },
+  ]
+}
+
+const isSameList = (one: string | undefined, other: string | undefined): boolean =>
+  one?.split(',').sort().join() === other?.split(',').sort().join()

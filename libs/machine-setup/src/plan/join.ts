@@ -1,0 +1,109 @@
+/** `join`: makes this machine work in the cluster of a token, at the address that it has now and with the members that there are now. */
+import { isIpAddress, urlHostname } from '@cluster/http/internal'
+import type { JoinCheck, JoinToken } from '@cluster/trust'
+import type { Facts, Machine, RequestOf } from '../facts.ts'
+import { memberUrls, portsFrom } from '../layout.ts'
+import type { Notice } from '../outcome.ts'
+import { planAdmission } from './admission.ts'
+import { checkKeptOut, listenerAddresses } from './clones.ts'
+import { ask, ifManaged, type Plan, type Refused, refuse } from './plan.ts'
+import { hasJoined, holdsOwnCertificate, isCaRetired, isMember, refuseConfiguredStore } from './settings.ts'
+
+/** Clocks that differ by more than this are reported. */
+const skewMsMax = 60_000
+
+export function planJoin(request: RequestOf<'join'>, facts: Facts): Plan {
+  const { machine, token, check } = facts
+  const given = request.address
+  // The text may be a token, whose secret must not be printed.
+  if (given !== undefined && !isIpAddress(given))
+    return refuse({ kind: 'not-an-ip-address', text: given.replace(/#.*/s, '#…') })
+  const unfit = hasJoined(machine) ? checkKeptOut(facts) : refuseOtherStore(machine)
+  if (unfit !== undefined) return unfit
+  if (token === undefined) return ask({ kind: 'token' })
+  if (token.role !== 'member' && (request.needsStore || (isMember(machine) && holdsOwnCertificate(machine))))
+    return refuse({ kind: 'agent-token' })
+
+  if (given !== undefined && facts.address === undefined) return ask({ kind: 'address', given })
+  if (facts.address?.ok === false) return refuse(facts.address.error)
+  const candidates = listenerAddresses(machine)
+  if (given === undefined && candidates.length > 0 && facts.keptAddress === undefined)
+    return ask({ kind: 'keptAddress', candidates })
+  const localAddress = facts.address?.value ?? facts.keptAddress ?? undefined
+
+  if (hasJoined(machine) && !request.isForced) {
+    if (facts.isForeignToken === undefined) return ask({ kind: 'isForeignToken', token, localAddress })
+    if (facts.isForeignToken) return refuse({ kind: 'other-cluster', url: token.url })
+  }
+  if (check === undefined) return ask({ kind: 'check', token, localAddress })
+  const misplaced = refuseTakenPlace(machine, token, check)
+  if (misplaced !== undefined) return misplaced
+  const { address } = check
+  if (facts.unusablePorts === undefined) {
+    const ports = token.role === 'member' ? portsFrom(machine.port) : []
+    return ask({ kind: 'unusablePorts', token, localAddress, address, ports, acceptsUsedPorts: isMember(machine) })
+  }
+  const [unusable] = facts.unusablePorts
+  if (unusable !== undefined) return refuse({ kind: 'cannot-listen', address, ...unusable })
+  return planEntry(facts, token, check, localAddress)
+}
+
+function planEntry(
+  facts: Facts,
+  token: JoinToken,
+  check: NonNullable<Facts['check']>,
+  localAddress: string | undefined,
+): Plan {
+  const { machine } = facts
+  const { address, members, skewMs } = check
+  // Without a preview, the check tells everything but an ID that the token hands over.
+  const admission =
+    facts.admission?.kind === 'unknown'
+      ? ({ kind: 'foreseen', machine: machine.id, address, members } as const)
+      : facts.admission
+  const notices: readonly Notice[] = [
+    ...(skewMs > skewMsMax ? [{ kind: 'clock-skew', skewMs } as const] : []),
+    ...(hasJoined(machine) && isCaRetired(machine, token.fingerprints) ? [{ kind: 'retired-ca' } as const] : []),
+  ]
+  const wanted = { urls: [token.url], localAddress, role: token.role, waitsFor: 'none' } as const
+  return planAdmission({ machine, admission }, wanted, (entry) => {
+    const restarts = hasJoined(machine) && entry.isChanged
+    return {
+      kind: 'steps',
+      notices,
+      steps: [...entry.steps, ...(restarts ? ifManaged(machine, { kind: 'restart-fleetd' }) : [])],
+      outcome: {
+        kind: 'joined',
+        url: token.url,
+        address: entry.address,
+        isMember: token.role === 'member',
+        isUnchanged: hasJoined(machine) && !entry.isChanged,
+        successorOf: entry.machine === machine.id ? undefined : entry.machine,
+        needsRestart: restarts && !machine.isManaged,
+      },
+    }
+  })
+}
+
+function refuseOtherStore(machine: Machine): Refused | undefined {
+  // Programs on this machine would go on writing to a kvd that no other machine sees.
+  const hasKvd = machine.kvd.isActive || machine.kvd.isEnabled
+  const isInUse = hasKvd || machine.isFleetdActive
+  return (
+    refuseConfiguredStore(machine) ??
+    (isInUse ? refuse({ kind: 'store-in-use', program: hasKvd ? 'kvd' : 'fleetd' }) : undefined)
+  )
+}
+
+/** Refuses if a member has this machine's ID at another address, or its address with another ID. */
+function refuseTakenPlace(machine: Machine, token: JoinToken, { address, members }: JoinCheck): Refused | undefined {
+  if (isMember(machine) && machine.settings['join_listen'] === token.url && urlHostname(token.url) === address)
+    return refuse({ kind: 'own-token' })
+  const { peer } = memberUrls(address, machine.port)
+  const original = members.find(({ name, peerUrl, isUp }) => name === machine.id && isUp && peerUrl !== peer)
+  if (original !== undefined) return refuse({ kind: 'clone', url: original.peerUrl })
+  const former = members.find(({ name, peerUrl }) => peerUrl === peer && ![machine.id, ''].includes(name))
+  if (token.role === 'member' && former !== undefined)
+    return refuse({ kind: 'address-of-member', member: former.name, address })
+  return undefined
+}

@@ -1,0 +1,28 @@
+/** `rejoin`: replaces this member's copy of the store with a new one from the other members. */
+import { siblingUrl } from '@cluster/trust/internal/ports'
+import type { Facts } from '../facts.ts'
+import { memberUrls } from '../layout.ts'
+import { planAdmission } from './admission.ts'
+import { checkOldAddress } from './clones.ts'
+import { type Plan, refuse, thenRestart } from './plan.ts'
+import { hasJoined, keepsStore, knownPeers } from './settings.ts'
+
+export function planRejoin(facts: Facts): Plan {
+  const { machine } = facts
+  const { store } = machine.paths
+  if (!keepsStore(machine)) return refuse({ kind: 'not-a-member' })
+  if (!hasJoined(machine)) return refuse({ kind: 'not-made-by-init' })
+  const unfit = checkOldAddress(facts)
+  if (unfit !== undefined) return unfit
+  const urls = knownPeers(machine).map((url) => siblingUrl(url, 'peer', 'join'))
+  const wanted = { urls, localAddress: facts.keptAddress ?? undefined, role: 'new-member', waitsFor: 'none' } as const
+  const plan = planAdmission(facts, wanted, ({ steps, address }) =>
+    thenRestart(
+      machine,
+      steps,
+      { kind: 'voting', peerUrl: memberUrls(address, machine.port).peer },
+      { kind: 'rejoined', store },
+    ),
+  )
+  return plan.kind === 'steps' ? { ...plan, confirmation: { kind: 'rejoin', store } } : plan
+}

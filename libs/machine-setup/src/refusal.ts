@@ -1,0 +1,219 @@
+/** Why a procedure does not run, and the sentences for it. */
+import { describeHostAddressRefusal, type HostAddressRefusal } from '@cluster/daemon/system'
+import { newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { ClusterError } from '@cluster/prelude'
+import { match } from 'ts-pattern'
+import { kvdDataDirectory } from './layout.ts'
+
+export type Refusal =
+  | { readonly kind: 'bad-machine-id'; readonly id: string }
+  | { readonly kind: 'not-an-ip-address'; readonly text: string }
+  | { readonly kind: 'bad-member-address'; readonly text: string }
+  | { readonly kind: 'address'; readonly problem: HostAddressRefusal }
+  | { readonly kind: 'already-joined'; readonly configFile: string }
+  | { readonly kind: 'store-configured'; readonly configFile: string; readonly key: string }
+  | { readonly kind: 'former-member'; readonly directory: string }
+  | { readonly kind: 'unknown-store' }
+  | { readonly kind: 'kvd-not-alone'; readonly members: number }
+  | { readonly kind: 'copy-failed'; readonly to: string }
+  | { readonly kind: 'store-in-use'; readonly program: 'kvd' | 'fleetd' }
+  | { readonly kind: 'agent-token' }
+  | { readonly kind: 'other-cluster'; readonly url: string }
+  | { readonly kind: 'own-token' }
+  | { readonly kind: 'clone'; readonly url: string }
+  | { readonly kind: 'address-of-member'; readonly member: string; readonly address: string }
+  | { readonly kind: 'cannot-listen'; readonly address: string; readonly port: number; readonly code: string }
+  | { readonly kind: 'no-member-up' }
+  | { readonly kind: 'not-admitted'; readonly failures: readonly string[] }
+  | { readonly kind: 'members-not-ready'; readonly failures: readonly string[] }
+  | { readonly kind: 'has-cluster' }
+  | { readonly kind: 'unreadable-file'; readonly path: string; readonly code: string }
+  | { readonly kind: 'backup-without-members' }
+  | { readonly kind: 'cluster-still-runs'; readonly addresses: readonly string[] }
+  | { readonly kind: 'not-a-member' }
+  | { readonly kind: 'not-made-by-init' }
+  | { readonly kind: 'not-joined'; readonly configFile: string }
+  | { readonly kind: 'no-ca-key'; readonly path: string }
+  | { readonly kind: 'store-empty'; readonly directory: string }
+  | { readonly kind: 'has-quorum' }
+  | { readonly kind: 'fleetd-stopped' }
+  /** This machine's fleetd has given the reason. */
+  | { readonly kind: 'by-fleetd'; readonly message: string; readonly remedy: string }
+
+const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
+
+/** What is wrong, and what to do about it. */
+export function describeRefusal(refusal: Refusal): { readonly message: string; readonly remedy: string } {
+  const say = (message: string, remedy: string) => ({ message, remedy })
+  return match(refusal)
+    .with({ kind: 'bad-machine-id' }, ({ id }) =>
+      say(
+        `"${id}" is not the ID of a machine`,
+        'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it',
+      ),
+    )
+    .with({ kind: 'not-an-ip-address' }, ({ text }) =>
+      say(
+        `"${text}" is not an IP address`,
+        'leave it out, or name the address of this machine that the others use; the token is asked for',
+      ),
+    )
+    .with({ kind: 'bad-member-address' }, ({ text }) =>
+      say(`--members: "${text}" is not an IP address`, 'write 10.0.0.11,10.0.0.12,10.0.0.13'),
+    )
+    .with({ kind: 'address' }, ({ problem }) => {
+const { message, hint } = describeHostAddressRefusal(problem)
+return say(message, hint)
+})
+    .with({ kind: 'already-joined' }, ({ configFile }) =>
+      say('this machine is in a cluster already', `see trust_dir in ${configFile}. ${toBeginAnew}`),
+    )
+    .with({ kind: 'store-configured' }, ({ configFile, key }) =>
+      say(`${configFile} sets ${key} already`, 'remove that line, and try again'),
+    )
+    .with({ kind: 'former-member' }, ({ directory }) =>
+      say(
+        `this machine has been a member of a cluster: see ${directory}`,
+        `to put it back into its cluster, paste a line of "fleetctl token create --store" here. ${toBeginAnew}`,
+      ),
+    )
+    .with({ kind: 'unknown-store' }, () =>
+      say(
+        `fleetd runs already, on a store that is not kvd.service with its data in ${kvdDataDirectory}`,
+        'to begin with an empty store: systemctl disable --now fleetd.socket fleetd kvd. The units that it has now will end',
+      ),
+    )
+    .with({ kind: 'kvd-not-alone' }, ({ members }) =>
+      say(`the kvd of this machine is one of ${members} members`, 'remove the others first: kvctl member remove'),
+    )
+    .with({ kind: 'copy-failed' }, ({ to }) =>
+      say(`${kvdDataDirectory} cannot be copied to ${to}`, 'fix what kvctl has reported, and try again'),
+    )
+    .with({ kind: 'store-in-use' }, ({ program }) =>
+      say(
+        `${program} is in use here, and this machine would go on with the store that it has`,
+        'to keep its units, run "fleetctl cluster init" here, and let the others join. Or end them: systemctl disable --now fleetd.socket fleetd kvd',
+      ),
+    )
+    .with({ kind: 'agent-token' }, () =>
+      say('this token is not for machines that keep the store', 'make one with "fleetctl token create --store"'),
+    )
+    .with({ kind: 'other-cluster' }, ({ url }) =>
+      say(
+        `this machine is in another cluster than ${url}, or the token is from before "cluster rotate-ca"`,
+        `try a new token first. If that cluster was restored from a backup of this machine's cluster, add --force after "cluster join". Only one machine runs "cluster init". ${toBeginAnew}`,
+      ),
+    )
+    .with({ kind: 'own-token' }, () =>
+      say('this machine has made the token', 'paste the line on the machine that is to join'),
+    )
+    .with({ kind: 'clone' }, ({ url }) =>
+      say(
+        `the member with the ID of this machine still answers at ${url}, so this is a clone`,
+        `give it an ID of its own, reboot it, and let it join: ${newMachineIdCommand}`,
+      ),
+    )
+    .with({ kind: 'address-of-member' }, ({ member, address }) =>
+      say(
+        `member ${member} has the address ${address}`,
+        `if it is gone, on another member: fleetctl machine replace ${member}`,
+      ),
+    )
+    .with({ kind: 'cannot-listen' }, ({ address, port, code }) =>
+      say(
+        `this machine cannot listen on port ${port} of ${address} (${code})`,
+        code === 'EADDRINUSE'
+          ? 'stop the program that has it (ss -ltnp), or add --port'
+          : 'members must reach each other without NAT',
+      ),
+    )
+    .with({ kind: 'no-member-up' }, () =>
+      say(
+        'no other member of the store is up',
+        'start them; if they are lost: fleetctl cluster recover, or fleetctl cluster restore',
+      ),
+    )
+    .with({ kind: 'not-admitted' }, ({ failures }) =>
+      say(
+        ['no other member lets this machine in', ...failures].join('\n'),
+        'if the members have new addresses, paste a line of "fleetctl token create" here. If most are lost: fleetctl cluster recover, on one that has its data',
+      ),
+    )
+    .with({ kind: 'members-not-ready' }, ({ failures }) =>
+      say(
+        ['the members are still not ready', ...failures].join('\n'),
+        'if they have new addresses too, run this command on each of them first. When "fleetctl status" works there, run it here again',
+      ),
+    )
+    .with({ kind: 'has-cluster' }, () =>
+      say(
+        'this machine has a cluster already',
+        'to go back to the backup here, stop fleetd on the other members, and add --force. The present data is moved aside',
+      ),
+    )
+    .with({ kind: 'unreadable-file' }, ({ path, code }) => say(`${path} cannot be read (${code})`, 'check its name'))
+    .with({ kind: 'backup-without-members' }, () => say('the backup names no member', 'take another backup'))
+    .with({ kind: 'cluster-still-runs' }, ({ addresses }) =>
+      say(
+        `the cluster of this backup still runs at ${addresses.join(', ')}, and a second one would run its units twice`,
+        'if a member is left, "fleetctl cluster recover" there loses less. Otherwise, on each: systemctl disable --now fleetd.socket fleetd',
+      ),
+    )
+    .with({ kind: 'not-a-member' }, () =>
+      say(
+        'this machine does not keep the store',
+        'run the command on a member; "fleetctl list-machines" shows the roles',
+      ),
+    )
+    .with({ kind: 'not-made-by-init' }, () =>
+      say(
+        'this cluster was not made by "fleetctl cluster init"',
+        'on another member: fleetctl store remove, then fleetctl store add',
+      ),
+    )
+    .with({ kind: 'not-joined' }, ({ configFile }) =>
+      say(
+        'this machine has not joined a cluster by a token',
+        `edit the addresses in ${configFile}, and restart fleetd`,
+      ),
+    )
+    .with({ kind: 'no-ca-key' }, ({ path }) =>
+      say(
+        `${path} does not have the key of the cluster's CA`,
+        'run "fleetctl token create --store" on another member, and paste its line here',
+      ),
+    )
+    .with({ kind: 'store-empty' }, ({ directory }) =>
+      say(`${directory} is empty`, 'run the command on a member that has its data, or: fleetctl cluster restore FILE'),
+    )
+    .with({ kind: 'has-quorum' }, () =>
+      say(
+        'the store has its quorum',
+        'see "fleetctl status". To remove a member that is lost: fleetctl machine revoke NAME',
+      ),
+    )
+    .with({ kind: 'fleetd-stopped' }, () =>
+      say('the store has its quorum as soon as this member runs', 'start it: systemctl start fleetd'),
+    )
+    .with({ kind: 'by-fleetd' }, ({ message, remedy }) => say(message, remedy))
+    .exhaustive()
+}
+
+export type MachineSetupErrorCode =
+  /** A `Refusal`, in words. */
+  | 'machine-setup/refused'
+  /** A `systemctl` command has failed. */
+  | 'machine-setup/systemctl-failed'
+  /** The changes are made, but fleetd has not reached the expected state in time. */
+  | 'machine-setup/timeout'
+
+/** A procedure has not reached its end. Recognise the reason by the code. */
+export class MachineSetupError extends ClusterError<MachineSetupErrorCode> {
+  override readonly name = 'MachineSetupError'
+}
+
+/** The refusal as a `machine-setup/refused` error. */
+export function refusalError(refusal: Refusal): MachineSetupError {
+  const { message, remedy } = describeRefusal(refusal)
+  return new MachineSetupError('machine-setup/refused', message, { hint: `nothing was changed; ${remedy}` })
+}
