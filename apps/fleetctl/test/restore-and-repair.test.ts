@@ -294,7 +294,11 @@ it('a dry run prints the steps or fails as the real run does, and changes nothin
   await agent.fleetctl('cluster join 127.0.0.8', { stdin: usedToken })
   const port = await threeFreePorts()
   const memberToken = await token('member')
-  const everything = async () => [[m2, fresh, agent].map(({ disk }) => disk()), await kv.range('/'), [...changes]]
+  const everything = async () => [
+    [m2, fresh, agent].map(({ disk }) => disk()),
+    (await kv.range('/')).revision,
+    [...changes],
+  ]
   const before = await everything()
   const prints = (text: string) => ({ exit: 0, stdout: expect.stringContaining(text) })
   for (const [machine, line, stdin, expected] of [

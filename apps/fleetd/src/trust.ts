@@ -76,7 +76,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
     random,
     log,
   }
-  const seenAddress = createCheckpointFile(trustFiles(config.trustDir).seenAddress)
+  const seenAddress = createCheckpointFile(resolveTrustDirectoryPaths(config.trustDir).seenAddressFile)
   const manager = await openTrustManager(config.trustDir, {
     ...common,
     hasLostAddress: (address) => hasLostAddress(address, seenAddress),

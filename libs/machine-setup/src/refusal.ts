@@ -62,9 +62,9 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
       say(`--members: "${text}" is not an IP address`, 'write 10.0.0.11,10.0.0.12,10.0.0.13'),
     )
     .with({ kind: 'address' }, ({ problem }) => {
-const { message, hint } = describeHostAddressRefusal(problem)
-return say(message, hint)
-})
+      const { message, hint } = describeHostAddressRefusal(problem)
+      return say(message, hint)
+    })
     .with({ kind: 'already-joined' }, ({ configFile }) =>
       say('this machine is in a cluster already', `see trust_dir in ${configFile}. ${toBeginAnew}`),
     )

@@ -1,7 +1,6 @@
 /** The address with which a machine has joined its cluster. No setting holds it, so it is also known after an upgrade. */
 import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { urlHostname } from '@cluster/http/internal'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
@@ -36,7 +35,7 @@ export async function readJoinedAddress(settings: {
     .catch(() => undefined)
   const address = certificate && (await resolve(addressInCertificate(certificate)))
   if (certificate === undefined || address === undefined) return undefined
-  const seen = await readFile(join(trustDir, 'seen-address'), 'utf8').catch(() => '')
+  const seen = await readFile(resolveTrustDirectoryPaths(trustDir).seenAddressFile, 'utf8').catch(() => '')
   return { address, isRequired: seen === address || readCertificateRole(certificate)?.role === 'member' }
 }
 

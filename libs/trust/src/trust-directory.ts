@@ -38,6 +38,8 @@ export type TrustDirectoryPaths = {
   readonly authorityFile: string
   /** The fingerprints of the CAs that the cluster has had, one on each line. */
   readonly caHistoryFile: string
+  /** The address in the certificate, once the machine has had it. */
+  readonly seenAddressFile: string
 }
 
 /** The paths in the trust directory `directory`. */
@@ -48,6 +50,7 @@ export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPat
   crlFile: join(directory, 'ca.crl'),
   authorityFile: join(directory, 'authority.json'),
   caHistoryFile: join(directory, 'ca-history'),
+  seenAddressFile: join(directory, 'seen-address'),
 })
 
 const writeSecret = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o600, fsync: true })

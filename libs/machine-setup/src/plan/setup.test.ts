@@ -127,7 +127,8 @@ const recover = { kind: 'recover' } as const
 const readdress = { kind: 'readdress' } as const
 
 const foreignAddress: Partial<Answers> = {
-address: err({ kind: 'address', problem: { kind: 'not-own', given: '10.9.9.9', candidates: [] } }) }
+  address: err({ kind: 'address', problem: { kind: 'not-own', given: '10.9.9.9', candidates: [] } }),
+}
 const keptOut = { keptOut: { message: 'in use', remedy: 'change it' } }
 const cloned = { keptAddress: null, holderAtOldAddress: own }
 const failed = (isUnready: boolean) => ({ admission: { kind: 'failed', failures: ['no'], isUnready } as const })

@@ -121,13 +121,13 @@ function observe(host: Host, facts: Facts, question: Question): Promise<Partial<
   return match(question)
     .returnType<Promise<Partial<Answers>>>()
     .with({ kind: 'address' }, async (wish) => {
-const found = await findHostAddress(wish)
-return { address: found.ok ? ok(found.value.address) : err({ kind: 'address', problem: found.error }) }
-})
+      const found = await findHostAddress(wish)
+      return { address: found.ok ? ok(found.value.address) : err({ kind: 'address', problem: found.error }) }
+    })
     .with({ kind: 'keptAddress' }, async ({ candidates }) => {
-const isOwn = await Promise.all(candidates.map(hasHostAddress))
-return { keptAddress: candidates[isOwn.indexOf(true)] ?? null }
-})
+      const isOwn = await Promise.all(candidates.map(hasHostAddress))
+      return { keptAddress: candidates[isOwn.indexOf(true)] ?? null }
+    })
     .with({ kind: 'kvdMembers' }, async () => ({ kvdMembers: await countKvdMembers() }))
     .with({ kind: 'keptOut' }, async () => ({ keptOut: await readKeptOut(host) }))
     .with({ kind: 'token' }, async () => ({ token: readJoinToken(await host.askSecret('token')) }))
