@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
+import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, createFleetOps, type ProblemKind } from '@cluster/fleet-ops'
 import { problemKinds } from '@cluster/fleet-ops/internal'
@@ -50,6 +50,15 @@ async function lose({ cluster, updateConnections }: FaultyCluster, ...indexes: n
   for (const index of indexes) await cluster.powerOff(index)
   updateConnections()
   await cluster.clock.advance(30_000)
+}
+
+/** `db.service` runs on m4, which is cut off from a store that is as a restore leaves it. */
+async function restoreWithoutAgent(faulty: FaultyCluster): Promise<void> {
+  const { cluster } = faulty
+  await startOnAgent(faulty)
+  cluster.cut(3)
+  await awaitAgents(cluster.store, createKeyspace(registryPrefix), cluster.clock.nowMs(), new AbortController().signal)
+  await cluster.clock.advance(90_000)
 }
 
 const certificateOf = (index: number, isOverdue: boolean) => async () => [
@@ -340,6 +349,12 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
         lose(faulty, 3).then(() => Object.assign(faulty.ports, { certificates: certificateOf(3, false) })),
       says: /machine m4 is away/,
       typedIn: 'e2e-install/status.e2e.test.ts',
+    },
+    {
+      when: 'an agent is not back since a restore',
+      cause: restoreWithoutAgent,
+      says: /machine m4 has not come back since the restore\n.*start nowhere else/,
+      typedIn: 'e2e-install/restore.e2e.test.ts',
     },
     {
       when: 'a machine waits for its successor',
@@ -850,6 +865,31 @@ it('an agent that reaches one member gives the same status as a member', async (
   cluster.machine(3).fleet().checkStoreAccess()
   await cluster.clock.advance(100)
   expect(await published()).toBeUndefined()
+})
+
+describe('the units of an agent that is not back since a restore', () => {
+  const runsOn = ({ cluster }: FaultyCluster) => cluster.runsOn('db.service')
+
+  it('start nowhere else, and its next loss is an ordinary one', async () => {
+    await using faulty = await openFaultyCluster()
+    await restoreWithoutAgent(faulty)
+    expect(runsOn(faulty)).toEqual([3])
+    faulty.cluster.heal(3)
+    await faulty.cluster.clock.advance(10_000)
+    expect(runsOn(faulty)).toEqual([3])
+    await lose(faulty, 3)
+    expect(runsOn(faulty)).toEqual([expect.toBeOneOf([0, 1, 2])])
+  })
+
+  it('start elsewhere when it is revoked', async () => {
+    await using faulty = await openFaultyCluster()
+    await restoreWithoutAgent(faulty)
+    await removeMachineRecords(faulty.cluster.store, createKeyspace(registryPrefix), testMachineId(3), {
+      keep: 'nothing',
+    })
+    await faulty.cluster.clock.advance(10_000)
+    expect(runsOn(faulty)).toHaveLength(2)
+  })
 })
 
 it('docs/operating.md explains every kind of problem', () => {

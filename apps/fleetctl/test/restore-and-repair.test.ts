@@ -321,3 +321,35 @@ it('a dry run prints the steps or fails as the real run does, and changes nothin
   expect(await fresh.fleetctl(`${restore} --dry-run`)).toMatchObject(prints('Write the store of the backup'))
   expect(await everything()).toEqual(before)
 })
+
+describe('an agent whose cluster is back at a retired CA', () => {
+  /** The agent has followed a rotation that the member at 127.0.0.1 does not know. */
+  async function startAgent() {
+    const cluster = await startCluster()
+    const [agent, other] = [createMachine(third, 'new'), createMachine(third, 'other')]
+    await agent.fleetctl('cluster join 127.0.0.8', { stdin: await cluster.token('agent') })
+    await foundCluster(other.files, { machine: third, address: '127.0.0.8', nowMs: systemClock.nowMs() })
+    await agent.storage.write('authorities', await other.storage.read('authorities'))
+    const paste = async (flags = '') =>
+      await agent.fleetctl(`cluster join 127.0.0.8${flags}`, { stdin: await cluster.token('agent') })
+    return { ...cluster, agent, paste }
+  }
+
+  it('does not follow without a token, and with one advises a rotation', async () => {
+    const { m1, agent, port, paste } = await startAgent()
+    const readdress = `machine readdress --members 127.0.0.1 --port ${port}`
+    expect(await agent.fleetctl(readdress)).toMatchObject(refusal('paste a line of "fleetctl token create"'))
+    expect(await paste()).toMatchObject({ ...done, stderr: expect.stringContaining('fleetctl cluster rotate-ca') })
+    expect(await agent.storage.read('authorities')).toBe(await m1.storage.read('authorities'))
+  })
+
+  it('needs --force if it has no record of that CA, unless the two have an earlier one in common', async () => {
+    const { m1, agent, paste } = await startAgent()
+    const common = `${'a'.repeat(64)}\n`
+    writeFileSync(agent.files.caHistoryFile, common)
+    expect(await paste()).toMatchObject(refusal('add --force'))
+    expect(await paste(' --force --dry-run')).toMatchObject(done)
+    writeFileSync(m1.files.caHistoryFile, common)
+    expect(await paste()).toMatchObject(done)
+  })
+})

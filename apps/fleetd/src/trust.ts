@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
-import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
+import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
@@ -183,6 +183,7 @@ const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): Clus
     )
   },
   publishAddresses: (addresses, signal) => storeCertifiedAddresses(kv, keyspace, addresses, signal),
+  awaitAgents: (signal) => awaitAgents(kv, keyspace, clock.nowMs(), signal),
   async removeLeftovers(id, { keep, address, role }, signal) {
     // Only an agent that is removed for good may have lied: a member could have changed the units themselves.
     const keepsCompletions = keep === 'identity' || role === 'member'

@@ -343,6 +343,7 @@ export const knownMachine = wireObject({
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: optionalTime('When it was found missing'),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
+  isAwaited: withWireName('awaited', optionalBoolean, 'An agent that is not back since a restore; its units wait'),
   isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
   overlayNeedsIpv4: withWireName('overlayNeedsIPv4', optionalBoolean, 'Its overlay is off, because it uses IPv6'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),

@@ -15,6 +15,7 @@ export {
   type StoreMigrationOptions,
   switchStore,
 } from './migration/migrate-store.ts'
+export { awaitAgents } from './registry/awaited-agents.ts'
 export { defaultPrefix } from './registry/default-prefix.ts'
 export { swapDataRecord } from './registry/key-client.ts'
 export { storeCertifiedAddresses } from './registry/machine-address.ts'

@@ -11,6 +11,7 @@ import { runSync } from '@cluster/scheduler/internal'
 import type { FleetEvents } from './events.ts'
 import { createListeners } from './listeners.ts'
 import { createMachineLossDetector } from './machine-losses.ts'
+import { isAwaitedAgent } from './registry/awaited-agents.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { followMachineKeys } from './registry/follow-slice.ts'
 import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
@@ -164,8 +165,11 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     /** The latest view; `undefined` until the first read is complete, and while the store is unavailable. */
     view: (): ClusterView | undefined => view,
     losses,
-    /** The monotonic time from which an unregistered machine counts as lost; `Infinity` while that is unknown. */
-    lossConfirmedAtMs: (id: string): number => losses.confirmedAtMs(id, health.healthySinceMs()) ?? Infinity,
+    /** The monotonic time from which an unregistered machine counts as lost; `Infinity` while that is unknown, or it is awaited. */
+    lossConfirmedAtMs: (id: string): number =>
+      view !== undefined && isAwaitedAgent(view, id)
+        ? Infinity
+        : (losses.confirmedAtMs(id, health.healthySinceMs()) ?? Infinity),
     /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
     onChange: listeners.add,
     /** Like `onChange`, but first reports the present view, if there is one, as a resync of all units and machines. */

@@ -61,7 +61,7 @@ export function describeConfirmation(confirmation: Confirmation): {
         ...(fingerprints.length > 1
           ? ['The backup was made during a rotation, which continues when every machine is back or revoked.']
           : []),
-        `The ${fingerprints.length > 1 ? 'newer ' : ''}CA is ${formatAge(caAgeMs)} old. ${isCaRetired ? 'It has been replaced since the backup, so' : 'If it has been replaced since the backup,'} replace it again: fleetctl cluster rotate-ca`,
+        `The ${fingerprints.length > 1 ? 'newer ' : ''}CA is ${formatAge(caAgeMs)} old. ${isCaRetired ? 'It has been replaced since the backup, so' : 'If it has been replaced since the backup,'} replace it again when the machines are back: fleetctl cluster rotate-ca`,
         'Revocations since the backup are undone, and so are changes of users, passwords, secrets and the backup key. Repeat them.',
       ],
       effects: [
@@ -146,6 +146,7 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
       `The cluster is restored as of ${formatUtcMinute(createdAtMs)}. This machine has taken the place of ${predecessor.name}.`,
       ...(isStarted ? [] : ['Start fleetd next.']),
       'Agents that still run find the cluster again by a line of "fleetctl token create".',
+      'Until then their units start nowhere else. For an agent that is lost: fleetctl machine revoke NAME',
       ...describeVacancies(vacant, successorLine),
     ])
     .with({ kind: 'rejoined' }, ({ store }) => [

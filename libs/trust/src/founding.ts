@@ -40,7 +40,7 @@ export async function issueFounderCredentials(
 }
 
 export type RestoreOptions = TrustStore &
-  Pick<ClusterMachines, 'removeLeftovers'> & {
+  Pick<ClusterMachines, 'removeLeftovers' | 'awaitAgents'> & {
     readonly machine: string
     readonly hostName: string
     readonly storage: MachineCredentialStorage
@@ -63,6 +63,7 @@ export async function finishRestore(options: RestoreOptions, signal: AbortSignal
     else if (current?.role === 'member')
       await tables.machines.update(id, (old) => old && revokedRecord(old, 'identity'))
   }
+  await options.awaitAgents?.(signal)
   const holder = { role: 'member', hostName, joinedAtMs: nowMs } as const
   await tables.machines.update(machine, (old = emptyRecord) =>
     withCertificate({ ...old, cleanup: undefined }, holder, { certificate, ca, nowMs: 0, lifetimeMs: 0 }),

@@ -62,6 +62,7 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
   })
   const time = { nowMs: startMs }
   const removed: string[] = []
+  const restores: string[] = []
 
   function machine(id: string, folder = id) {
     const directory = join(root, folder)
@@ -104,6 +105,7 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
           certificate: admitted.certificate.pem,
           authorities: joinPem(admitted.authorities),
           revoked,
+          caHistory: await through.authority.caHistory(),
         })
         return admitted
       },
@@ -120,6 +122,7 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
             storage,
             programVersion: '1.0.0',
             listPresent: async () => new Set(stops.keys()),
+            awaitAgents: async () => void restores.push(id),
             removeLeftovers: async (revoked, { keep }) => void removed.push(`${revoked} ${keep}`),
             dumpStore: async () => ({
               index: 7,
@@ -165,6 +168,8 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
     time,
     /** The calls of `removeLeftovers`. */
     removed,
+    /** The machines that have called `awaitAgents`. */
+    restores,
     machine,
     status,
     settle,

@@ -15,10 +15,12 @@ export function awayProblems({
   store,
 }: ClusterFacts): readonly ClusterProblem[] {
   const certified = new Set(certificates.map(({ machineId }) => machineId))
+  const awaited = new Set(knownMachines.flatMap(({ id, isAwaited }) => (isAwaited ? id : [])))
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))
   return [...new Set([...stateOf.keys(), ...certified])]
     .filter((id) => !machines.has(id))
     .map((id): ClusterProblem => {
+      if (awaited.has(id)) return machineProblem({ code: 'awaited', about: id })
       const isCertified = certified.has(id)
       if (certified.size > 0 && !isCertified) return machineProblem({ code: 'revoked', about: id })
       const { behind, silence } = store?.members.find(({ name }) => name === id) ?? {}

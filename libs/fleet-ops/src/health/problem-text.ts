@@ -111,6 +111,12 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       const remedy = { ...doctorOn(id), text: 'start it, or find out why it is silent', lastResort }
       return problemText('away', `machine ${id} is away`, remedy, 'if it is only cut off, its units still run there')
     }
+    case 'awaited': {
+      const lastResort = fleetctl(`machine revoke ${id}`, 'if it is permanently gone; its units then move')
+      const remedy = { ...fleetctl('token create', 'if it still runs, paste this line there'), lastResort }
+      const reason = 'its units may still run there, so they start nowhere else'
+      return problemText('away', `machine ${id} has not come back since the restore`, remedy, reason)
+    }
     case 'not-serving': {
       const state = found.silence === undefined ? 'answers, but sends no heartbeats' : silenceTexts[found.silence]
       return problemText(found.code, `machine ${id} ${state}`, doctorOn(id), 'its units may still run there')

@@ -75,7 +75,7 @@ export type MachineFinding =
   | About<'lost' | 'shut-down', { isCertified: boolean }>
   | About<'not-serving', { silence: FleetStoreMember['silence'] }>
   | About<'members-unreached', { members: readonly string[]; ports: readonly number[]; reached: readonly string[] }>
-  | About<'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
+  | About<'awaited' | 'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
   | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
   | About<'no-address' | 'overlay-needs-ipv4'>
   | About<'address-lost', { address: string | undefined }>

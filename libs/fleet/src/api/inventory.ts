@@ -1,6 +1,7 @@
 /** The `inventory` routes, an extension of fleet's API: all machines that the cluster knows, also those that are down. */
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude/internal'
+import { isAwaitedAgent } from '../registry/awaited-agents.ts'
 import { type ClusterView, mergeMetadata, unsupportedAgentKeys } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
@@ -65,6 +66,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
       capacity: live?.capacity,
       allocated: live && allocated.get(id),
+      isAwaited: isAwaitedAgent(view, id) || undefined,
       downSinceMs: live === undefined ? record?.downSinceMs : undefined,
     }
   })

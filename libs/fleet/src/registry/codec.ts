@@ -90,6 +90,8 @@ export type MachineObject = {
 export type MachineRecord = Pick<MachineObject, 'publicIp' | 'metadata' | 'version' | 'hostName' | 'isAgent'> & {
   /** The machine has announced an orderly shutdown, and has not registered again since. */
   readonly isShutDown?: true | undefined
+  /** The agent was up when the backup was made from which the store is restored, and has not registered since. */
+  readonly isAwaited?: true | undefined
   /** When the leader found the machine's key missing, in milliseconds since the Unix epoch. */
   readonly downSinceMs?: number | undefined
 }
@@ -268,6 +270,7 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
   metadata: metadataSchema,
   publicIp: sanitizedLineSchema,
   isShutDown: absentIfInvalid(v.literal(true)),
+  isAwaited: absentIfInvalid(v.literal(true)),
   version: sanitizedLineSchema,
 })
 
