@@ -628,6 +628,20 @@ it('secret set warns of the newline after a password, but not after a file or a 
   expect(warned).toEqual(['pw\n', 'cHc=\n'])
 })
 
+it('an agent, which may not read about secrets, says where to list them, and its status is well', async () => {
+  const { cluster, type } = await deployed()
+  await cluster.machine(0).stop()
+  await cluster.machine(0).start({ isAgent: true })
+  await cluster.clock.advance(failoverMs)
+  for (const command of ['list', 'grants']) {
+    expect(await type(`secret ${command}`)).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('only an agent'),
+    })
+  }
+  expect(await type('status')).toMatchObject({ exit: 0 })
+})
+
 describe("the cluster's key", () => {
   type Shop = Awaited<ReturnType<typeof deployed>>
   const state = async ({ cluster }: Pick<Shop, 'cluster'>): Promise<FleetSecrets['key']['state']> =>
@@ -674,6 +688,8 @@ describe("the cluster's key", () => {
     await removeMachineRecords(cluster.store, keyspace, cluster.machine(0).id, { keep: 'nothing' })
     await cluster.machine(3).stop()
     await cluster.machine(3).start({ engineDisabled: true })
+    // Requests go to the first machine that runs, and the agent does not list secrets.
+    await cluster.powerOff(1)
     await cluster.clock.advance(failoverMs)
     expect([await keepers(), await state(shop)]).toEqual([['5'], 'ready'])
     const { sealed = '' } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? {}

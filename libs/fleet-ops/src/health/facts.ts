@@ -43,6 +43,7 @@ export type ClusterFacts = StoreFacts & {
   readonly anomalies: FleetAnomalies | undefined
   readonly homes?: FleetHomes | undefined
   readonly steps?: FleetSteps | undefined
+  /** Also absent on an agent, which may not read them. */
   readonly secrets?: FleetSecrets | undefined
   /** Also of machines that are down. */
   readonly certificates: readonly FleetCertificate[]
@@ -84,7 +85,7 @@ export async function readClusterFacts(
       applications: ask('the applications', fleet.listApplications(signal)),
       homes: ask('the homes of units', fleet.listHomes(signal)),
       steps: ask('the steps', fleet.listSteps(signal)),
-      secrets: ask('the secrets', fleet.listSecrets(signal)),
+      secrets: ask('the secrets', fleet.listSecrets(signal).catch(undefinedOnAgent)),
     })
     const { knownMachines = [], certificates = [], applications = [] } = facts
     const details = machinesById(knownMachines)
@@ -99,6 +100,10 @@ export async function readClusterFacts(
     note('the machines and units', error)
     return { store, unanswered: unanswered.slice(-1) }
   }
+}
+
+function undefinedOnAgent(error: unknown): undefined {
+  if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
 }
 
 /** `Promise.all` for the fields of an object. */

@@ -4,12 +4,18 @@ import { isClusterError } from '@cluster/prelude'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { livingKeepers } from '../secrets/keepers.ts'
 import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
+import { agentOnlyDenialMessage } from './access.ts'
 import type { RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
 
-export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView }, { signal, nextTurn }) => {
+/** The store lets no agent read about secrets. It is not 403, because each `fleetctl status` would then be audited. */
+const refuseOnAgent = () => errorReply(409, agentOnlyDenialMessage)
+
+export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView, agent }, { signal, nextTurn }) => {
   const view = await readView(1, signal)
   // A cluster without secrets works with a user of etcd that has no right to `PREFIX-data`.
   if (!view.records.secretsChanged.has('')) return { key: { state: 'none', keepers: [] }, secrets: [] }
+  if (agent !== undefined) return refuseOnAgent()
   const record = await registry.secrets.readKey(signal)
   const keepers = record === undefined ? [] : livingKeepers(record, view)
   const uses = secretsOfUnits(view)
@@ -38,8 +44,9 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
 }
 
 /** A damaged index hides no grant, because the operator needs this answer after a theft. */
-export const grantHistory: RouteHandler<'grantHistory'> = async ({ registry, readView }, { signal }) => {
+export const grantHistory: RouteHandler<'grantHistory'> = async ({ registry, readView, agent }, { signal }) => {
   if (!(await readView(1, signal)).records.secretsChanged.has('')) return { secrets: [], unreadable: [] }
+  if (agent !== undefined) return refuseOnAgent()
   const secrets = new Map<string, { application: string; name: string; isRemoved: boolean; machines: string[] }>()
   const unreadable: string[] = []
   for (const application of await registry.secrets.listApplications(signal)) {

@@ -3,6 +3,15 @@ import type { PlantedBug } from '../planted-bug.ts'
 
 export const secretBugs: readonly PlantedBug[] = [
   {
+    name: 'status-on-agent-fails-on-secrets',
+    about: 'status on an agent reports that it cannot read the secrets',
+    promise: ['docs/operating.md', 'an agent does not check secrets'],
+    file: 'libs/fleet-ops/src/health/facts.ts',
+    find: '.catch(undefinedOnAgent)',
+    replace: '',
+    test: ['apps/fleetctl/test/secret.test.ts', 'says where to list them'],
+  },
+  {
     name: 'large-secret-accepted',
     about: 'the API accepts a value above 64 KiB',
     promise: ['docs/secrets.md', 'up to 64 KiB'],
