@@ -112,6 +112,7 @@ export const systemSuites = [
   shaped('shapes', 'plain'),
   shaped('two-interfaces'),
   shaped('mesh'),
+  shaped('published-ports', 'containers'),
 
   installed('secret-delivery', 'containers', 'shop'),
   ...[

@@ -14,6 +14,7 @@ import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
 
 export const guide = readMarkedBlocks('getting-started.md')
+export const severalPlaces = readMarkedBlocks('several-places.md')
 
 export type GuideLab = AsyncDisposable & {
   readonly lab: Lab
@@ -42,18 +43,21 @@ function replaceAddresses({ machines, isPrivate }: Network, block: string): stri
 
 /** Connects the machines as docs/several-places.md says. */
 async function makeMesh({ lab, network, sh, type }: GuideLab): Promise<void> {
-  const blocks = readMarkedBlocks('several-places.md')
-  const keys = await Promise.all(lab.machines.map(({ name }) => type(name, 'each:key', blocks)))
+  const keys = await Promise.all(lab.machines.map(({ name }) => type(name, 'each:key', severalPlaces)))
   const list = network.machines.map(
     ({ address, publicAddress = '' }, at) => `${address} ${keys[at]?.trim()} ${publicAddress}`,
   )
   await Promise.all(
     lab.machines.map(async ({ name }) => {
       await sh(name, `cat > /etc/wireguard/machines <<END\n${list.join('\n')}\nEND`)
-      await type(name, 'each:mesh', blocks)
+      await type(name, 'each:mesh', severalPlaces)
     }),
   )
 }
+
+/** Types the firewall of docs/several-places.md, with the name of the lab's public interface. */
+export const closePublicInterface = ({ sh }: GuideLab, machine: string): Promise<string> =>
+  sh(machine, severalPlaces.get('each:firewall')?.replace('eth0', 'host0') ?? 'false')
 
 /**
  * Machines without anything of ours, with packages of these versions beside root's other files. In the shape `mesh`,

@@ -107,7 +107,7 @@ export function testGuidesOn(shape: NetworkShape, { agents = 0, prepare, whileSe
     for (const { name } of lab.machines) {
       expect((await sh(name, 'getent hosts edge.cluster.internal')).split(' ')[0]).toBe(lab.machines[0]?.address)
     }
-    await untilWell(cluster, 'm1')
+    await untilWell(cluster, `m${3 + agents}`)
     expect(await sh('m1', 'fleetctl list-machines')).not.toContain('mismatch')
   })
 
