@@ -110,7 +110,12 @@ async function startFleetd(
   const onObstacle = (reason: unknown): void => gate.setObstacle('store', reason)
   let checkStoreAccess: (() => void) | undefined
   const onMemberChange = (): void => checkStoreAccess?.()
-  const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics, onObstacle }, onMemberChange)
+  const sourceAddress = address.current().sourceIp
+  const opening = openKv(
+    config,
+    { ...wiring, machine: id, programFolder, metrics, onObstacle, sourceAddress },
+    onMemberChange,
+  )
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
   if (isAgent && splitApiPrefix(config.etcdServers).api === 'v3')
@@ -292,13 +297,14 @@ async function openKv(
     return { ...(await openEmbeddedStore(config, options)), addresses: () => [] }
   }
   const apiCrlFile = config.trustDir !== '' && config.etcdCafile === config.apiCafile ? config.apiCrlfile : ''
-  const tls = await readReloadableTlsFiles({
+  const tlsFiles = await readReloadableTlsFiles({
     keyFile: config.etcdKeyfile || undefined,
     certFile: config.etcdCertfile || undefined,
     caFile: config.etcdCafile || undefined,
     // A CRL is needed here, so that a revoked store member cannot keep telling this machine which units to run.
     crlFile: config.etcdCrlfile || defaultCrlFileForCa(config.etcdCafile) || apiCrlFile || undefined,
   })
+  const tls = { ...tlsFiles, sourceAddress: options.sourceAddress }
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.

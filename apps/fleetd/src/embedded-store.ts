@@ -29,6 +29,8 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
   readonly metrics: Metrics
+  /** The source address of connections to the members. */
+  readonly sourceAddress?: string | undefined
   /** Receives why the store has not opened yet, and `undefined` when that is over. */
   readonly onObstacle?: ((reason: unknown) => void) | undefined
 }
@@ -60,7 +62,8 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
   const tls = listen?.isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'machines' }))
-  const peers = config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap)
+  const peers =
+    config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap, options.sourceAddress)
   // "fleetctl machine revoke" finds the store member of a machine by this name.
   const name = config.trustDir === '' ? config.hostName || hostname() : machine
   const clientUrls = advertisedClientUrls(listen, config)
@@ -183,11 +186,11 @@ function ensureStoreDirectory(directory: string): void {
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
  */
-async function storePeersOf(config: FleetdConfig, mayBootstrap: boolean): Promise<StorePeers> {
+async function storePeersOf(config: FleetdConfig, mayBootstrap: boolean, sourceAddress?: string): Promise<StorePeers> {
   const chosen = findOwnPeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
-  const tls = isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'peers' }))
+  const tls = isSecure && { ...(await loadListenerTlsOptions(config, { allowedClients: 'peers' })), sourceAddress }
   // A member with certificates founds a cluster only at the start that follows "fleetctl cluster init".
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins || (config.trustDir !== '' && !mayBootstrap) }
 }

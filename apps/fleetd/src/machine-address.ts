@@ -22,6 +22,8 @@ export type MachineAddress = {
   readonly publicIp: string
   /** The address on its interface. It differs from `publicIp` behind NAT. */
   readonly localIp: string
+  /** The source of its connections to the store: the joined address, unless that is the outer one of NAT. */
+  readonly sourceIp: string | undefined
   /** The name or address of the overlay's interface; by default, that of the default route. */
   readonly overlayIface: string | undefined
   /** The address in the overlay's lease; by default, that of its interface. */
@@ -51,6 +53,7 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
   return {
     publicIp: configured || localIp,
     localIp,
+    sourceIp: own,
     // The first address of a named interface may be a floating one.
     overlayIface: isUsable && (named === undefined || onNamed.includes(fixed)) ? fixed : named,
     overlayIp: configured === '' || isIpv6(configured) ? undefined : configured,

@@ -15,6 +15,7 @@ import { createFrameSender, FrameReader, type FrameSender } from './frame-stream
 import { boundAddress, listenerBaseUrl, listenOn } from './listen-on.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
+import { sourceOptions } from './source-address.ts'
 import type { ClientTls, ServerTls } from './tls.ts'
 
 /** Headers by name. The names of request headers are in lower case. */
@@ -133,6 +134,7 @@ export async function openFrameStream(options: FrameClientOptions): Promise<Open
     const first = secure?.options()
     const request = ask(url, {
       ...first,
+      ...sourceOptions(tls, urlHostname(url)),
       // No TLS session reuse: a resumed session would skip certificate verification.
       agent: false,
       headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol },

@@ -1,21 +1,30 @@
 /** A client's HTTPS connection pool. It is replaced when the TLS files change, so that new requests use them. */
 import type { ClientRequestArgs } from 'node:http'
-import { Agent, request } from 'node:https'
+import { Agent, type AgentOptions, request } from 'node:https'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { guardClientSocket, toDerCertificateChain } from './peer-chain.ts'
+import { sourceOptions } from './source-address.ts'
 import type { ClientTls } from './tls.ts'
 import { TlsContext, tlsConnectOptions } from './tls-context.ts'
 
 export type HttpsAgents = ReturnType<typeof openHttpsAgents>
 
 class HardenedAgent extends Agent {
+  readonly #tls: ClientTls
+
+  constructor(options: AgentOptions, tls: ClientTls) {
+    super(options)
+    this.#tls = tls
+  }
+
   override createConnection(options: ClientRequestArgs & { socket?: Socket }): ReturnType<Agent['createConnection']> {
     // Node can reset only a TCP socket of our own. It replaces a socket's handle while it tries the addresses of a host
     // name, so TLS cannot be put on top of one for a name.
     const isAddress = isIP(options.host ?? '') !== 0
-    const tcp = options.socket ?? (isAddress ? connect(options as TcpNetConnectOpts) : undefined)
+    const open = () => connect({ ...sourceOptions(this.#tls, options.host ?? ''), ...options } as TcpNetConnectOpts)
+    const tcp = options.socket ?? (isAddress ? open() : undefined)
     const socket = super.createConnection({ ...options, ...(tcp && { socket: tcp }) })
     if (!socket) return socket
     guardClientSocket(socket)
@@ -28,7 +37,7 @@ export function openHttpsAgents(options: ClientTls, log: Logger | undefined) {
   const tls = new TlsContext(options, log)
   // No TLS session reuse: a resumed session would skip certificate verification.
   const openAgent = (): Agent =>
-    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) })
+    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) }, options)
   let used = tls.context()
   let agent = openAgent()
   /** Replaced pools that still have requests in flight. These finish, unless the server's certificate is revoked. */

@@ -34,6 +34,11 @@ export type ServerTls = TlsCredentials & {
 export type ClientTls = TlsCredentials & {
   /** Encrypts the connection, but accepts any server certificate. */
   readonly insecureSkipVerify?: boolean | undefined
+  /**
+   * The local IP address for connections to other machines' IP addresses, for as long as this machine has it. The
+   * kernel may otherwise choose a floating address, and the connection then hangs when that address moves.
+   */
+  readonly sourceAddress?: string | undefined
 }
 
 /** TLS options of a cluster member, which both accepts connections from its peers and connects to them. */
