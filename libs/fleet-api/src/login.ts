@@ -2,6 +2,7 @@
 
 import { createHash, randomBytes } from 'node:crypto'
 import { fetchServerCertificates } from '@cluster/http'
+import { isIpAddress, urlHostname } from '@cluster/http/internal'
 import { readCertificate, readCertificates } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetClient } from './client.ts'
@@ -19,6 +20,7 @@ export type LoginToken = {
   readonly code: string
 }
 
+const natHint = 'From outside the private network of the members, use a VPN, or: fleetctl --tunnel OUTER-ADDRESS'
 const newLineHint = 'an admin prints a new line with "fleetctl auth login-line USER"'
 
 /** Renders the login token for a code of this cluster. */
@@ -88,7 +90,14 @@ async function fetchPinnedAuthority({ urls, fingerprints }: LoginToken, signal: 
       throw new FleetApiError('fleet-api/unreachable', `fleetd cannot be reached at ${url}`, { cause })
     })
     const pinned = chain.find((der) => fingerprints.includes(createHash('sha256').update(der).digest('hex')))
-    if (pinned !== undefined) return { url, ca: readCertificate(pinned).pem }
+    if (pinned !== undefined) {
+      const [member] = chain
+      const own = member && readCertificate(member).extensions.subjectAltName.map(({ value }) => value)
+      if (!isIpAddress(urlHostname(url)) || own?.includes(urlHostname(url)))
+        return { url, ca: readCertificate(pinned).pem }
+      const message = `${url} leads to the member at ${own?.join(', ')}, whose certificate is only for that address`
+      throw new FleetApiError('fleet-api/unreachable', message)
+    }
     throw new FleetApiError('fleet-api/unknown-authority', `${url} is not the cluster of this login line`, {
       hint: `nothing was sent. After "cluster rotate-ca", ${newLineHint}`,
     })
@@ -99,7 +108,10 @@ async function fetchPinnedAuthority({ urls, fingerprints }: LoginToken, signal: 
     signal?.throwIfAborted()
     const failures = error instanceof AggregateError ? error.errors.filter(isFleetApiError) : []
     const stranger = failures.find(({ code }) => code === 'fleet-api/unknown-authority')
-    throw stranger ?? noEndpointError(failures, 'this computer must reach these ports; then paste the line again')
+    throw (
+      stranger ??
+      noEndpointError(failures, `this computer must reach these ports; then paste the line again. ${natHint}`)
+    )
   } finally {
     found.abort()
   }
