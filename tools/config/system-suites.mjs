@@ -113,6 +113,9 @@ export const systemSuites = [
   shaped('two-interfaces'),
   shaped('mesh'),
   shaped('published-ports', 'containers'),
+  shaped('ipv6-only'),
+  shaped('nat'),
+  shaped('floating-address'),
 
   installed('secret-delivery', 'containers', 'shop'),
   ...[
