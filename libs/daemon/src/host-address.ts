@@ -159,7 +159,7 @@ export function describeHostAddressRefusal(refusal: HostAddressRefusal): { messa
     case 'ambiguous':
       return {
         message: `this machine has several addresses in one network, and one may be a floating address: ${listed}`,
-        hint: 'add the one that always stays with this machine to the fleetctl command',
+        hint: 'name the one that always stays with this machine, as the last argument of fleetctl',
       }
     case 'none':
       return { message: 'this machine has no default route that tells its address', hint }

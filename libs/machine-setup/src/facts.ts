@@ -117,6 +117,8 @@ export type Question =
 /** The answer to each `Question`. `null` is the answer "none". */
 export type Answers = {
   readonly address: Result<string, Refusal>
+  /** Comes with `address`: the other addresses of its interface. */
+  readonly passedOver?: readonly string[]
   readonly keptAddress: string | null
   /** The number of members of this machine's kvd. */
   readonly kvdMembers: number

@@ -9,6 +9,10 @@ export type Notice =
   | { readonly kind: 'backup-without-mac' }
   /** The token's cluster has been restored to a CA that this machine has seen replaced. */
   | { readonly kind: 'retired-ca' }
+  | { readonly kind: 'addresses-passed-over'; readonly address: string; readonly others: readonly string[] }
+  /** The members see this agent at `outer`, which it does not have. */
+  | { readonly kind: 'behind-nat'; readonly outer: string }
+  | { readonly kind: 'overlay-needs-ipv4' }
   | { readonly kind: 'waiting-for-members' }
   | { readonly kind: 'moved-aside'; readonly path: string; readonly to: string }
 
@@ -28,6 +32,20 @@ export const describeNotice = (notice: Notice): string =>
       { kind: 'retired-ca' },
       () =>
         'A restore has brought back a CA that had been replaced. Replace it again, on a member: fleetctl cluster rotate-ca',
+    )
+    .with(
+      { kind: 'addresses-passed-over' },
+      ({ address, others }) =>
+        `This machine uses its address ${address}, not ${others.join(' or ')}. To change that: fleetctl machine readdress ADDRESS`,
+    )
+    .with(
+      { kind: 'behind-nat' },
+      ({ outer }) =>
+        `This machine is behind NAT, so names give ${outer} for its units. If their ports are forwarded from there, set public_ip = ${outer} in fleet.conf, and restart fleetd.`,
+    )
+    .with(
+      { kind: 'overlay-needs-ipv4' },
+      () => 'The overlay network needs IPv4, and this machine uses IPv6. Units and names work without it.',
     )
     .with({ kind: 'waiting-for-members' }, () => 'The members are not ready yet. Waiting for them.')
     .with({ kind: 'moved-aside' }, ({ path, to }) => `${path} was moved to ${to}`)

@@ -23,6 +23,7 @@ export type Refusal =
   | { readonly kind: 'clone'; readonly url: string }
   | { readonly kind: 'address-of-member'; readonly member: string; readonly address: string }
   | { readonly kind: 'cannot-listen'; readonly address: string; readonly port: number; readonly code: string }
+  | { readonly kind: 'member-behind-nat'; readonly address: string; readonly outer: string }
   | { readonly kind: 'no-member-up' }
   | { readonly kind: 'not-admitted'; readonly failures: readonly string[] }
   | { readonly kind: 'members-not-ready'; readonly failures: readonly string[] }
@@ -125,6 +126,12 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
         code === 'EADDRINUSE'
           ? 'stop the program that has it (ss -ltnp), or add --port'
           : 'members must reach each other without NAT',
+      ),
+    )
+    .with({ kind: 'member-behind-nat' }, ({ address, outer }) =>
+      say(
+        `this machine has the address ${address}, but the cluster sees it at ${outer}`,
+        'members must reach each other without NAT. Join it as an agent, or connect the machines by a mesh such as WireGuard',
       ),
     )
     .with({ kind: 'no-member-up' }, () =>

@@ -1,7 +1,7 @@
 /** The joining machine's side of `POST /join/check`, `/join/preview` and `/join`. */
 
 import { createHttpClient, fetchServerCertificates, readText } from '@cluster/http'
-import { probeTcpPort, urlHostname } from '@cluster/http/internal'
+import { isIpAddress, probeTcpPort, urlHostname } from '@cluster/http/internal'
 import { readCertificate } from '@cluster/pki'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { hasCause } from '@cluster/prelude/internal'
@@ -24,6 +24,9 @@ import {
 import { siblingUrl } from './member-ports.ts'
 import { parseRecord } from './records.ts'
 import type { JoinToken } from './token.ts'
+
+const natHint =
+  'machines must reach the members at their own addresses; across NAT, that needs a mesh such as WireGuard'
 
 /** A busy machine can take seconds for the handshake and for the write to its disk. */
 const timeoutMs = 20_000
@@ -119,7 +122,7 @@ async function send(target: JoinTarget, path: string, request: object): Promise<
       hasCause(cause, 'ECONNREFUSED') ? 'trust/not-listening' : 'trust/join-failed',
       `${url} cannot be reached: ${cause.message}`,
       {
-        hint: `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`,
+        hint: `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member. Note that ${natHint}`,
       },
     )
   })
@@ -151,6 +154,12 @@ async function exchange({ url, fingerprints, secret, localAddress }: JoinTarget,
   const root = presented.find((one) => fingerprints.includes(one.fingerprint))
   if (root === undefined)
     throw failure(`the server at ${url} is not the cluster of this token`, 'nothing was sent; make a new token')
+  const own = presented[0]?.extensions.subjectAltName.map(({ value }) => value) ?? []
+  if (isIpAddress(urlHostname(url)) && !own.includes(urlHostname(url)))
+    throw failure(
+      `${url} leads to the member at ${own.join(', ')}, whose certificate is only for that address`,
+      natHint,
+    )
   await using client = createHttpClient({ tls: { ca: root.pem } })
   const { status, body } = await client.fetch({
     url: `${url}${path}`,

@@ -2,11 +2,19 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import type { JoinPreview } from '@cluster/trust/internal'
 import type { Admission, Application, Facts, Machine } from '../facts.ts'
+import type { Settings } from '../fleet-conf.ts'
 import { filesBesideStore, memberUrls, trustFiles } from '../layout.ts'
 import type { Refusal } from '../refusal.ts'
 import type { Step } from '../step.ts'
 import { ask, type Plan, refuse } from './plan.ts'
-import { agentSettings, baseSettings, hasJoined, holdsOwnCertificate, memberSettings } from './settings.ts'
+import {
+  agentSettings,
+  baseSettings,
+  formerAddresses,
+  hasJoined,
+  holdsOwnCertificate,
+  memberSettings,
+} from './settings.ts'
 
 /** `new-member` gives up the machine's copy of the store, even if that could go on. */
 type Role = 'agent' | 'member' | 'new-member'
@@ -23,10 +31,10 @@ type Entry = JoinPreview & {
  */
 export function planAdmission(
   { machine, admission }: Pick<Facts, 'machine'> & { readonly admission?: Admission | undefined },
-  wanted: Omit<Application, 'needsNewKey'> & { readonly role: Role },
+  wanted: Omit<Application, 'needsNewKey'> & { readonly role: Role; readonly settings?: Settings },
   finish: (entry: Entry) => Plan,
 ): Plan {
-  const { role, ...rest } = wanted
+  const { role, settings = {}, ...rest } = wanted
   // A machine that a token gave another ID, and that failed before it wrote fleet.conf, is no clone.
   const needsNewKey = hasJoined(machine) && machine.certificate !== undefined && !holdsOwnCertificate(machine)
   const application = { ...rest, needsNewKey }
@@ -37,8 +45,15 @@ export function planAdmission(
   if (admission.kind === 'unknown') return { kind: 'steps', steps: obtain }
   const entering = role === 'agent' ? ok([]) : enterStore(machine, admission, role === 'new-member')
   if (!entering.ok) return refuse(entering.error)
-  const changes = [...entering.value, ...configure(machine, admission, role)]
-  return finish({ ...admission, steps: [...obtain, ...changes], isChanged: changes.length > 0 })
+  const changes = [...entering.value, ...configure(machine, admission, role, settings)]
+  // An agent's address is in no setting, but fleetd reads it only at its start.
+  const isChanged = changes.length > 0 || (machine.certificate?.address ?? admission.address) !== admission.address
+  const plan = finish({ ...admission, steps: [...obtain, ...changes], isChanged })
+  if (plan.kind !== 'steps' || admission.address === (wanted.localAddress ?? admission.address)) return plan
+  // A `public_ip` with the former address moves to the new one.
+  const isConfirmed = [admission.address, ...formerAddresses(machine)].includes(machine.settings['public_ip'] ?? '')
+  const notice = { kind: 'behind-nat', outer: admission.address } as const
+  return isConfirmed ? plan : { ...plan, notices: [...(plan.notices ?? []), notice] }
 }
 
 /** Adds this machine to the store's members, unless it is one and has its data. */
@@ -62,7 +77,7 @@ function enterStore(machine: Machine, joined: JoinPreview, givesUpData: boolean)
   ])
 }
 
-function configure(machine: Machine, joined: JoinPreview, role: Role): readonly Step[] {
+function configure(machine: Machine, joined: JoinPreview, role: Role, more: Settings): readonly Step[] {
   const { address, members } = joined
   const { trust, store } = machine.paths
   const otherPeers = members.flatMap(({ name, peerUrl }) => (name === joined.machine ? [] : peerUrl))
@@ -71,6 +86,7 @@ function configure(machine: Machine, joined: JoinPreview, role: Role): readonly 
     ...(role === 'agent'
       ? agentSettings(members.flatMap(({ clientUrl }) => clientUrl ?? []))
       : memberSettings(machine, address, otherPeers)),
+    ...more,
   }
   if (Object.entries(settings).every(([key, value]) => isSameList(machine.settings[key], value))) return []
   return [

@@ -13,7 +13,7 @@ export function checkKeptOut({ machine, keptOut }: Facts): Plan | undefined {
 }
 
 /** The IP address of a member's listeners, in a list. A host name follows its machine by itself. */
-export const listenerAddresses = (machine: Machine): readonly string[] => [peerHost(machine) ?? ''].filter(isIpAddress)
+const listenerAddresses = (machine: Machine): readonly string[] => [peerHost(machine) ?? ''].filter(isIpAddress)
 
 /** Refuses if this member's configured address is another machine's now, and a fleetd with the same ID answers there. */
 export function checkOldAddress({ machine, keptAddress, holderAtOldAddress }: Facts): Plan | undefined {

@@ -1,13 +1,21 @@
 /** `join`: makes this machine work in the cluster of a token, at the address that it has now and with the members that there are now. */
 import { isIpAddress, urlHostname } from '@cluster/http/internal'
+import { canonicalIpAddress } from '@cluster/prelude/internal'
 import type { JoinCheck, JoinToken } from '@cluster/trust'
 import type { Facts, Machine, RequestOf } from '../facts.ts'
 import { memberUrls, portsFrom } from '../layout.ts'
 import type { Notice } from '../outcome.ts'
 import { planAdmission } from './admission.ts'
-import { checkKeptOut, listenerAddresses } from './clones.ts'
+import { checkKeptOut } from './clones.ts'
 import { ask, ifManaged, type Plan, type Refused, refuse } from './plan.ts'
-import { hasJoined, holdsOwnCertificate, isCaRetired, isMember, refuseConfiguredStore } from './settings.ts'
+import {
+  formerAddresses,
+  hasJoined,
+  holdsOwnCertificate,
+  isCaRetired,
+  isMember,
+  refuseConfiguredStore,
+} from './settings.ts'
 
 /** Clocks that differ by more than this are reported. */
 const skewMsMax = 60_000
@@ -16,7 +24,7 @@ export function planJoin(request: RequestOf<'join'>, facts: Facts): Plan {
   const { machine, token, check } = facts
   const given = request.address
   // The text may be a token, whose secret must not be printed.
-  if (given !== undefined && !isIpAddress(given))
+  if (given !== undefined && canonicalIpAddress(given) === undefined)
     return refuse({ kind: 'not-an-ip-address', text: given.replace(/#.*/s, '#…') })
   const unfit = hasJoined(machine) ? checkKeptOut(facts) : refuseOtherStore(machine)
   if (unfit !== undefined) return unfit
@@ -24,18 +32,25 @@ export function planJoin(request: RequestOf<'join'>, facts: Facts): Plan {
   if (token.role !== 'member' && (request.needsStore || (isMember(machine) && holdsOwnCertificate(machine))))
     return refuse({ kind: 'agent-token' })
 
-  if (given !== undefined && facts.address === undefined) return ask({ kind: 'address', given })
-  if (facts.address?.ok === false) return refuse(facts.address.error)
-  const candidates = listenerAddresses(machine)
-  if (given === undefined && candidates.length > 0 && facts.keptAddress === undefined)
-    return ask({ kind: 'keptAddress', candidates })
-  const localAddress = facts.address?.value ?? facts.keptAddress ?? undefined
+  if (facts.address === undefined) {
+    const toward = urlHostname(token.url)
+    // A restored cluster may have the other address family.
+    const isUsable = (one: string) => isIpAddress(one) && one.includes(':') === toward.includes(':')
+    return ask({ kind: 'address', given, current: formerAddresses(machine).filter(isUsable), toward })
+  }
+  // An agent may name the outer address of its NAT. The check below must confirm it.
+  const outer = facts.address.ok || token.role === 'member' ? undefined : given && canonicalIpAddress(given)
+  if (!facts.address.ok && outer === undefined) return refuse(facts.address.error)
+  const localAddress = facts.address.ok ? facts.address.value : undefined
 
   if (hasJoined(machine) && !request.isForced) {
     if (facts.isForeignToken === undefined) return ask({ kind: 'isForeignToken', token, localAddress })
     if (facts.isForeignToken) return refuse({ kind: 'other-cluster', url: token.url })
   }
   if (check === undefined) return ask({ kind: 'check', token, localAddress })
+  if (!facts.address.ok && check.address !== outer) return refuse(facts.address.error)
+  if (token.role === 'member' && localAddress !== undefined && check.address !== localAddress)
+    return refuse({ kind: 'member-behind-nat', address: localAddress, outer: check.address })
   const misplaced = refuseTakenPlace(machine, token, check)
   if (misplaced !== undefined) return misplaced
   const { address } = check
@@ -65,7 +80,8 @@ function planEntry(
     ...(skewMs > skewMsMax ? [{ kind: 'clock-skew', skewMs } as const] : []),
     ...(hasJoined(machine) && isCaRetired(machine, token.fingerprints) ? [{ kind: 'retired-ca' } as const] : []),
   ]
-  const wanted = { urls: [token.url], localAddress, role: token.role, waitsFor: 'none' } as const
+  const more = localAddress === undefined ? { public_ip: address } : {}
+  const wanted = { urls: [token.url], localAddress, role: token.role, waitsFor: 'none', settings: more } as const
   return planAdmission({ machine, admission }, wanted, (entry) => {
     const restarts = hasJoined(machine) && entry.isChanged
     return {

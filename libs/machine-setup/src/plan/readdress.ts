@@ -1,5 +1,6 @@
 /** `readdress`: makes this machine work at its new address, and with the new addresses of the members if those have changed too. */
-import { isIpAddress, urlHostname } from '@cluster/http/internal'
+import { urlHostname } from '@cluster/http/internal'
+import { canonicalIpAddress } from '@cluster/prelude/internal'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import type { Facts, RequestOf } from '../facts.ts'
 import { filesBesideStore, memberUrls } from '../layout.ts'
@@ -11,25 +12,26 @@ import { hasJoined, isMember, knownPeers, memberSettings, movedSettings } from '
 
 type Move = { readonly given: string | undefined; readonly named: readonly string[]; readonly peers: readonly string[] }
 
-export function planReaddress({ address: given, members: named = [] }: RequestOf<'readdress'>, facts: Facts): Plan {
+export function planReaddress({ address: given, members = [] }: RequestOf<'readdress'>, facts: Facts): Plan {
   const { machine } = facts
   if (!hasJoined(machine)) return refuse({ kind: 'not-joined', configFile: machine.configFile })
-  const invalid = named.find((host) => !isIpAddress(host))
+  const invalid = members.find((host) => canonicalIpAddress(host) === undefined)
   if (invalid !== undefined) return refuse({ kind: 'bad-member-address', text: invalid })
+  const named = members.flatMap((host) => canonicalIpAddress(host) ?? [])
   const peers = named.length > 0 ? named.map((host) => memberUrls(host, machine.port).peer) : knownPeers(machine)
   return checkKeptOut(facts) ?? (isMember(machine) ? planMemberMove : planAgentMove)({ given, named, peers }, facts)
 }
 
 /** An agent gets its certificate from a member. Its key is the proof. */
 function planAgentMove({ given, named, peers }: Move, facts: Facts): Plan {
-  if (given !== undefined && facts.address === undefined) return ask({ kind: 'address', given })
-  if (facts.address?.ok === false) return refuse(facts.address.error)
+  if (facts.address === undefined) return ask({ kind: 'address', given, toward: peers[0] && urlHostname(peers[0]) })
+  if (!facts.address.ok) return refuse(facts.address.error)
   const urls = peers.map((url) => siblingUrl(url, 'peer', 'join'))
   // Members that have just moved are restarting.
   const waitsFor = named.length > 0 ? 'unready-or-closed' : 'unready'
   return planAdmission(
     facts,
-    { urls, localAddress: facts.address?.value, role: 'agent', waitsFor },
+    { urls, localAddress: facts.address.value, role: 'agent', waitsFor },
     ({ steps, address }) => thenRestart(facts.machine, steps, { kind: 'healthy' }, { kind: 'readdressed', address }),
   )
 }

@@ -1,10 +1,11 @@
 /** `rejoin`: replaces this member's copy of the store with a new one from the other members. */
+import { urlHostname } from '@cluster/http/internal'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import type { Facts } from '../facts.ts'
 import { memberUrls } from '../layout.ts'
 import { planAdmission } from './admission.ts'
 import { checkOldAddress } from './clones.ts'
-import { type Plan, refuse, thenRestart } from './plan.ts'
+import { ask, type Plan, refuse, thenRestart } from './plan.ts'
 import { hasJoined, keepsStore, knownPeers } from './settings.ts'
 
 export function planRejoin(facts: Facts): Plan {
@@ -15,7 +16,10 @@ export function planRejoin(facts: Facts): Plan {
   const unfit = checkOldAddress(facts)
   if (unfit !== undefined) return unfit
   const urls = knownPeers(machine).map((url) => siblingUrl(url, 'peer', 'join'))
-  const wanted = { urls, localAddress: facts.keptAddress ?? undefined, role: 'new-member', waitsFor: 'none' } as const
+  const { keptAddress, address } = facts
+  if (!keptAddress && address === undefined) return ask({ kind: 'address', toward: urls[0] && urlHostname(urls[0]) })
+  if (address?.ok === false) return refuse(address.error)
+  const wanted = { urls, localAddress: keptAddress ?? address?.value, role: 'new-member', waitsFor: 'none' } as const
   const plan = planAdmission(facts, wanted, ({ steps, address }) =>
     thenRestart(
       machine,

@@ -108,7 +108,7 @@ function plan(...[request, machine, answers]: Case) {
     const { kind } = result.question
     if (kind in facts) throw new Error(`the plan asks for ${kind} twice`)
     questions.push(result.question)
-    facts = { ...facts, [kind]: { ...usual, ...answers }[kind] }
+    facts = { ...facts, [kind]: { ...usual, ...answers }[kind], passedOver: answers?.passedOver ?? [] }
   }
 }
 
@@ -144,6 +144,8 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
   address: [
     [{ ...init, address: '10.9.9.9' }, fresh, foreignAddress],
     [{ ...join, address: '10.9.9.9' }, fresh, foreignAddress],
+    [{ ...join, address: '10.9.9.9' }, fresh, { ...foreignAddress, ...agentToken }],
+    [rejoin, member, { ...foreignAddress, keptAddress: null }],
     [{ ...restore, address: '10.9.9.9' }, fresh, foreignAddress],
     [{ ...readdress, address: '10.9.9.9' }, member, foreignAddress],
     [{ ...readdress, address: '10.9.9.9' }, agent, foreignAddress],
@@ -183,6 +185,7 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
   ],
   'address-of-member': [[join, fresh, cluster([listed(third, 1, false), listed(second, 2)])]],
   'cannot-listen': [[join, fresh, { unusablePorts: [{ port: 2379, code: 'EADDRNOTAVAIL' }] }]],
+  'member-behind-nat': [[join, fresh, cluster([listed(second, 2)], '203.0.113.1')]],
   'no-member-up': [
     [join, fresh, cluster([listed(second, 2, false)])],
     [rejoin, member, cluster([listed(own, 1), listed(second, 2, false)])],
@@ -267,6 +270,11 @@ it.each<readonly [string, Case, string]>([
     'join with --force on an agent that does not know the CA',
     [{ ...join, isForced: true }, agent, { ...agentToken, isForeignToken: true }],
     'obtain-certificate',
+  ],
+  [
+    'join again on an agent at another address',
+    [join, agent, { ...agentToken, ...cluster([listed(second, 2)], '10.0.0.9'), address: ok('10.0.0.9') }],
+    'obtain-certificate, restart-fleetd',
   ],
   ['join again on a member', [join, member, withThisMember], 'obtain-certificate'],
   [
@@ -361,11 +369,38 @@ describe('a new address', () => {
 
   it.each<readonly [Case, object]>([
     [[readdress, member], { toward: '10.0.0.2' }],
+    [[readdress, agent], { toward: '10.0.0.2' }],
+    [[join, fresh], { toward: '10.0.0.2', current: [] }],
+    [[join, agent, agentToken], { current: ['10.0.0.1'] }],
+    [[{ ...readdress, members: ['FD00:0::A'] }, member], { current: ['fd00::a'] }],
     [[{ ...readdress, members: ['10.9.0.1', '10.9.0.2'] }, member], { current: ['10.9.0.1', '10.9.0.2'] }],
     [[forcedRestore, member], { current: ['10.0.0.1', '10.0.0.2', '10.0.0.3'] }],
   ])("is looked for in the cluster's network before the default route (%#)", (given, wanted) => {
     expect(plan(...given).questions.find(({ kind }) => kind === 'address')).toMatchObject(wanted)
   })
+})
+
+describe('the operator is told', () => {
+  const outer = '203.0.113.1'
+  const throughNat = { ...agentToken, ...cluster([listed(second, 2)], outer) }
+  const namingOuter: Case = [{ ...join, address: outer }, agent, { ...throughNat, ...foreignAddress }]
+
+  it.each<readonly [string, Case, readonly string[]]>([
+    ['which addresses are passed over', [init, fresh, { passedOver: ['10.0.0.99'] }], ['addresses-passed-over']],
+    [
+      'that the overlay needs IPv4',
+      [init, withSettings(fresh, { overlay: 'vxlan' }), { address: ok('fd00::1') }],
+      ['overlay-needs-ipv4'],
+    ],
+    ['nothing about IPv6 without an overlay', [init, fresh, { address: ok('fd00::1') }], []],
+    ['that an agent joins through NAT', [join, fresh, throughNat], ['behind-nat']],
+    ['that an agent moves behind NAT', [readdress, agent, throughNat], ['behind-nat']],
+    ['nothing about NAT that public_ip names', [join, withSettings(fresh, { public_ip: outer }), throughNat], []],
+    ['nothing about NAT that the command names', namingOuter, []],
+  ])('%s', (_, given, kinds) => expect(procedure(...given).notices?.map(({ kind }) => kind)).toEqual(kinds))
+
+  it('no more about it, because the named address becomes public_ip', () =>
+    expect(settingsAfter(...namingOuter)).toMatchObject({ public_ip: outer }))
 })
 
 describe('a plan', () => {

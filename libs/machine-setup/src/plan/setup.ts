@@ -1,6 +1,7 @@
 /** The plan of any procedure. */
 import { match } from 'ts-pattern'
 import type { Facts, SetupRequest } from '../facts.ts'
+import type { Notice } from '../outcome.ts'
 import { planInit } from './init.ts'
 import { planJoin } from './join.ts'
 import { type Plan, refuse } from './plan.ts'
@@ -13,7 +14,7 @@ import { planRestore } from './restore.ts'
 export function planSetup(request: SetupRequest, facts: Facts): Plan {
   const { id } = facts.machine
   if (!/^[0-9a-f]{32}$/.test(id)) return refuse({ kind: 'bad-machine-id', id })
-  return match(request)
+  const plan = match(request)
     .with({ kind: 'init' }, (init) => planInit(init, facts))
     .with({ kind: 'join' }, (join) => planJoin(join, facts))
     .with({ kind: 'restore' }, (restore) => planRestore(restore, facts))
@@ -21,4 +22,17 @@ export function planSetup(request: SetupRequest, facts: Facts): Plan {
     .with({ kind: 'recover' }, () => planRecover(facts))
     .with({ kind: 'readdress' }, (readdress) => planReaddress(readdress, facts))
     .exhaustive()
+  return plan.kind === 'steps' ? { ...plan, notices: [...(plan.notices ?? []), ...addressNotices(facts)] } : plan
+}
+
+/** What the operator must know about the address that a procedure has chosen. */
+function addressNotices({ machine: { settings }, address, passedOver = [] }: Facts): readonly Notice[] {
+  if (!address?.ok) return []
+  const hasOverlay = (settings['overlay'] ?? 'none') !== 'none' && !settings['overlay_iface']
+  return [
+    ...(passedOver.length > 0
+      ? [{ kind: 'addresses-passed-over', address: address.value, others: passedOver } as const]
+      : []),
+    ...(hasOverlay && address.value.includes(':') ? [{ kind: 'overlay-needs-ipv4' } as const] : []),
+  ]
 }

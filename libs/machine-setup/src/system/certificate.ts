@@ -1,4 +1,5 @@
 /** Asks the members for this machine's certificate, or for what they would answer. */
+import { writeFileAtomic } from '@cluster/fs'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { type JoinTarget, joinCluster } from '@cluster/trust'
 import {
@@ -34,6 +35,9 @@ export function obtainCertificate(host: Host, facts: Facts, application: Applica
     const key = await (isNewKey ? createNextMachineCsr : createMachineCsr)(id, files)
     const joined = await joinCluster(target, { machine: id, hostName, request: key.request })
     await writeMachineCredentials(files, joined, key)
+    // fleetd then waits for this address, even at its first start. Behind NAT it must not.
+    if (joined.address === target.localAddress)
+      await writeFileAtomic(files.seenAddressFile, joined.address, { mode: 0o644 })
     return { kind: 'granted', machine: joined.machine, address: joined.address, members: joined.members }
   })
 }

@@ -122,7 +122,8 @@ function observe(host: Host, facts: Facts, question: Question): Promise<Partial<
     .returnType<Promise<Partial<Answers>>>()
     .with({ kind: 'address' }, async (wish) => {
       const found = await findHostAddress(wish)
-      return { address: found.ok ? ok(found.value.address) : err({ kind: 'address', problem: found.error }) }
+      if (!found.ok) return { address: err({ kind: 'address', problem: found.error }) }
+      return { address: ok(found.value.address), passedOver: found.value.passedOver }
     })
     .with({ kind: 'keptAddress' }, async ({ candidates }) => {
       const isOwn = await Promise.all(candidates.map(hasHostAddress))

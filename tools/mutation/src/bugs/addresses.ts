@@ -41,6 +41,15 @@ export const addressBugs: readonly PlantedBug[] = [
     test: ['libs/daemon/src/host-address.test.ts'],
   },
   {
+    name: 'outer-address-unconfirmed',
+    about: 'An agent joins with an address that it neither has nor is seen at.',
+    promise: ['docs/names.md', 'joins with `fleetctl cluster join OUTER-ADDRESS`'],
+    file: 'libs/machine-setup/src/plan/join.ts',
+    find: 'check.address !== outer',
+    replace: 'outer === undefined',
+    test: ['libs/machine-setup/src/plan/setup.test.ts', 'join is refused with address'],
+  },
+  {
     name: 'name-leaves-network-unnoticed',
     about: "doctor does not look at other machines' addresses.",
     promise: ['docs/names.md', 'warns if a name leads out of the network'],
