@@ -20,7 +20,8 @@ export async function openSsh({ sh }: GuideLab, client: string, server: string):
   await sh(
     server,
     `echo '${key}' > /etc/ssh/lab.pub; echo 'AuthorizedKeysFile /etc/ssh/lab.pub' > /etc/ssh/sshd_config.d/lab.conf
-    ssh-keygen -A; mkdir -p /run/sshd; /usr/sbin/sshd -t; systemd-run --quiet --service-type forking /usr/sbin/sshd`,
+    ssh-keygen -A; mkdir -p /run/sshd; systemd-run --quiet /usr/sbin/sshd -D`,
   )
+  await until(() => sh(server, 'ss -Hltn sport = 22'), { what: 'sshd', is: (sockets) => sockets.includes('[::]:22') })
   return 'HOME=/root fleetctl --ssh-username root --strict-host-key-checking=false'
 }
