@@ -1,2 +1,7 @@
-/** The version of cactl. A test checks that it equals the one in package.json. */
-export const version = '0.1.0'
+import { programVersion } from '@cluster/prelude/internal'
+
+/** A release sets it, together with the one in package.json. */
+const sourceVersion = '0.1.0'
+
+/** The version of cactl. */
+export const version = programVersion(sourceVersion)

@@ -1,2 +1,7 @@
-/** This program's version. A test checks that it matches package.json. */
-export const version = '0.1.0'
+import { programVersion } from '@cluster/prelude/internal'
+
+/** A release sets it, together with the one in package.json. */
+const sourceVersion = '0.1.0'
+
+/** This program's version. */
+export const version = programVersion(sourceVersion)

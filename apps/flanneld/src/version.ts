@@ -1,5 +1,10 @@
+import { programVersion } from '@cluster/prelude/internal'
+
+/** A release sets it, together with the one in package.json. */
+const sourceVersion = '0.1.0'
+
 /** The release of this program. */
-export const version = '0.1.0'
+export const version = programVersion(sourceVersion)
 
 /** The output of `--version`. */
 export const versionText = (runtime: Pick<NodeJS.Process, 'version' | 'platform' | 'arch'>): string =>

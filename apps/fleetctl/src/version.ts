@@ -1,2 +1,7 @@
-/** fleetctl's version. A test checks that it equals the one in package.json. */
-export const version = '0.1.0'
+import { programVersion } from '@cluster/prelude/internal'
+
+/** A release sets it, together with the one in package.json. */
+const sourceVersion = '0.1.0'
+
+/** fleetctl's version. */
+export const version = programVersion(sourceVersion)

@@ -1,5 +1,10 @@
-/** This program's version. A test checks that it matches package.json. */
-export const version = '0.1.0'
+import { programVersion } from '@cluster/prelude/internal'
+
+/** A release sets it, together with the one in package.json. */
+const sourceVersion = '0.1.0'
+
+/** This program's version. */
+export const version = programVersion(sourceVersion)
 
 /** The version that the program reports as `etcdctl`: the release whose behaviour it imitates. */
 export const etcdctlVersion = '2.3.8'

@@ -52,7 +52,8 @@ export function collectPackageFiles(
     if (!existsSync(join(dist, `${program}.cjs`))) {
       throw new PackageError('package/not-built', `${dist} has no ${program}.cjs`, { hint: 'build it: npm run build' })
     }
-    for (const [path, content] of programFiles(dist)) {
+    for (const [path, built] of programFiles(dist)) {
+      const content = withVersion(built, release.version)
       if (path === 'LICENSES.txt') licences.add(content.toString())
       else if (path.endsWith('koffi.node')) add(`${home}/${program}/${native.path}`, native.content)
       else if (commands.test(path)) {
@@ -134,6 +135,17 @@ try {
 } catch {}
 require('./main-${file}')
 `
+
+const builtHeader = programHeader('node')
+
+/** Defines the constant that `programVersion` reads, in a file of a program. Other files stay as they are. */
+export const withVersion = (content: Buffer, version: string): Buffer =>
+  content.toString('latin1', 0, builtHeader.length) === builtHeader
+    ? Buffer.concat([
+        Buffer.from(`${builtHeader}const PACKAGE_VERSION = ${JSON.stringify(version)};\n`),
+        content.subarray(builtHeader.length),
+      ])
+    : content
 
 const anyNode = shellHeader('node')
 

@@ -7,7 +7,7 @@ import { readConfig } from '@cluster/daemon'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, describe, expect, it } from 'vitest'
-import type { PackageContents } from '../src/contents.ts'
+import { type PackageContents, withVersion } from '../src/contents.ts'
 import { architectureOf, minimumGlibcVersion, withoutSymbols } from '../src/elf.ts'
 import { renderFleetConf } from '../src/fleet-conf.ts'
 import { writeFleetctlTarball } from '../src/fleetctl-tarball.ts'
@@ -76,6 +76,15 @@ describe('units', () => {
     expect(guide.split('\n').filter((line) => !lines.includes(line))).toEqual([])
   })
 })
+
+it.each(['cactl', 'cloudinit', 'flanneld', 'fleetctl', 'fleetd', 'kvctl', 'kvd'])(
+  '%s reports the version of its package',
+  (name) => {
+    const built = readFileSync(join(import.meta.dirname, `../../../apps/${name}/dist/${name}.cjs`))
+    writeFileSync(join(folder, `${name}.cjs`), withVersion(built, '7.1~rc1'))
+    expect(execFileSync(process.execPath, [join(folder, `${name}.cjs`), '--version']).toString()).toContain(' 7.1~rc1')
+  },
+)
 
 const hasDpkg = spawnSync('dpkg-deb', ['--version']).status === 0
 describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
