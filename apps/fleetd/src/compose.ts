@@ -1,5 +1,6 @@
 /** Builds fleetd from its configuration: opens adapters, passes them to the service, and closes them in reverse. */
 
+import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Worker } from 'node:worker_threads'
@@ -39,7 +40,7 @@ import { hasAgentRole } from './machine-role.ts'
 import type { OverlayOptions } from './overlay.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
-import { createCheckpointFile, createZoneFile } from './record-file.ts'
+import { createCheckpointFile, createDurableFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
@@ -156,7 +157,7 @@ async function startFleetd(
     rebooter: chooseRebooter(config, globalThis.process.geteuid?.()),
     isRestarting: isSystemdRestartingService,
     shutdown: {
-      isUnderWay: isSystemdShuttingDown,
+      isUnderWay: async () => existsSync(removalMarkPath(config)) || (await isSystemdShuttingDown()),
       extendTimeout() {
         context.extendShutdown()
         void notifier.extendTimeout(60_000)
@@ -166,7 +167,8 @@ async function startFleetd(
     fileSetStorage: createFileSetDirectory(
       config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory,
     ),
-    zoneFile: createZoneFile(zonePath(config)),
+    zoneFile: createDurableFile(zonePath(config)),
+    versionFile: createDurableFile(join(dirname(zonePath(config)), 'cluster-version')),
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
@@ -242,6 +244,9 @@ async function startFleetd(
 /** The file with the state that must survive a crash of fleetd. It is kept next to the unit files. */
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
+
+/** The package creates this file while it is being removed. fleetd then hands its units over as in a shutdown. */
+const removalMarkPath = (config: FleetdConfig): string => join(dirname(recordPath(config)), 'removing')
 
 /** Only the machine's own fleetd, which runs the system's units, writes the file that the machine's name server reads. */
 const zonePath = (config: FleetdConfig): string =>

@@ -8,8 +8,9 @@ import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 /** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
 export const createCheckpointFile = (path: string): CheckpointStorage => createStateFile(path, { mode: 0o600 })
 
-/** The zone file. The name server has no rights, and must find it whole after a power cut. */
-export const createZoneFile = (path: string): CheckpointStorage => createStateFile(path, { mode: 0o644, fsync: true })
+/** A file that programs without rights, such as the name server, must find whole after a power cut. */
+export const createDurableFile = (path: string): CheckpointStorage =>
+  createStateFile(path, { mode: 0o644, fsync: true })
 
 function createStateFile(path: string, options: Parameters<typeof writeFileAtomic>[2]): CheckpointStorage {
   return {

@@ -28,6 +28,7 @@ export { decodePageToken, encodePageToken } from './page-token.ts'
 export { metadataChangesMax } from './request-limits.ts'
 export { withRequestLog } from './request-log.ts'
 export {
+  currentApiPrefix,
   defaultBodyBytesMax,
   type Route,
   type RouteInput,

@@ -2,7 +2,7 @@
 
 import { renderGoJson } from '@cluster/go-text'
 import { FleetApiError, type FleetApiErrorCode, storeEndpointHint, wrongServerHint } from './errors.ts'
-import type { Route } from './route.ts'
+import { currentApiPrefix, type Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
 import { type DecodedValue, decode, encode, type Schema } from './wire.ts'
@@ -46,9 +46,10 @@ export function createRouteCaller(
     const isUnknownPath = status === 405 || (status === 404 && messageOf(answer.body) === '')
     if (isFromStore(answer)) throw failure(place, endpoint, answer)
     if (route.isOriginal !== true && isUnknownPath) {
-      throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, {
-        hint: 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes',
-      })
+      const hint = request.path.startsWith(currentApiPrefix)
+        ? `nothing was changed; ${otherVersionHint}`
+        : 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes'
+      throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, { hint })
     }
     const isSuccess = status === 200 || (status === 204 && route.reply === undefined)
     if (!isSuccess && (route.statuses?.[status] ?? route.outcomes?.[status]) === undefined) {
@@ -93,7 +94,9 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
   for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {
     if (value !== undefined) query.set(key, String(value))
   }
-  const path = route.path.replace('{name}', () => encodeURIComponent(name))
+  // An older fleetd would ignore the field of a dry run, and make the change.
+  const template = Object(input).isDryRun === true ? route.path.replace('/fleet/v1', currentApiPrefix) : route.path
+  const path = template.replace('{name}', () => encodeURIComponent(name))
   return {
     method: route.method === 'ANY' ? 'GET' : route.method,
     path: query.size === 0 ? path : `${path}?${query}`,
@@ -128,9 +131,11 @@ export function messageOf(body: string): string {
   }
 }
 
+const otherVersionHint = 'during an upgrade, use the fleetctl of the same version as that fleetd'
+
 const invalidAnswer = (place: string, endpoint: string, found: string, cause?: unknown): FleetApiError =>
   new FleetApiError('fleet-api/invalid-answer', `${place} sent a response that is not from a fleet daemon: ${found}`, {
-    hint: `check that ${endpoint} is a fleetd and not another server, such as the store`,
+    hint: `check that ${endpoint} is a fleetd and not another server, such as the store; ${otherVersionHint}`,
     cause,
   })
 

@@ -357,6 +357,10 @@ export const knownMachine = wireObject({
   units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),
   unsupportedKeys: withOpenApiDescription('The [X-Fleet] keys that its fleetd is too old for', v.optional(stringArray)),
   version: withOpenApiDescription('Of its fleetd', optionalString),
+  versionSkew: withOpenApiDescription(
+    'behind: new features wait for its upgrade. too-old: the cluster uses features that it lacks',
+    v.optional(v.picklist(['behind', 'too-old'])),
+  ),
 })
 
 /** Extension: a machine that is up, or that was up once and has been neither revoked nor forgotten. */

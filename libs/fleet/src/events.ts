@@ -118,6 +118,12 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       brakeUnits.set(0)
       log.info('engine leads no more', fields)
     },
+    clusterVersionRaised: (fields: { version: number; features: string }): void =>
+      log.info('the cluster version is raised; machines can no longer go back to an earlier one', fields),
+    versionFileNotWritten(error: unknown): void {
+      const warn = (all: LogFields) => log.warn('the cluster version cannot be written to its file', all)
+      tell('version-file', warn, errorFields(error))
+    },
     engineVersionTooNew: (fields: { found: number; ours: number }): void =>
       fields.found === migrationEngineVersion
         ? log.warn('the cluster is moving to another store; no unit is placed or moved until that is finished', {

@@ -45,7 +45,7 @@ import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import { type ClusterView, missingMachines } from './registry/cluster-view.ts'
-import type { AccessRules } from './registry/codec.ts'
+import { type AccessRules, engineVersion } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
@@ -89,6 +89,8 @@ export type FleetOptions = Pick<
   readonly fileSetStorage?: FileSetStorage | undefined
   /** The file from which the name server answers: `{ "names": Zone }` of `@cluster/dns`. Default: none is written. */
   readonly zoneFile?: CheckpointStorage | undefined
+  /** Gets the cluster version, for the package's check of a downgrade. Default: it is not written. */
+  readonly versionFile?: CheckpointStorage | undefined
   /** Without it, this machine gets no secrets and is no keeper. */
   readonly age?: AgePort | undefined
   /** Holds the secrets of units, in memory. Without it, a unit with `Secret=` does not start on this machine. */
@@ -262,6 +264,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         overlayNeedsIpv4,
         metadata,
         version,
+        clusterVersion: engineVersion,
         hostName,
         capacity,
         recipient: age?.machineKey.recipient,
@@ -286,6 +289,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     eventWriter: createEventWriter(shared),
     names: createNameMirror({ ...shared, observed }),
     zoneFile: options.zoneFile,
+    // A slice of the registry does not have the version.
+    versionFile: seesSlice ? undefined : options.versionFile,
     shutdown: options.shutdown,
     rebooter,
     listStoreMembers: (options.store ?? options.remoteStore)?.list,

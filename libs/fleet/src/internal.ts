@@ -16,6 +16,7 @@ export {
   switchStore,
 } from './migration/migrate-store.ts'
 export { awaitAgents } from './registry/awaited-agents.ts'
+export { engineVersion } from './registry/codec.ts'
 export { defaultPrefix } from './registry/default-prefix.ts'
 export { swapDataRecord } from './registry/key-client.ts'
 export { storeCertifiedAddresses } from './registry/machine-address.ts'

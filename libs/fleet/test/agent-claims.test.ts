@@ -51,7 +51,7 @@ const report = {
 const machine = {
   checked: 'id publicIp',
   own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale agentKeys capacity bootId rebootRefusal
-    recipient`,
+    recipient clusterVersion`,
   shown: 'version agent overlayNeedsIpv4 unreached.member unreached.port',
 }
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', report: { ports: { auto: 20_000 } } }

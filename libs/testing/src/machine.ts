@@ -36,6 +36,8 @@ export type TestMachine = {
   readonly backups: FakeBackups
   /** The text of the zone file, from which a name server would answer. It outlives a reboot. */
   readonly zoneText: () => string | undefined
+  /** The text of the file with the cluster version. It outlives a reboot. */
+  readonly versionText: () => string | undefined
   /** This machine's connection to the store. Faults that are set on it affect no other machine. */
   readonly kv: ModelKv
   /** Everything that fleetd has logged on this machine, across restarts. */
@@ -140,6 +142,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   let isShuttingDown = false
   let record: string | undefined
   let zoneText: string | undefined
+  let versionText: string | undefined
   let fleet: Fleet | undefined
   let daemon: TestDaemon | undefined
 
@@ -189,6 +192,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     secrets,
     backups,
     zoneText: () => zoneText,
+    versionText: () => versionText,
     log,
     failCheck: (unit, text) => void failingChecks.set(unit, text),
     get kv() {
@@ -227,6 +231,12 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
           read: async () => zoneText,
           write: async (text) => {
             zoneText = text
+          },
+        },
+        versionFile: {
+          read: async () => versionText,
+          write: async (text) => {
+            versionText = text
           },
         },
         isRestarting: async () => isRestarting,

@@ -10,5 +10,6 @@ export async function readRevisionFacts(context: OpsContext) {
   return {
     cluster: new Map(units.map((unit) => [unit.name, unit.options])),
     outdatedMachine: outdated && machineLabel(outdated.id, machines),
+    isMixed: [...machines.values()].some(({ versionSkew }) => versionSkew !== undefined),
   } satisfies Partial<RevisionSource>
 }

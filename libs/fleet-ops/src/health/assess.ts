@@ -41,6 +41,7 @@ import {
 import { separateTransitions, type WorkInProgress } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth } from './unit-health.ts'
+import { versionNotes, versionProblems } from './version-checks.ts'
 
 /** The health of a cluster. `problems` is empty if nothing needs an operator's attention. */
 export type ClusterStatus =
@@ -99,6 +100,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   backupProblems,
   secretProblems,
   engineProblems,
+  versionProblems,
   brakeProblems,
   staleMachineProblems,
   cordonProblems,
@@ -146,7 +148,14 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    notes: [...updateNotes(facts), ...jobNotes(facts), ...reboots.notes, ...rebalanceNotes(facts), ...data.notes],
+    notes: [
+      ...versionNotes(facts),
+      ...updateNotes(facts),
+      ...jobNotes(facts),
+      ...reboots.notes,
+      ...rebalanceNotes(facts),
+      ...data.notes,
+    ],
     backups: facts.homes?.backups ?? [],
     inProgress: [...reboots.inProgress, ...backups.inProgress, ...inProgress],
     problems: byUrgency(

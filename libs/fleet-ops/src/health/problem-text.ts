@@ -180,6 +180,11 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
           : []),
         'if the reported address is out of date, restart its fleetd',
       )
+    case 'too-old': {
+      const effect = found.isAgent ? 'it may run units wrongly' : 'it cannot lead, so it gives no failover'
+      const remedy = { text: `install the current package on ${id}` }
+      return problemText('machine', `the fleetd of ${id} is too old for this cluster: ${effect}`, remedy)
+    }
     case 'host-name-taken': {
       const message = `the agent ${id} reports the host name of a member: ${found.hostName}`
       const remedy = fleetctl('list-machines', 'give it another host name and restart its fleetd; see')

@@ -80,6 +80,7 @@ export type MachineFinding =
   | About<'no-address' | 'overlay-needs-ipv4'>
   | About<'address-lost', { address: string | undefined }>
   | About<'address-mismatch', { reportedIp: string; primaryIp: string; isPlausible: boolean; isAgent: boolean }>
+  | About<'too-old', { isAgent: boolean }>
   | About<'host-name-taken', { hostName: string | undefined }>
   | About<'stale', { units: readonly string[] }>
   | About<'duplicate-id', { holderIp: string | undefined; otherIp: string }>

@@ -20,6 +20,7 @@ export type AgentContext = DaemonContext & {
   readonly here: MachineAndBootId
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange' | 'wrote' | 'heardAtMs'>
   readonly zoneFile?: CheckpointStorage | undefined
+  readonly versionFile?: CheckpointStorage | undefined
   readonly registration: Registration
   readonly units: UnitManager
   readonly prober: HealthProber

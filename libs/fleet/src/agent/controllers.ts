@@ -13,6 +13,7 @@ import { runRebootAgent } from './reboot-agent.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
 import { createTimerStamps } from './timer-stamps.ts'
+import { writeVersionFile } from './version-file.ts'
 import { createZoneWriter } from './zone-writer.ts'
 
 const agentIntervalMs = 5000
@@ -35,7 +36,7 @@ function withMachineView(observed: AgentContext['observed'], machine: string): A
 /** The agent, the health checks, the publisher of unit states, the listener for systemd's signals, names and reboots. */
 export function agentControllers(shared: AgentContext): readonly Controller[] {
   const context = { ...shared, observed: withMachineView(shared.observed, shared.here.machine) }
-  const { config, registration, units, runtimeCache, names, zoneFile, events, clock } = context
+  const { config, registration, units, runtimeCache, names, zoneFile, versionFile, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
   const timerStamps = createTimerStamps(context)
   const agent = createAgent({
@@ -110,6 +111,9 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     systemdListener,
     { run: names.run },
     ...(zoneFile === undefined ? [] : [{ run: createZoneWriter(shared, names, zoneFile) }]),
+    ...(versionFile === undefined
+      ? []
+      : [{ run: (signal: AbortSignal) => writeVersionFile(shared, versionFile, signal) }]),
     { run: (signal) => runRebootAgent(shared, signal) },
   ]
 }

@@ -36,9 +36,11 @@ import {
   wantedRevision,
   withGivenSecrets,
 } from '@cluster/rollout/internal'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'
+import { type ClusterFeature, featuresOfUnit } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { IndexedSecret } from '../registry/secret-codecs.ts'
 import { effectiveVersions, findVersion, nextVersion, versionsForRollback } from '../secrets/versions.ts'
@@ -48,6 +50,7 @@ import { applicationNotFoundReply } from './application-status.ts'
 import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { enableFeatures, featureRefusal } from './features.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
 
@@ -60,6 +63,7 @@ type Planned = {
   readonly proposal: Proposal
   readonly plan: Plan
   readonly restores: readonly NamedBackupRecord[]
+  readonly features: readonly ClusterFeature[]
 }
 
 type Command = {
@@ -281,7 +285,7 @@ const ofExisting =
 async function planCommand(
   context: ApiContext,
   { name, signal }: RouteRequest,
-  { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group }: Command,
+  { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group, hasSecrets: givesSecrets }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
@@ -303,13 +307,28 @@ async function planCommand(
     [...view.records.backup.values()].some(({ set, transfer }) => set.application === name && transfer?.isInitial)
   const unrestored = isRestore && restores.length + missing.length === 0 && !isRepeated ? [nothingToRestore] : []
   const unsafe = isForced ? [] : transferRefusals(name, proposal, view)
+  const features = featuresOf(content, plan, givesSecrets)
+  const tooEarly = [featureRefusal(view, features) ?? []].flat()
   return ok({
     stored,
     view,
     proposal,
     restores,
-    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored, ...unsafe] },
+    features,
+    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored, ...unsafe, ...tooEarly] },
   })
+}
+
+/** The features of a command. Those of stored revisions were enabled with their commit. */
+function featuresOf(content: Revision | undefined, plan: Plan, givesSecrets = false): readonly ClusterFeature[] {
+  const features = new Set<ClusterFeature>(givesSecrets ? ['secretBatches'] : [])
+  for (const { name, text, instances = [] } of content?.groups ?? []) {
+    for (const each of [text, ...instances.flatMap((instance) => instance.text ?? [])])
+      for (const feature of featuresOfUnit(name, readOptionsOrEmpty(each))) features.add(feature)
+  }
+  if (plan.groups.some(({ instances }) => instances.some(({ dataOf }) => dataOf !== undefined)))
+    features.add('dataSuccessors')
+  return [...features]
 }
 
 /** Plans, checks and commits. It plans again if the leader has written the key meanwhile, but not after a new revision. */
@@ -334,6 +353,8 @@ async function commitCommand(
       authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
     if (objection !== undefined) return err(objection)
     if (command.isDryRun) return planned
+    const tooEarly = await enableFeatures(context, planned.value.features, call)
+    if (tooEarly !== undefined) return err(tooEarly)
     call.noteChange(
       proposal.cause === undefined
         ? 'no new revision'

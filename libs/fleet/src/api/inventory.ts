@@ -2,7 +2,9 @@
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { isAwaitedAgent } from '../registry/awaited-agents.ts'
+import { clusterVersionOf, lacksVersion } from '../registry/cluster-version.ts'
 import { type ClusterView, mergeMetadata, unsupportedAgentKeys } from '../registry/cluster-view.ts'
+import { engineVersion } from '../registry/codec.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
 import { pagedReply } from './pages.ts'
@@ -62,6 +64,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       bootId: live?.bootId,
       state: stateOf(),
       version,
+      versionSkew: versionSkewOf(live ?? record ?? {}, view),
       unsupportedKeys: live && unsupportedAgentKeys(live),
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
       capacity: live?.capacity,
@@ -70,6 +73,11 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       downSinceMs: live === undefined ? record?.downSinceMs : undefined,
     }
   })
+}
+
+function versionSkewOf(machine: Parameters<typeof lacksVersion>[0], view: ClusterView) {
+  if (lacksVersion(machine, clusterVersionOf(view))) return 'too-old'
+  return lacksVersion(machine, engineVersion) ? 'behind' : undefined
 }
 
 /** For each machine, the number of units that are placed on it and of global units that it has loaded, and their needs. */

@@ -9,8 +9,10 @@ import { findMachineOfCycles } from '@cluster/scheduler/internal'
 import { checkUnit, type UnitOption } from '@cluster/unit-file'
 import { findApplyOnlySettings, renderUnitProblem } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
+import { featuresOfUnit } from '../registry/cluster-version.ts'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { enableFeatures } from './features.ts'
 import { refuseTakenName } from './names.ts'
 import { changedReply, checkPrecondition, isConditional } from './precondition.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
@@ -138,7 +140,11 @@ async function writeUnit(
   })
   const staysLaunched = stored !== undefined && unit?.targetState === 'launched' && targetState.value === 'launched'
   const isStepped = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
-  if (isStepped && !(await isLedByOriginal(registry, signal))) {
+  const isRequested = isStepped && !(await isLedByOriginal(registry, signal))
+  const features = [...featuresOfUnit(name, options), ...(isRequested ? (['rollingReplacements'] as const) : [])]
+  const tooEarly = await enableFeatures(context, features, { signal })
+  if (tooEarly !== undefined) return err(tooEarly)
+  if (isRequested) {
     await registry.api.keepText(content)
     const update: StepRequest = { kind: 'update', hash: content.hash, isForced: isForced || undefined }
     const conflict = await storeRequest(registry, name, update, refuseLostEdit)

@@ -8,8 +8,9 @@ import type { Key, Lease } from '@cluster/kv'
 import { createTrigger } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
 import { runReconcileLoop } from '../reconcile-loop.ts'
+import { clusterVersionOf } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { baseEngineVersion, engineVersion } from '../registry/codec.ts'
+import { baseEngineVersion, engineVersion, unpublishedClusterVersion } from '../registry/codec.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import type { CandidateContext, LeaderLoop } from './context.ts'
@@ -84,7 +85,9 @@ export async function runWhileLeader(
   }
 
   function observe(view: ClusterView, changedUnits: Iterable<string>): void {
-    if (neededVersion < engineVersion && needsCurrentEngine(view, changedUnits)) neededVersion = engineVersion
+    if (neededVersion < unpublishedClusterVersion && needsOurEngine(view, changedUnits))
+      neededVersion = unpublishedClusterVersion
+    neededVersion = Math.max(neededVersion, Math.min(engineVersion, clusterVersionOf(view)))
     if (hasLease(view, machine) && tenure === undefined) {
       const end = new AbortController()
       const { loops, done } = takeOver(view, end.signal)
@@ -132,7 +135,7 @@ export async function runWhileLeader(
 }
 
 /** Whether an engine of version 1 would do harm: it knows no homes, no budgets and no applications. */
-const needsCurrentEngine = ({ units, records }: ClusterView, changedUnits: Iterable<string>): boolean =>
+const needsOurEngine = ({ units, records }: ClusterView, changedUnits: Iterable<string>): boolean =>
   records.neededEngineVersion.size + records.application.size + records.home.size > 0 ||
   [...changedUnits].some((name) => units.get(name)?.settings?.hasKeys)
 

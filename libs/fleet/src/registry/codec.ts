@@ -13,6 +13,7 @@ import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
+import { machineRecordForm } from './previous-forms.ts'
 import { sortedByKey } from './snapshot-map.ts'
 import {
   absentIfInvalid,
@@ -62,6 +63,8 @@ export type MachineObject = {
   /** The machine has an agent's certificate, so it cannot be a store member. Self-reported, so only informational. */
   readonly isAgent?: boolean | undefined
   readonly version: string
+  /** The highest cluster version that its fleetd implements. Absent up to version 2: see `cluster-version.ts`. */
+  readonly clusterVersion?: number | undefined
   /** Absent if the original fleetd wrote the value. */
   readonly hostName?: string | undefined
   /** The machine has `agent_view = slice`: it reads only its own units, which the leader must list for it. */
@@ -87,7 +90,10 @@ export type MachineObject = {
 }
 
 /** What the cluster remembers of a machine, also while it is down. The leader writes it. Not in fleet. */
-export type MachineRecord = Pick<MachineObject, 'publicIp' | 'metadata' | 'version' | 'hostName' | 'isAgent'> & {
+export type MachineRecord = Pick<
+  MachineObject,
+  'publicIp' | 'metadata' | 'version' | 'clusterVersion' | 'hostName' | 'isAgent'
+> & {
   /** The machine has announced an orderly shutdown, and has not registered again since. */
   readonly isShutDown?: true | undefined
   /** The agent was up when the backup was made from which the store is restored, and has not registered since. */
@@ -220,6 +226,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
     AgentKeys: machine.agentKeys,
+    ClusterVersion: machine.clusterVersion,
     Capacity: machine.capacity,
     BootID: machine.bootId,
     RebootRefusal: machine.rebootRefusal,
@@ -229,6 +236,7 @@ export const encodeMachine = (machine: MachineObject): string =>
   })
 
 const bootIdSchema = absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/)))
+const clusterVersionSchema = absentIfInvalid(v.pipe(v.number(), v.safeInteger(), v.minValue(1)))
 
 const unreachedMemberSchema = v.object({
   member: v.pipe(v.string(), v.maxLength(100)),
@@ -247,6 +255,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
   stale: absentIfInvalid(v.literal(true)),
   agentKeys: absentIfInvalid(v.array(v.string())),
+  clusterVersion: clusterVersionSchema,
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
   bootId: bootIdSchema,
   rebootRefusal: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
@@ -272,9 +281,10 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
   isShutDown: absentIfInvalid(v.literal(true)),
   isAwaited: absentIfInvalid(v.literal(true)),
   version: sanitizedLineSchema,
+  clusterVersion: clusterVersionSchema,
 })
 
-export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema)
+export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema, machineRecordForm)
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export function encodeUnitState(state: UnitState): string {
@@ -363,8 +373,11 @@ export const decodeCompletionRecord = (value: string): Decoded<UnitCompletionRec
     order: report?.order,
   }))
 
-/** The version of this engine. If the registry has a higher one, this engine does not schedule. */
-export const engineVersion = 2
+/** The highest cluster version that this fleetd implements. If the registry has a higher one, it does not lead. */
+export const engineVersion = 3
+
+/** The cluster version that brought applications, homes and budgets. Its machines do not publish their version. */
+export const unpublishedClusterVersion = 2
 
 /**
  * The version of fleet 1.0's engine. The registry keeps it until an application or a unit needs more, so that older

@@ -5,6 +5,8 @@ import { eventFactSchema } from '@cluster/fleet-api/internal'
 import type { Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import * as v from 'valibot'
+import { storedAs } from './application-codecs.ts'
+import { eventLogForm } from './previous-forms.ts'
 import { type DecodeError, epochMsSchema, parseStoredJson, utf8Length } from './stored-value.ts'
 
 /** The unit, application or machine that an event is about, or the cluster as a whole. */
@@ -61,8 +63,10 @@ const eventLogSchema = v.object({
   ),
 })
 
+const storedSchema = storedAs<EventLog>(eventLogSchema, eventLogForm)
+
 export const eventLogCodec = {
-  encode: (log: EventLog): string => JSON.stringify(log),
+  encode: (log: EventLog): string => JSON.stringify(eventLogForm.write(log)),
   decode: (text: string): Result<EventLog, DecodeError> =>
-    parseStoredJson<EventLog>(eventLogSchema, text, eventLimits.subjectBytesMax),
+    parseStoredJson(storedSchema, text, eventLimits.subjectBytesMax),
 }

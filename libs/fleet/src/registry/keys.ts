@@ -260,13 +260,13 @@ export const registryKeys = {
     isRecord: true,
   },
   /**
-   * The engine version that this cluster's applications and units have needed. It is written before `engineVersion` is
-   * raised above 1, and tells our version 2 from that of an unknown engine, to which fleet 1.0 gives way.
+   * The cluster version: see `cluster-version.ts`. It is written before `engineVersion` is raised above 1, and tells our
+   * versions from those of an unknown engine, to which fleet 1.0 gives way.
    */
   neededEngineVersion: {
     path: '/engine/needed-version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
-    writers: ['engine'],
+    writers: ['api', 'engine'],
     wakes: ['engine'],
     isRecord: true,
   },

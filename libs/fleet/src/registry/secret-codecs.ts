@@ -72,7 +72,7 @@ const largeValueLengthMax = 1024 * 1024
 
 function largeJsonCodec<Value>(schema: v.GenericSchema<unknown, Value>) {
   const { encode, decode } = jsonCodec(schema)
-  return { encode, decode: (text: string) => decode(text, largeValueLengthMax) }
+  return { schema, encode, decode: (text: string) => decode(text, largeValueLengthMax) }
 }
 
 export const secretKey = largeJsonCodec<SecretKeyRecord>(secretKeySchema)

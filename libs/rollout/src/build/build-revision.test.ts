@@ -641,6 +641,11 @@ it('a template with Sticky=yes gets no spare, rollback or move, also without dat
   })
 })
 
+it('during an upgrade, a unit with data gets the defaults of the previous version', () => {
+  const built = build({ 'db.service': service('', 'Type=notify\nStateDirectory=db') }, { isMixed: true })
+  expect(linesOf(built, 'TimeoutStartSec|Recover')).toEqual({ 'db.service': 'Recover=restart' })
+})
+
 it('a follower of a unit with data is rolled back, but not moved', () => {
   const built = build({
     'db.service': service('', 'StateDirectory=db'),

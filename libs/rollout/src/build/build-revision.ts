@@ -45,6 +45,8 @@ export type RevisionSource = {
    * restart its units for the new lines, and could take over none.
    */
   readonly outdatedMachine?: string | undefined
+  /** A machine has yet to be upgraded, so units with data get the defaults that the previous version can lead. */
+  readonly isMixed?: boolean | undefined
   /** Leaves out the findings of lint, for a caller that lints the units with its own options. */
   readonly skipsLint?: boolean | undefined
 }
@@ -93,7 +95,7 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
     { lineOf, problems },
   )
   const sized = withNeeds(placed, source.outdatedMachine, problems)
-  const groups = toGroups(withWeakResourceDependencies(sized), only, problems)
+  const groups = toGroups(withWeakResourceDependencies(sized), source, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
 
@@ -174,7 +176,7 @@ type Instances = { readonly replicas: number | undefined; readonly named: readon
 
 function toGroups(
   drafts: readonly PlacedDraft[],
-  only: string | undefined,
+  { only, isMixed }: RevisionSource,
   problems: SourceProblem[],
 ): readonly RevisionGroup[] {
   const loadOnly = findLoadOnlyUnits(drafts, drafts.find(({ path }) => path === only)?.name)
@@ -198,7 +200,9 @@ function toGroups(
     const candidates = isInstantiated(name) ? [name, ...main.companions.filter(isInstantiated)] : []
     const { replicas, named } = candidates.map(ownInstancesOf).find(hasAny) ?? { replicas: undefined, named: [] }
     const textOf = (draft: PlacedDraft): string =>
-      renderOptions(withUpdateDefaults(draft, replicas).options.filter((option) => !isFleetKey(option, 'Replicas')))
+      renderOptions(
+        withUpdateDefaults(draft, replicas, isMixed).options.filter((option) => !isFleetKey(option, 'Replicas')),
+      )
     const text = textOf(main)
     const instances = named.map((instance) => {
       const own = textOf(all.find((draft) => parseFleetName(draft.name)?.instance === instance) ?? main)

@@ -5,8 +5,8 @@ import { findImpliedNeeds, findLocalData, readAtMostOne, readRequirements } from
 import { type Draft, isFleetKey, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
-/** Adds the settings for updates and recovery that the unit does not have itself. */
-export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined): Draft {
+/** Adds the settings for updates and recovery that the unit does not have itself. `isMixed`: see `RevisionSource`. */
+export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined, isMixed = false): Draft {
   const { name, options, keepsData, isAnchored } = draft
   const { global } = readRequirements(name, options)
   const { ports, sticky, recover } = readFleetSettings(name, options)
@@ -23,7 +23,7 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
     AutoRollback: keepsData ? 'no' : 'yes',
-    Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
+    Recover: hasData && !isMixed ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
   if (hasData && recover === 'restart') {
@@ -33,7 +33,7 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
       'Recover=restart',
     ])
   }
-  const isSpared = hasData && hasDefaultStartTimeout(draft)
+  const isSpared = hasData && !isMixed && hasDefaultStartTimeout(draft)
   return withMissingKeys(isSpared ? withLines(draft, 'Service', ['TimeoutStartSec=infinity']) : draft, defaults)
 }
 

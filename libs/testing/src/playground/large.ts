@@ -3,7 +3,7 @@
  * that only write their keys: they run the units that are placed on them, and know no global units, orders or logs.
  */
 import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { defaultPrefix } from '@cluster/fleet/internal'
+import { defaultPrefix, engineVersion } from '@cluster/fleet/internal'
 import type { AgentUnitReport } from '@cluster/fleet-api/browser'
 import { agentKeys } from '@cluster/scheduler/internal'
 import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file'
@@ -143,7 +143,14 @@ function createStubs({ store, clock, hosts, signal }: World) {
       const publicIp = `10.1.${index >> 8}.${index & 255}`
       const own = { id, publicIp, hostName: spec.name, metadata: spec.metadata, capacity: spec.capacity }
       const boot = { bootId: 'boot-1', rebootRefusal: 'in this scene it is only a stub' }
-      const machine = { ...own, ...boot, version: '1.0.0', engineDisabled: true, agentKeys }
+      const machine = {
+        ...own,
+        ...boot,
+        version: '1.0.0',
+        clusterVersion: engineVersion,
+        engineDisabled: true,
+        agentKeys,
+      }
       const placed = (): string[] => [...(unitsOn.get(id) ?? [])]
       const host: Host = {
         ...spec,

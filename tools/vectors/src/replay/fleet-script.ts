@@ -287,7 +287,7 @@ const anyMachine = (key: string, value: string, alive: ReadonlySet<string>): str
 /** A value without the fields that fleet does not write: a unit state's from `bootId` on, and a machine's from `AgentKeys` on. */
 export const withoutAddedFields = (value: string): string =>
   value.replace(
-    /,(?:"bootId":"[^"]*","report":\{.*\}|"AgentKeys":\[[^\]]*\](?:,"Capacity":\{[^}]*\})?(?:,"(?:BootID|Recipient)":"[^"]*")*)(?=\}$)/,
+    /,(?:"bootId":"[^"]*","report":\{.*\}|"AgentKeys":\[[^\]]*\](?:,"ClusterVersion":\d+)?(?:,"Capacity":\{[^}]*\})?(?:,"(?:BootID|Recipient)":"[^"]*")*)(?=\}$)/,
     '',
   )
 

@@ -44,7 +44,8 @@ function planMachineRecords({ machines, records }: ClusterView, nowMs: number) {
   return due
 }
 
-function toMachineRecord({ publicIp, metadata, version, hostName, isAgent, shutdown }: MachineObject): MachineRecord {
+function toMachineRecord(machine: MachineObject): MachineRecord {
+  const { publicIp, metadata, version, clusterVersion, hostName, isAgent, shutdown } = machine
   const recorded = JSON.stringify(metadata).length > metadataLengthMax ? {} : metadata
-  return { publicIp, metadata: recorded, version, hostName, isAgent, isShutDown: shutdown && true }
+  return { publicIp, metadata: recorded, version, clusterVersion, hostName, isAgent, isShutDown: shutdown && true }
 }
