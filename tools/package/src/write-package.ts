@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { engineVersion } from '@cluster/fleet/internal'
 import { ensureDirectory } from '@cluster/fs'
 import type { PackageContents } from './contents.ts'
 import type { Architecture } from './elf.ts'
@@ -53,6 +54,7 @@ Maintainer: the authors of cluster <cluster@example.org>
 Installed-Size: ${Math.ceil(bytes / 1024)}
 Depends: ${depends.join(', ')}
 Recommends: iproute2, nftables | iptables, restic, sudo
+Cluster-Version: ${engineVersion}
 Section: admin
 Priority: optional
 Description: systemd for a whole cluster
@@ -62,7 +64,7 @@ Description: systemd for a whole cluster
  they need.
 `,
     )
-    for (const name of ['postinst', 'prerm', 'postrm']) {
+    for (const name of ['preinst', 'postinst', 'prerm', 'postrm']) {
       writeFileSync(join(tree, 'DEBIAN', name), setup)
       chmodSync(join(tree, 'DEBIAN', name), 0o755)
     }

@@ -1,0 +1,96 @@
+/** What dpkg runs around an upgrade and a removal, in a temporary folder and with programs that only log. */
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+const script = readFileSync(new URL('../files/setup', import.meta.url), 'utf8')
+const member = { 'etc/fleet/fleet.conf': 'store_dir = "/store"\n', 'var/lib/fleet/trust/machine.crt': '' }
+
+/** `files` replace the programs in bin, too. */
+function createMachine(files: Readonly<Record<string, string>>) {
+  const root = mkdtempSync(join(tmpdir(), 'setup-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const moved = script.replaceAll(/(?<![\w.])\/(?:etc|run|var|usr)\b/g, (path) => root + path)
+  const all = {
+    'run/systemd/system/.keep': '',
+    'var/lib/dpkg/tmp.ci/prerm': '',
+    'bin/logger': '',
+    'bin/systemctl': `[ "$2" != is-active ] || exec [ "$3" = fleetd.service ]; echo "$*" $(ls ${root}/run/fleet)`,
+    'bin/fleetctl': 'for last; do :; done; echo saved > "$last"',
+    ...Object.fromEntries(['preinst', 'prerm', 'postrm'].map((name) => [name, moved])),
+    ...files,
+  }
+  for (const [path, text] of Object.entries(all)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), path.startsWith('bin/') ? `#!/bin/sh\n${text}\n` : text, { mode: 0o755 })
+  }
+  return {
+    run: (name: string, action: string, env = {}) =>
+      spawnSync(join(root, name), [action, '0.1.0'], {
+        env: { ...env, PATH: `${root}/bin:${process.env['PATH']}` },
+        encoding: 'utf8',
+      }),
+    has: (path: string) => existsSync(join(root, path)),
+    backups: () => readdirSync(join(root, 'var/lib/fleet/backups')).sort(),
+  }
+}
+
+describe('a downgrade', () => {
+  it.each([
+    ['prerm upgrade', '3', '', {}, 1],
+    ['prerm upgrade', '4', 'Cluster-Version: 3', {}, 1],
+    ['preinst install', '4', 'Cluster-Version: 3', {}, 1],
+    ['prerm upgrade', '3', 'Cluster-Version: 3', {}, 0],
+    ['prerm upgrade', '2', '', {}, 0],
+    ['prerm upgrade', '3', '', { CLUSTER_FORCE_DOWNGRADE: '1' }, 0],
+    ['postrm upgrade', '3', '', {}, 0],
+  ])('%s at cluster version %s, to a package with "%s" and %j, exits with %i', (call, version, field, env, status) => {
+    const [name = '', action = ''] = call.split(' ')
+    const { run, has } = createMachine({
+      'var/lib/fleet/cluster-version': `${version}\n`,
+      'var/lib/dpkg/tmp.ci/control': `Package: cluster\n${field}\n`,
+    })
+    expect(run(name, action, env).status).toBe(status)
+    // dpkg would continue if that script succeeded.
+    expect(has('var/lib/dpkg/tmp.ci/prerm')).toBe(status === 0)
+  })
+})
+
+describe('an upgrade', () => {
+  it('makes a backup on a member, and keeps the two before it and the nightly ones', () => {
+    const earlier = ['cluster-1.backup', 'upgrade-1.backup', 'upgrade-91.backup', 'upgrade-92.backup']
+    const { run, backups } = createMachine({
+      ...member,
+      ...Object.fromEntries(earlier.map((name) => [`var/lib/fleet/backups/${name}`, ''])),
+    })
+    const [made] = /upgrade-\w+\.backup/.exec(run('preinst', 'upgrade').stderr) ?? []
+    expect(backups()).toEqual(['cluster-1.backup', made, 'upgrade-91.backup', 'upgrade-92.backup'])
+  })
+
+  it.each([
+    ['fails', { 'bin/fleetctl': 'echo no quorum; exit 1' }, {}, 1, /has failed: no quorum\n.*nothing was changed/],
+    [
+      'fails, and is not required',
+      { 'bin/fleetctl': 'exit 1' },
+      { CLUSTER_UPGRADE_WITHOUT_BACKUP: '1' },
+      0,
+      /has failed/,
+    ],
+    ['needs a fleetd that does not run', { 'bin/systemctl': 'exit 3' }, {}, 0, /no backup is made/],
+    ['is not for an agent', { 'etc/fleet/fleet.conf': '#store_dir = ""\n' }, {}, 0, /^$/],
+  ])('says so if the backup %s', (_, files, env, status, stderr) => {
+    expect(createMachine({ ...member, ...files }).run('preinst', 'upgrade', env)).toMatchObject({
+      status,
+      stderr: expect.stringMatching(stderr),
+    })
+  })
+})
+
+it('a removal first lets fleetd hand its units over', () => {
+  const { run, has } = createMachine({ 'run/fleet/units/a.service': '' })
+  const { status, stdout } = run('prerm', 'remove')
+  expect([status, stdout.split('\n')[0]]).toEqual([0, 'stop fleetd.socket fleetd.service removing units'])
+  expect(has('run/fleet')).toBe(false)
+})
