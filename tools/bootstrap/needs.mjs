@@ -60,6 +60,7 @@ export const needs = {
   lab,
   ...Object.fromEntries(rootFileSystems),
   package: { seconds: 30, obstacles: needsDebian, command: `${prepare} package` },
+  'previous-package': { seconds: 120, obstacles: needsDebian, command: `${prepare} previous-package` },
   'package-node': {
     seconds: 30,
     obstacles: needsDebian,

@@ -1,22 +1,12 @@
 /** docs/getting-started.md from its first block to its last. */
 import { expect, it } from 'vitest'
 import type { Lab } from '../src/lab.ts'
-import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
+import { machinesRunning } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { guide, lastLine, openGuideLab } from './guide.ts'
 
 const machines = ['m1', 'm2', 'm3'] as const
 const units = ['hello@1.service', 'hello@2.service', 'hello@3.service']
-
-/** By unit: where it runs, and in which life. */
-const livesOf = (lab: Lab): Promise<Readonly<Record<string, unknown>>> =>
-  Promise.all(
-    units.map(async (unit) => {
-      const places = await machinesRunning(lab, unit)
-      const lives = await Promise.all(places.map((machine) => readUnitState(lab, machine, unit)))
-      return [unit, places, ...lives.map(({ mainPid, invocationId }) => `${mainPid} ${invocationId}`)] as const
-    }),
-  ).then((entries) => Object.fromEntries(entries.map(([unit, ...life]) => [unit, life])))
 
 const eachOnce = (lab: Lab) =>
   until(() => Promise.all(units.map((unit) => machinesRunning(lab, unit))), {
@@ -25,8 +15,8 @@ const eachOnce = (lab: Lab) =>
     is: (places) => places.every((where) => where.length === 1),
   })
 
-it('three machines: install, make a cluster, lose a machine, upgrade under load, purge', async () => {
-  await using guideLab = await openGuideLab(3, ['0.1.0', '0.2.0'])
+it('three machines: install, make a cluster, lose a machine, purge', async () => {
+  await using guideLab = await openGuideLab(3, ['0.1.0'])
   const { lab, type } = guideLab
   await Promise.all(machines.map((machine) => type(machine, 'each:install')))
   const states = await lab.exec('m1', ['systemctl', 'is-active', 'kvd', 'fleetd', 'fleetd.socket', 'flanneld'])
@@ -54,25 +44,6 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
     is: (list) => list.includes('172.30.0.11'),
   })
 
-  const before = await livesOf(lab)
-  // Somebody works with the store and the cluster all the time.
-  const load = `export ETCDCTL_ENDPOINTS=https://172.30.0.12:2379 ETCDCTL_CA_FILE=/var/lib/fleet/trust/ca.crt
-  export ETCDCTL_CERT_FILE=/var/lib/fleet/trust/machine.crt ETCDCTL_KEY_FILE=/var/lib/fleet/trust/machine.key
-  until [ -e /tmp/enough ]; do
-    kvctl set /load "$(date +%s%N)" && echo written
-    fleetctl list-units > /dev/null && echo listed
-  done`
-  const loaded = lab.exec('m2', ['bash', '-c', load], { timeoutMs: 600_000 })
-  for (const machine of machines) await type(machine, 'each:upgrade')
-  await lab.run('m2', ['touch', '/tmp/enough'])
-  const { stdout } = await loaded
-  expect(stdout).toMatch(/written/)
-  expect(stdout).toMatch(/listed/)
-  expect(await lab.run('m3', ['dpkg-query', '-W', 'cluster'])).toBe('cluster\t0.2.0\n')
-  expect(await lab.run('m1', ['cat', '/etc/fleet/fleet.conf'])).toContain('172.30.0.11')
-  await eachOnce(lab)
-  expect(await livesOf(lab)).toEqual(before)
-
   expect(await type('m1', 'first:remove')).toMatch(/Machine node3 revoked\n$/)
   await type('m3', 'last:remove')
   await eachOnce(lab)
@@ -81,7 +52,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
   await lab.run('m3', [
     'bash',
     '-ec',
-    'dpkg-deb --fsys-tarfile /root/download/cluster_0.2.0_*.deb | tar -C / --no-overwrite-dir -x\n/usr/lib/cluster/setup configure',
+    'dpkg-deb --fsys-tarfile /root/download/cluster_0.1.0_*.deb | tar -C / --no-overwrite-dir -x\n/usr/lib/cluster/setup configure',
   ])
   const id = (await lab.run('m3', ['cat', '/etc/machine-id'])).trim()
   const again = await lab.run('m1', ['fleetctl', 'machine', 'replace', '--yes', id])
@@ -99,7 +70,6 @@ it('the guide has no block that is not typed here', () => {
     'apt:install',
     'apt:upgrade',
     'each:install',
-    'each:upgrade',
     'first:init',
     'first:remove',
     'laptop:install',

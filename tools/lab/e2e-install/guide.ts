@@ -7,6 +7,7 @@ import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
 import { ensurePackage } from '../src/package-cache.ts'
 import { bringUpPlain } from '../src/plain-machines.ts'
+import { ensurePreviousPackage } from '../src/previous-package.ts'
 import { streamProgress } from '../src/progress.ts'
 import type { RootfsKind } from '../src/root.ts'
 import { describeNetwork, type Network, type NetworkShape } from '../src/shapes.ts'
@@ -79,7 +80,9 @@ export async function openGuideLab(
   }
   try {
     for (const version of versions) {
-      for (const file of await ensurePackage(process.env, version)) copyFileSync(file, join(downloads, basename(file)))
+      const files =
+        version === 'previous' ? [await ensurePreviousPackage(process.env)] : await ensurePackage(process.env, version)
+      for (const file of files) copyFileSync(file, join(downloads, basename(file)))
     }
     const lab = await bringUpPlain(
       names,
@@ -114,6 +117,8 @@ export type ClusterShape = {
   readonly engine?: ContainerEngine
   readonly rootfs?: RootfsKind
   readonly shape?: NetworkShape
+  /** The packages at hand, of which 0.1.0 is installed. `previous` is the previous release, under that number. */
+  readonly versions?: readonly string[]
 }
 
 /**
@@ -127,8 +132,9 @@ export async function openPackagedCluster({
   engine,
   rootfs,
   shape,
+  versions = ['0.1.0'],
 }: ClusterShape): Promise<GuideLab> {
-  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine, rootfs, shape)
+  const guideLab = await openGuideLab(members + agents + spare, versions, engine, rootfs, shape)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
   try {

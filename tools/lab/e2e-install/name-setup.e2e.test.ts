@@ -135,9 +135,7 @@ describe('without systemd-resolved', () => {
     await expectNames()
   })
 
-  it('an upgrade keeps the set-up, and the removal of the package takes it back', async () => {
-    await sh('dpkg --install download/cluster_*.deb')
-    await expectNames()
+  it('the removal of the package takes the set-up back', async () => {
     await sh('dpkg --remove cluster')
     expect(await state()).toBe(`'/etc/resolv.conf'\n${formerResolvConf}host0\nlo\n`)
   })

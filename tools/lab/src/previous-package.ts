@@ -9,7 +9,7 @@ import { repositoryFolder } from './repository.ts'
 import { cacheFolder } from './root.ts'
 
 /** The commit or tag of the oldest version that may run beside this one (docs/upgrading.md). */
-export const previousRelease = 'b834ab7fafe2d33cb2668bfeea560e0e67d78443'
+const previousRelease = 'b834ab7fafe2d33cb2668bfeea560e0e67d78443'
 
 /**
  * The path of the package of `previousRelease`. The first call builds it, which takes minutes.
@@ -60,7 +60,9 @@ async function buildPackage(
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(NX_|LERNA_|INIT_CWD$|npm_(package|lifecycle|config_(local_prefix|workspace)))/.test(name),
   )
-  await runOrThrow('npm', ['run', 'package', '--', '--package-only', '--quick', '--output', join(folder, 'package')], {
+  // The guides call the older package 0.1.0.
+  const flags = ['--package-only', '--quick', '--version', '0.1.0', '--output', join(folder, 'package')]
+  await runOrThrow('npm', ['run', 'package', '--', ...flags], {
     cwd: join(folder, 'source'),
     env: { ...Object.fromEntries(inherited), SOURCE_DATE_EPOCH: time },
   })

@@ -12,6 +12,7 @@ import { resticBugs } from './bugs/restic.ts'
 import { rolloutBugs } from './bugs/rollout.ts'
 import { secretBugs } from './bugs/secrets.ts'
 import { stolenMachineBugs } from './bugs/stolen-machine.ts'
+import { upgradeBugs } from './bugs/upgrades.ts'
 import type { Mutation, PlantedBug } from './planted-bug.ts'
 
 const simulated = (mutations: readonly Mutation[], section: string, title: string): readonly PlantedBug[] =>
@@ -34,6 +35,7 @@ export const plantedBugs = Object.entries({
   restic: resticBugs,
   operator: operatorBugs,
   data: dataBugs,
+  upgrades: upgradeBugs,
   rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),
   replication: simulated(replicationBugs, '## Invariants', 'clusters violate no invariant'),
 }).flatMap(([topic, bugs]) => bugs.map((bug) => ({ ...bug, topic })))

@@ -29,6 +29,7 @@ const guides: Outline = {
   ],
   Operations: [
     'operating',
+    'upgrading',
     'console',
     'reboots',
     'overlay',
