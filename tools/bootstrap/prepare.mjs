@@ -3,7 +3,20 @@
  * Plain JavaScript without dependencies, since it runs before there are any. Quick when nothing is to be done.
  */
 import { spawn, spawnSync } from 'node:child_process'
-import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
 import { delimiter, dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -121,8 +134,44 @@ export async function ensurePackages() {
   if (existsSync(installed) && statSync(installed).mtimeMs >= statSync(lock).mtimeMs) return
   const stamp = `${repository}/node_modules/.installed-lock.json`
   if (existsSync(installed) && existsSync(stamp) && readFileSync(stamp, 'utf8') === readFileSync(lock, 'utf8')) return
-  await step('Installing packages (npm ci)', 'npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
+  // npm prefers this file to the lock file.
+  const shrinkwrap = `${repository}/npm-shrinkwrap.json`
+  const registry = spawnSync('npm', ['config', 'get', 'registry'], { cwd: repository, encoding: 'utf8' }).stdout ?? ''
+  // Ctrl-C must end only npm, so that this process removes the file.
+  let isInterrupted = false
+  const onInterrupt = () => {
+    isInterrupted = true
+  }
+  const install = () =>
+    step('Installing packages (npm ci)', 'npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
+  process.on('SIGINT', onInterrupt)
+  try {
+    if (URL.canParse(registry)) writeFileSync(shrinkwrap, withTarballUrls(readFileSync(lock, 'utf8'), registry.trim()))
+    await install().catch((error) => {
+      if (isInterrupted) throw error
+      // Some registries keep their tarballs at other URLs than npm's own.
+      rmSync(shrinkwrap, { force: true })
+      return install()
+    })
+  } finally {
+    rmSync(shrinkwrap, { force: true })
+    process.off('SIGINT', onInterrupt)
+  }
   writeFileSync(stamp, readFileSync(lock))
+}
+
+/**
+ * A lock file with the URL of each tarball in this registry. Ours names no registry, so npm would first download the
+ * list of all versions of each package, which takes a third of the installation. npm still checks each tarball's hash.
+ */
+function withTarballUrls(text, registry) {
+  const lock = JSON.parse(text)
+  for (const [path, entry] of Object.entries(lock.packages)) {
+    if (entry.integrity === undefined) continue
+    const { name = path.split('node_modules/').at(-1), version } = entry
+    entry.resolved ??= `${registry.replace(/\/$/, '')}/${name}/-/${name.split('/').at(-1)}-${version}.tgz`
+  }
+  return JSON.stringify(lock)
 }
 
 /** Builds everything, or the named projects and what they depend on; unchanged projects come from nx's cache. */
@@ -165,20 +214,30 @@ export async function ensureLabPrograms({ withEtcd = false } = {}) {
 
 /**
  * Puts promtool, which checks the alert rules, into node_modules/.bin. It is unpacked from Debian's package, because an
- * installation would start a Prometheus server. Without it those tests skip themselves. Call it after `ensurePackages`.
+ * installation would start a Prometheus server. Without it those tests skip themselves.
+ *
+ * @param installed the promise of `ensurePackages`, if that is still running; `npm ci` empties node_modules
  */
-export async function ensurePromtool() {
+export async function ensurePromtool(installed) {
   const target = `${repository}/node_modules/.bin/promtool`
+  if (existsSync(target)) await installed
   if (existsSync(target) || hasProgram('promtool') || !hasProgram('apt-get')) return
+  const folder = mkdtempSync(`${tmpdir()}/promtool-`)
   // Debian 13 has a package of its own for it.
-  const script = `folder=$(mktemp -d) && trap 'rm -rf "$folder"' EXIT && cd "$folder"
+  const script = `cd "$0"
     fetch() { apt-get download -q promtool || apt-get download -q prometheus; }
     fetch || { apt-get update -q; fetch; }
-    dpkg-deb --fsys-tarfile ./*.deb | tar -x ./usr/bin/promtool
-    mv usr/bin/promtool "$0.new" && mv "$0.new" "$0"`
-  await step('Unpacking promtool', 'sh', ['-ec', script, target]).catch((error) => {
-    process.stderr.write(`${error.message}\n  continuing without promtool\n`)
-  })
+    dpkg-deb --fsys-tarfile ./*.deb | tar -x ./usr/bin/promtool`
+  try {
+    const outcome = await step('Unpacking promtool', 'sh', ['-ec', script, folder]).catch((error) => error)
+    if (outcome instanceof Error)
+      return void process.stderr.write(`${outcome.message}\n  continuing without promtool\n`)
+    await installed
+    copyFileSync(`${folder}/usr/bin/promtool`, `${target}.new`)
+    renameSync(`${target}.new`, target)
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
 }
 
 /** Installs Debian packages; it needs root. */

@@ -101,9 +101,9 @@ async function runSuites(suites, targets, parallel) {
 async function runDefault() {
   // The type checker and esbuild are Go programs. With Go's default, they spend a quarter of their time collecting garbage.
   process.env.GOGC ??= '400'
+  const installed = ensurePackages()
   const fromDebian = requireNeed('tools').then(() => prepare([packagedCluster]))
-  const [suites] = await Promise.all([fromDebian, ensurePackages()])
-  await ensurePromtool()
+  const [suites] = await Promise.all([fromDebian, installed, fromDebian.then(() => ensurePromtool(installed))])
   const results = await runSuites(suites, defaultTargets, availableParallelism())
   if (suites.length > 0) return { results }
   print('not run: the packaged cluster of three machines, which needs root on Debian')
