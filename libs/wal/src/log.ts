@@ -26,6 +26,8 @@ import { segmentChecksumSeed } from './walk.ts'
 export const segmentReservedTailBytes = 2 * sectorBytes
 const markAfterIdleMs = 100
 const roomCheckEveryMs = 1000
+/** An idle log does not preallocate while its segment has this much room, so a small store needs one segment, not two. */
+const spareAheadBytes = 60 * 1024 * 1024
 
 export type LogDependencies = {
   readonly disk: Disk
@@ -224,7 +226,8 @@ export class DurableLog implements Log {
     this.#ensureUsable()
     const isMarkWaiting = this.#writeSyncedMark()
     // Do not preallocate the next segment yet if an old one may be reused: zero-filling would double the writes.
-    const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
+    const roomBytes = this.#info.sizeBytes - this.#offset
+    const isDue = roomBytes < (this.#older.length === 0 ? spareAheadBytes : this.#info.sizeBytes / 2)
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
     this.#fillSpare(0)
     return isMarkWaiting || !this.#spare.isReady

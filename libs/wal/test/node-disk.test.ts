@@ -20,7 +20,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { createNodeDisk, type Disk, openLog, openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { contentOf, entries, identity, textOf } from './history.ts'
+import { contentOf, entries, entry, identity, textOf } from './history.ts'
 
 const code = (value: string) => expect.objectContaining({ code: value })
 const segmentSizeBytes = 65_536
@@ -92,6 +92,18 @@ async function bundleHolder(): Promise<string> {
   })
   return result.outputFiles[0]?.text ?? ''
 }
+
+it('prepares a second segment of 64 MiB only when the first holds 4 MiB', () => {
+  const { log } = openLog({ directory, identity })
+  const hasSpareAfter = (mebibytes: number): boolean => {
+    log.append({ entries: [{ ...entry(log.lastIndex + 1, 1, ''), data: new Uint8Array(mebibytes * 2 ** 20) }] })
+    log.sync()
+    while (log.maintain());
+    return readdirSync(join(directory, 'log')).includes('spare')
+  }
+  expect([3, 1].map(hasSpareAfter)).toEqual([false, true])
+  log.close()
+})
 
 it('keeps a log and its snapshots over restarts', async () => {
   const { log, recovered } = open()
