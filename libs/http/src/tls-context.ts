@@ -21,6 +21,7 @@ import {
 } from '@cluster/pki'
 import { renderTrustStore } from '@cluster/pki/internal'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { screenedCipherSuites } from './handshake-screen.ts'
 import { toDerCertificateChain } from './peer-chain.ts'
 import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles, wrapTlsFileErrors } from './tls.ts'
@@ -49,6 +50,14 @@ export type VerifyPeerOptions = {
 
 /** The minimum time between file checks. It is below 1 s, so a caller that polls every second always triggers one. */
 const reloadIntervalMs = 900
+
+/**
+ * A stream verifies its server's chain again every second, and parsing is nine tenths of that. The chains of clients are
+ * not kept parsed, because a listener holds thousands of them.
+ */
+const serverCertificates = new WeakMap<Uint8Array, Certificate>()
+const readServerCertificate = (der: Uint8Array): Certificate =>
+  getOrCreate(serverCertificates, der, () => readCertificate(der))
 
 export class TlsContext {
   readonly #log: Logger
@@ -91,7 +100,7 @@ export class TlsContext {
   verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerCertVerdict {
     let shown: readonly Certificate[]
     try {
-      shown = chain.map((one) => readCertificate(one))
+      shown = chain.map((one) => (purpose === 'server' ? readServerCertificate(one) : readCertificate(one)))
     } catch (error) {
       return rejectedCertVerdict('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
     }
