@@ -40,6 +40,24 @@ const files: Readonly<Record<string, string>> = {
   'usr/local/lib/systemd/system/.keep': '',
 }
 
+/**
+ * The suite's own script for debootstrap, with a filter before its queries of the package index. debootstrap parses the
+ * whole index line by line for each level of dependencies; the filter passes only the packages that a query names.
+ */
+const debootstrapScript = String.raw`. "$DEBOOTSTRAP_DIR/scripts/$SUITE"
+filtered_pkgdetails () (
+  case "$1" in
+    GETDEPS|STANZAS) query=$1 index=$2; shift 2 ;;
+    PKGS) query="$1 $2" index=$3; shift 3 ;;
+    *) pkgdetails_perl "$@"; exit ;;
+  esac
+  perl -00 -ne 'BEGIN { %named = map { $_ => 1 } split " ", shift } print if /^Package: (\S+)/m && $named{$1}' \
+    "$*" "$index" > "$index.named"
+  pkgdetails_perl $query "$index.named" "$@"
+)
+if [ "$PKGDETAILS" = pkgdetails_perl ]; then PKGDETAILS=filtered_pkgdetails; fi
+`
+
 /** An sshd, which a scenario starts when it needs it. */
 const sshPackages = ['openssh-server']
 const sshMaskedUnits = ['ssh.service']
@@ -110,20 +128,16 @@ export async function ensureRootfs(
   ensureDirectory(cache)
   await removeLeftovers(cache)
   const partial = `${cache}/.partial-${process.pid}-${recipe.key}`
+  const script = `${partial}.sh`
   const startMs = performance.now()
   const seconds = (): string => `${Math.round((performance.now() - startMs) / 1000)} s`
   try {
     const mirror = environment['CLUSTER_LAB_MIRROR'] || (await hostMirror(hostSuite()))
     const stepOf = readDebootstrap()
+    writeFileSync(script, debootstrapScript)
     const result = await runCommand(
       'debootstrap',
-      [
-        '--variant=minbase',
-        `--include=${recipe.packages.join(',')}`,
-        recipe.suite,
-        partial,
-        ...(mirror === undefined ? [] : [mirror]),
-      ],
+      ['--variant=minbase', `--include=${recipe.packages.join(',')}`, recipe.suite, partial, mirror ?? '', script],
       {
         env: {
           ...process.env,
@@ -147,7 +161,7 @@ export async function ensureRootfs(
     rename(partial, root)
   } finally {
     await unmountBelow(partial)
-    rmSync(partial, { recursive: true, force: true })
+    for (const path of [partial, script]) rmSync(path, { recursive: true, force: true })
   }
   progress.done(`root file system made in ${seconds()}: ${root}`)
   return root
