@@ -67,6 +67,10 @@ const throughputFlags = [
   '--no-parallel-scavenge',
   // It would collect the whole heap whenever a test waits for a program.
   '--no-memory-reducer',
+  // Otherwise V8 marks the whole heap after every 64 MiB of buffers, and each replica allocates a third of that.
+  ...(Number.parseInt(process.versions.v8, 10) >= 14
+    ? ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=512']
+    : []),
 ]
 
 /** Those flags make turns of the event loop longer, so a file that measures them runs without. */
@@ -74,8 +78,8 @@ const measuresTurns = /thread-self\/schedstat/
 
 /**
  * The files that share workers, by the first pattern that matches. A worker keeps all that it has imported. Its heap is
- * marked after every 64 MiB of buffers, and its page tables are copied for every child process, so tests of the store
- * take twice as long in a worker that has also loaded fleet and the TypeScript compiler.
+ * marked in every full collection, and its page tables are copied for every child process, so tests of the store take
+ * longer in a worker that has also loaded fleet and the TypeScript compiler.
  */
 const workerGroups = {
   programs: /^tools\/(chaos|conformance|lab)\//,
