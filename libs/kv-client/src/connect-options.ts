@@ -28,6 +28,8 @@ export type EtcdConnectOptions = {
   readonly currentEndpoints?: (() => readonly string[] | undefined) | undefined
   /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
   readonly members?: SavedMemberList | undefined
+  /** Wraps the HTTP client, for example to refuse some members. v2 API only. */
+  readonly guard?: ((client: HttpClient) => HttpClient) | undefined
   /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
   readonly prefix?: Key
   readonly username?: string | undefined

@@ -16,7 +16,8 @@ import { basicAuthorization } from './redirects.ts'
  */
 export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembers {
   const context = createEtcdClientState(options)
-  const client = createHttpClient(context)
+  const { guard = (plain) => plain } = options
+  const client = guard(createHttpClient(context))
   const connection = { ...context, client, authorization: basicAuthorization(context) }
   const closing = new AbortController()
   if (options.members !== undefined) {

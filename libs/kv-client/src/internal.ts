@@ -11,4 +11,5 @@ export {
   localStoreSockets,
 } from './local-store.ts'
 export { needsSecondSource } from './member-states.ts'
+export { basicAuthorization } from './redirects.ts'
 export { canonicalKey } from './v2-api/target.ts'

@@ -33,7 +33,8 @@ export async function readMemberStates(
   members: readonly Omit<ListedMember, 'clientUrls'>[],
   client: Pick<HttpClient, 'fetch'>,
 ): Promise<readonly MemberState[]> {
-  const said = await Promise.all(members.map(({ peerUrls }) => askOne(peerUrls, client)))
+  const answers = await Promise.all(members.map(({ peerUrls }) => askOne(peerUrls, client)))
+  const said = answers.map((status, at) => (isClusterOfItsOwn(members[at]?.id, status, answers) ? undefined : status))
   const heard = said.filter((status) => status !== undefined)
   const term = Math.max(...heard.map((status) => status.term))
   const newest = heard.filter((status) => status.term === term)
@@ -49,6 +50,18 @@ export async function readMemberStates(
     return { id, name, peerUrls, votes, leads, behind, problems, peerProblems, stall: status?.stall }
   })
 }
+
+/**
+ * Whether a member is the only voter in its own eyes, while another member votes and does not follow it. It has then
+ * returned from an old disk image, or has forced a new cluster, and its term says nothing about this one.
+ */
+const isClusterOfItsOwn = (
+  id: string | undefined,
+  status: MemberStatus | undefined,
+  all: readonly (MemberStatus | undefined)[],
+): boolean =>
+  status?.voters.join() === id &&
+  all.some((other) => other !== undefined && other.leader !== id && other.voters.some((voter) => voter !== id))
 
 async function askOne(
   peerUrls: readonly string[],

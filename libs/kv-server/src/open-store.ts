@@ -49,6 +49,10 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly members: StoreMembersApi
   /** The revision of the last write that this member has applied. */
   readonly revision: () => number
+  /** The same on all members. A restore and a forced new cluster change it, and nothing else does. */
+  readonly branch: () => string
+  /** This member's ID, its leader, the voters, and its problems. */
+  readonly status: () => Replica['status']
   /** False while the disk is too full for writes. */
   readonly hasRoom: () => boolean
   /** Tells whether an empty log entry is committed and applied here within the time, which tests leader and disk. */
@@ -94,6 +98,9 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
     v3: async () => (await server.v3()).local,
     members: membersOf(replica),
     revision: () => replica.store.index,
+    branch: () =>
+      [replica.status.clusterId, ...(replica.status.forkId === undefined ? [] : [replica.status.forkId])].join('+'),
+    status: () => replica.status,
     hasRoom: () => replica.status.hasRoom,
     commitNoOp: (timeoutMs) => new Promise((resolve) => commitNoOp(replica, systemTimers, timeoutMs, resolve)),
     resetClock: () => resetClock(replica),

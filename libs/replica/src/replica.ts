@@ -33,6 +33,8 @@ export type ProposalFailure =
 export type ReplicaStatus = {
   readonly memberId: string
   readonly clusterId: string
+  /** The ID of the latest forced new cluster in this store's past; absent if there was none. */
+  readonly forkId?: string | undefined
   /** Member id of the leader, undefined during elections. */
   readonly leaderId: string | undefined
   /** When this member last began to lead or follow, wall time in ms. */

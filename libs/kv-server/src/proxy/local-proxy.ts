@@ -2,7 +2,7 @@
  * Serves the store of a cluster at a unix socket, for programs that have no certificate. Each request goes to a member with
  * this machine's certificate, so the members apply this machine's rights to it.
  */
-import { type ClientTls, createHttpClient, type Exchange, serveExchanges } from '@cluster/http'
+import { type ClientTls, createHttpClient, type Exchange, type HttpClient, serveExchanges } from '@cluster/http'
 import { type Logger, silentMeter } from '@cluster/prelude'
 import { createForwarder } from './forward.ts'
 import { createProxyHandler } from './open-proxy.ts'
@@ -13,6 +13,8 @@ export type LocalProxyOptions = {
   /** The client URLs of the members, healthy ones first. */
   readonly endpoints: () => readonly string[]
   readonly tls: ClientTls | undefined
+  /** Wraps the client that reaches the members, to refuse some of them. */
+  readonly guard?: ((client: HttpClient) => HttpClient) | undefined
   readonly log: Logger
 }
 
@@ -22,8 +24,9 @@ export type LocalProxyOptions = {
  *
  * @throws HttpError when the socket cannot be listened on
  */
-export async function openLocalProxy({ path, endpoints, tls, log }: LocalProxyOptions): Promise<AsyncDisposable> {
-  const client = createHttpClient({ tls })
+export async function openLocalProxy(options: LocalProxyOptions): Promise<AsyncDisposable> {
+  const { path, endpoints, tls, guard = (plain) => plain, log } = options
+  const client = guard(createHttpClient({ tls }))
   const available = (exchange?: Pick<Exchange, 'header'>): string[] => {
     const host = exchange?.header('host') ?? ''
     const isAddressed = /:\d+$/.test(host) && !/^(localhost|127\.0\.0\.1):(2379|4001)$/.test(host)

@@ -137,6 +137,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return {
       memberId,
       clusterId,
+      forkId: membership.snapshotFields.incarnation?.split('+')[1],
       leaderId: role?.leader,
       leaderSinceMs: sinceMs,
       startedMs: this.#startedMs,
