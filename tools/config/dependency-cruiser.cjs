@@ -154,7 +154,7 @@ module.exports = {
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
-          '^libs/trust/src/trust-directory\\.ts$',
+          '^libs/trust/src/(trust-directory|history-files)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // The data directory, for decideMemberOrProxy and openProxy.

@@ -15,6 +15,10 @@ export const trustStoreKeyPaths = (prefix: string) => ({
   ledger: `${prefix}/issued`,
   /** What each member says about its copy of the CA and its backups: one key for each machine ID. */
   members: `${prefix}/members`,
+  /** The store's timelines and members, by which machines recognise state from the past. */
+  history: `${prefix}/history`,
+  /** What each member has found when it compared histories: one key for each machine ID, while there is a conflict. */
+  conflicts: `${prefix}/conflicts`,
   /** The CA with its encrypted keys, and the join tokens. They are beside the prefix, because agents read all below it. */
   authority: `${prefix.replace(/-trust$/, '')}-authority`,
 })

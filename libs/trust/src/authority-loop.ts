@@ -25,6 +25,8 @@ import {
   type CaRecord,
   caRecordName,
   createTrustTables,
+  linksMax,
+  linksRecordName,
   type MachineRecord,
   nameInKey,
   type TrustTables,
@@ -236,6 +238,11 @@ async function rotate(loop: Loop, pass: Pass): Promise<void> {
   const { keyring, entries, records } = pass
   const next = keyring.authorities[1]?.certificate
   if (next === undefined) return
+  // The link outlives the rotation: with it, a machine from an older image can verify the new CA.
+  const link = keyring.trustBundle ?? ''
+  const withLink = (links: readonly string[] = []) =>
+    links.includes(link) ? undefined : [...links, link].slice(-linksMax)
+  await tables.links.update(linksRecordName, withLink, { signal: loop.signal })
   const ca = { signer: keyring.signer.certificate, next }
   const isHeldUp = [...records].some(
     ([machine, { current }]) =>

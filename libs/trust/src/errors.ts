@@ -24,6 +24,12 @@ export type TrustErrorCode =
   | 'trust/forged-backup'
   /** The author of the backup did not have the newest of the given keys. */
   | 'trust/old-backup-key'
+  /** This member has returned with data from the past, and does not serve until it has rejoined. */
+  | 'trust/fenced'
+  /** The cluster has gone on without this machine: it was restored elsewhere, or has replaced its CA. */
+  | 'trust/superseded'
+  /** The only members that answer have an earlier state than this agent has seen. */
+  | 'trust/store-went-back'
 
 /** A failure to join a cluster, to use its CA, or to read its backup. Recognise it by its code. */
 export class TrustError extends ClusterError<TrustErrorCode> {

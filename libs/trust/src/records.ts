@@ -83,6 +83,10 @@ export const memberRecordSchema = v.object({
   ),
 })
 
+/** The links of the latest rotations, oldest first: the trust bundles in which an old CA has signed its successor. */
+export const linksMax = 16
+export const linksSchema = v.pipe(v.array(v.pipe(v.string(), v.maxLength(4096))), v.maxLength(linksMax))
+
 export type CaRecord = v.InferOutput<typeof caRecordSchema>
 export type IssuedCertificate = v.InferOutput<typeof issuedSchema>
 export type Credential = v.InferOutput<typeof credentialSchema>
@@ -149,6 +153,9 @@ function createTable<Value>(kv: Kv, directory: Key, schema: Schema<Value>) {
 /** The name of the one record in the table `ca`. */
 export const caRecordName = 'ca'
 
+/** The name of the one record in the table `links`. */
+export const linksRecordName = 'links'
+
 export type TrustTables = ReturnType<typeof createTrustTables>
 
 export function createTrustTables({ kv, prefix }: TrustStore) {
@@ -156,6 +163,7 @@ export function createTrustTables({ kv, prefix }: TrustStore) {
   return {
     keys,
     ca: createTable<CaRecord>(kv, keys.authority, caRecordSchema),
+    links: createTable<string[]>(kv, keys.authority, linksSchema),
     tokens: createTable<TokenRecord>(kv, `${keys.authority}/tokens`, tokenRecordSchema),
     machines: createTable<MachineRecord>(kv, keys.ledger, machineRecordSchema),
     members: createTable<MemberRecord>(kv, keys.members, memberRecordSchema),

@@ -1,0 +1,309 @@
+/** The protocol between machines with real certificates. Stores, files and the network are in memory. */
+import type { HttpClient } from '@cluster/http'
+import { type KvEntry, toRevision } from '@cluster/kv'
+import { createCsr, createKey, type MachineRole, renderKey } from '@cluster/pki'
+import { joinPem } from '@cluster/pki/internal'
+import { ok, silentLogger } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { openAgentHistory } from './agent-history.ts'
+import { createHistoryExchange, type HistoryTransport } from './history-exchange.ts'
+import type { MemberHistoryFiles, RecordFile, SeenHistory } from './history-files.ts'
+import type { LocalStore } from './history-record.ts'
+import { issueForRequest, issueRevocationLists } from './issue.ts'
+import { advanceKeyring, createKeyring, type Keyring } from './keyring.ts'
+import { describeIssued } from './ledger.ts'
+import { type MemberFence, openMemberFence } from './member-fence.ts'
+import type { MachineCredentialStorage } from './storage.ts'
+import { createStoreGuard } from './store-guard.ts'
+
+const prefix = '/trust'
+const now = new Date('2030-01-01T00:00:00Z')
+const oldCa = await createKeyring(now)
+const rotating = await advanceKeyring(oldCa, now)
+const newCa = await advanceKeyring(await advanceKeyring(rotating, now), now)
+
+/** A machine's files. Its certificate has expired long ago, which must not matter. */
+async function certify(keyring: Keyring, machine: string, role: MachineRole = 'member') {
+  const key = await createKey()
+  const time = { nowMs: Date.parse('2021-01-01'), lifetimeMs: 1000 }
+  const request = await createCsr({ subject: machine, key })
+  const { certificate, ca } = await issueForRequest(keyring, request, { machine, role, address: '10.0.0.1' }, time)
+  const crl = async (...revoked: ReturnType<typeof describeIssued>[]) =>
+    joinPem(await issueRevocationLists(keyring, revoked, [], +now))
+  const texts = { certificate: certificate.pem, authorities: ca.pem, revoked: await crl(), key: renderKey(key) }
+  const storage: MachineCredentialStorage = {
+    read: async (part) => texts[part],
+    write: async () => undefined,
+    readAuthority: async () => undefined,
+    writeAuthority: async () => undefined,
+  }
+  const revoke = async (other: { issued: ReturnType<typeof describeIssued> }) => {
+    texts.revoked = await crl(other.issued)
+  }
+  return { machine, storage, revoke, issued: describeIssued(certificate, ca) }
+}
+
+type Identity = Awaited<ReturnType<typeof certify>>
+
+function memoryFile<Value>(value?: Value): RecordFile<Value> {
+  let held = value
+  return {
+    read: async () => held,
+    async write(next) {
+      held = next
+    },
+    async remove() {
+      held = undefined
+    },
+  }
+}
+
+const emptyFiles = (): MemberHistoryFiles => ({ saved: memoryFile(), fence: memoryFile(), generation: memoryFile() })
+
+type Data = { entries: Map<string, KvEntry>; index: number; branch: string; members: string[]; silent: string[] }
+
+const founded = (): Data => ({ entries: new Map(), index: 1, branch: 'c', members: ['m1'], silent: [] })
+
+function viewOf(data: Data, machine: string): LocalStore {
+  return {
+    ...createModelKv(),
+    get: async (key) => data.entries.get(key),
+    async range(directory) {
+      const entries = [...data.entries.values()].filter(({ key }) => key.startsWith(`${directory}/`))
+      return { entries, revision: toRevision(data.index) }
+    },
+    async put(key, value) {
+      data.entries.set(key, { key, value, revision: toRevision(++data.index) })
+      return ok(toRevision(data.index))
+    },
+    async delete(key) {
+      data.entries.delete(key)
+      return ok(toRevision(++data.index))
+    },
+    revision: () => data.index,
+    branch: () => data.branch,
+    commitNoOp: async () => true,
+    members: { list: async () => data.members.map((id) => ({ id, name: id, peerUrls: [`https://${id}:2380`] })) },
+    status: () => {
+      const peerProblems = data.silent.map((about) => ({ about }))
+      return { memberId: machine, leaderId: machine, voters: data.members, problems: [], peerProblems }
+    },
+  }
+}
+
+function createNetwork() {
+  const clock = createManualClock()
+  const hosts = new Map<string, { fence: MemberFence; data: Data; stop: () => void }>()
+  const dialled: string[] = []
+  onTestFinished(() => hosts.forEach(({ stop }) => void stop()))
+  const send: HistoryTransport = async (url, text) => {
+    const { hostname } = new URL(url)
+    dialled.push(hostname)
+    const body = (async function* () {
+      yield Buffer.from(text)
+    })()
+    const head = { method: 'POST', target: '', path: '', query: new URLSearchParams(), headers: [] }
+    const peer = { kind: 'unix' } as const
+    const answer = await hosts
+      .get(hostname)
+      ?.fence.handler({ ...head, body, peer, signal: new AbortController().signal })
+    return answer?.status === 200 ? String(answer.body) : undefined
+  }
+  const services = { send, clock, log: silentLogger }
+  /** The stores' client ports. Each answers with its history, and notes other requests. */
+  const served: string[] = []
+  const client: HttpClient = {
+    addresses: () => [],
+    [Symbol.asyncDispose]: async () => undefined,
+    async fetch({ url }) {
+      const { hostname, pathname } = new URL(url)
+      const { data } = hosts.get(hostname) ?? expect.unreachable(url)
+      const entry = data.entries.get(pathname.replace('/v2/keys', ''))
+      if (entry === undefined) served.push(hostname)
+      const body = (async function* () {
+        yield Buffer.from(JSON.stringify({ node: { value: entry?.value, modifiedIndex: entry?.revision } }))
+      })()
+      return { status: 200, headers: [['X-Etcd-Index', String(data.index)]], body, discard: () => undefined }
+    },
+  }
+  return {
+    clock,
+    send,
+    dialled,
+    served,
+    switchOff(machine: string): void {
+      hosts.get(machine)?.stop()
+      hosts.delete(machine)
+    },
+    async start({ machine, storage }: Identity, data: Data, { files = emptyFiles(), hasQuorum = true } = {}) {
+      hosts.get(machine)?.stop()
+      const stopping = new AbortController()
+      const state: { obstacle?: Error | undefined } = {}
+      const onObstacle = (obstacle: Error | undefined): void => void Object.assign(state, { obstacle })
+      const peerUrl = `https://${machine}:2380`
+      const fence = await openMemberFence({ ...services, machine, storage, files, prefix, peerUrl, onObstacle })
+      hosts.set(machine, { fence, data, stop: () => stopping.abort() })
+      void fence.run(stopping.signal)
+      const local = viewOf(data, machine)
+      if (hasQuorum) await fence.attach({ kv: local, local: () => local, hasLostLog: () => false }, stopping.signal)
+      return Object.assign(state, { fence, files })
+    },
+    async startAgent({ storage }: Identity, file = memoryFile<SeenHistory>()) {
+      const state: { obstacle?: Error | undefined } = {}
+      const onObstacle = (obstacle: Error | undefined): void => void Object.assign(state, { obstacle })
+      const history = await openAgentHistory({ ...services, storage, file, onObstacle })
+      const guarded = createStoreGuard({ ...history, prefix, clock })(client)
+      async function uses(machine: string): Promise<boolean> {
+        const [result] = await Promise.allSettled([guarded.fetch({ url: `https://${machine}:2379/v2/members` })])
+        await clock.advance(0)
+        return result.status === 'fulfilled'
+      }
+      return Object.assign(state, { file, uses })
+    },
+  }
+}
+
+const [m1, m2, m2Rotated, m5, agent] = await Promise.all([
+  certify(oldCa, 'm1'),
+  certify(oldCa, 'm2'),
+  certify(newCa, 'm2'),
+  certify(oldCa, 'm5'),
+  certify(oldCa, 'a1', 'agent'),
+])
+
+/** m1 founds a cluster, and m2 joins it. `image` has m1's store from before that. */
+async function grow(second = m2) {
+  const network = createNetwork()
+  const data = founded()
+  await network.start(m1, data)
+  const image = structuredClone(data)
+  data.members.push('m2')
+  if (second === m2Rotated)
+    await viewOf(data, 'm2').put('/trust-authority/links', JSON.stringify([rotating.trustBundle]))
+  network.switchOff('m1')
+  const healthy = await network.start(second, data)
+  await network.clock.advance(3000)
+  return { ...network, data, image, healthy }
+}
+
+it.each([
+  ['with the same CA', m2],
+  ['across a rotation of the CA', m2Rotated],
+])('the first machine from an early image is fenced by a member that dials it, %s', async (_, second) => {
+  const { start, clock, data, image, healthy } = await grow(second)
+  data.silent = ['m1']
+  const stale = await start(m1, { ...image, index: 1_000_000 })
+  await clock.advance(4000)
+  expect([stale.fence.signal.aborted, healthy.fence.signal.aborted]).toEqual([true, false])
+  expect(await healthy.fence.conflicts()).toMatchObject([{ kind: 'stale-member', machine: 'm1' }])
+  expect(data.entries.has('/trust/conflicts/m2')).toBe(true)
+
+  const restarted = await start(m1, image, { files: stale.files, hasQuorum: false })
+  expect([restarted.fence.signal.aborted, restarted.obstacle]).toMatchObject([true, { code: 'trust/fenced' }])
+
+  await start(second === m2 ? m1 : await certify(newCa, 'm1'), data)
+  await clock.advance(4000)
+  expect([await healthy.fence.conflicts(), data.entries.has('/trust/conflicts/m2')]).toEqual([[], false])
+})
+
+it('a member that is told before its store is open never serves', async () => {
+  const { start, clock, data, image } = await grow()
+  data.silent = ['m1']
+  const { fence } = await start(m1, image, { hasQuorum: false })
+  await clock.advance(3000)
+  const local = viewOf(image, 'm1')
+  await fence.attach({ kv: local, local: () => local, hasLostLog: () => false }, new AbortController().signal)
+  expect(fence.signal.aborted).toBe(true)
+})
+
+it('no stranger, agent, revoked member or thief of a retired CA can fence a member', async () => {
+  const network = createNetwork()
+  const [own, revoked, genuine] = [await certify(newCa, 'm1'), await certify(newCa, 'm2'), m2Rotated]
+  await own.revoke(revoked)
+  const data = founded()
+  await viewOf(data, 'm1').put('/trust-authority/links', JSON.stringify([rotating.trustBundle]))
+  const { fence } = await network.start(own, data)
+  const exchangeOf = ({ storage }: Identity, links: string[] = []) =>
+    createHistoryExchange(storage, network.send, () => links)
+  const { state } = (await exchangeOf(genuine).ask('https://m1:2381', {})) ?? expect.unreachable()
+  const proof = { ...state, machine: 'm2', position: { ...state.position, index: 1_000_000 } }
+  const forked = await advanceKeyring(oldCa, now)
+  const forgedLinks = [forked.trustBundle ?? '']
+  const liars = [
+    exchangeOf(await certify(await createKeyring(now), 'm2')),
+    exchangeOf(await certify(newCa, 'm2', 'agent')),
+    exchangeOf(revoked),
+    exchangeOf(m2, [rotating.trustBundle ?? '']),
+    exchangeOf(await certify(await advanceKeyring(forked, now), 'm2'), forgedLinks),
+  ]
+  const relay = exchangeOf(await certify(newCa, 'a1', 'agent'))
+  for (const liar of liars) {
+    await liar.ask('https://m1:2381', { state: proof })
+    await relay.ask('https://m1:2381', { evidence: JSON.parse(await liar.seal({ nonce: '', state: proof })) })
+  }
+  const signed = JSON.parse(await exchangeOf(genuine).seal({ nonce: '' }))
+  await network.send(
+    'https://m1:2381',
+    JSON.stringify({ ...signed, text: JSON.stringify({ nonce: '', state: proof }) }),
+  )
+  expect(fence.signal.aborted).toBe(false)
+  await exchangeOf(genuine).ask('https://m1:2381', { state: proof })
+  expect(fence.signal.aborted).toBe(true)
+})
+
+it('a restored cluster finds the one that still runs, and both report the other until it is gone', async () => {
+  const { start, switchOff, clock, data, healthy } = await grow()
+  const restored = await start(m5, { ...structuredClone(data), branch: 'restored', members: ['m5'] })
+  await clock.advance(2000)
+  const conflict = { kind: 'second-cluster', cause: 'restore' }
+  expect(await healthy.fence.conflicts()).toMatchObject([{ ...conflict, peerUrl: 'https://m5:2380', isLater: true }])
+  expect(await restored.fence.conflicts()).toMatchObject([{ ...conflict, peerUrl: 'https://m2:2380', isLater: false }])
+  expect([healthy.fence.signal.aborted, restored.fence.signal.aborted]).toEqual([false, false])
+
+  const waiting = await start(m2, data, { files: healthy.files, hasQuorum: false })
+  await clock.advance(12_000)
+  expect([waiting.obstacle, await restored.fence.conflicts()]).toMatchObject([{ code: 'trust/superseded' }, []])
+  switchOff('m5')
+  await clock.advance(32_000)
+  expect(waiting.obstacle).toBeUndefined()
+})
+
+it('a healthy cluster neither writes nor asks', async () => {
+  const { clock, data, dialled } = await grow()
+  const before = [data.index, dialled.length]
+  await clock.advance(60_000)
+  expect([data.index, dialled.length]).toEqual(before)
+})
+
+it('an agent sends nothing to a member that has gone back, also after a restart, until a token is pasted', async () => {
+  const { start, startAgent, served, image } = await grow()
+  const first = await startAgent(agent)
+  expect(await first.uses('m2')).toBe(true)
+  await start(m1, { ...image, index: 1_000_000 })
+  expect([await first.uses('m1'), first.obstacle]).toEqual([false, undefined])
+  const second = await startAgent(agent, first.file)
+  expect([await second.uses('m1'), second.obstacle]).toMatchObject([false, { code: 'trust/store-went-back' }])
+  expect(served).toEqual(['m2'])
+  await second.file.remove()
+  expect([await second.uses('m1'), second.obstacle]).toEqual([true, undefined])
+})
+
+it('an only member that has gone back is shown its own statement by an agent, which follows its recovery', async () => {
+  const { start, startAgent, clock } = createNetwork()
+  const data = founded()
+  await start(m1, data)
+  const image = structuredClone(data)
+  data.index += 100
+  const { uses } = await startAgent(agent)
+  expect(await uses('m1')).toBe(true)
+  await clock.advance(5000)
+  const stale = await start(m1, image)
+  expect([await uses('m1'), stale.obstacle]).toMatchObject([
+    false,
+    { hint: expect.stringContaining('cluster recover') },
+  ])
+  await clock.advance(5000)
+  const recovered = await start(m1, { ...image, branch: 'c+1' })
+  expect([await uses('m1'), recovered.fence.signal.aborted]).toEqual([true, false])
+})

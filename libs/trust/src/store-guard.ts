@@ -1,0 +1,105 @@
+/**
+ * Keeps a client of the store away from members that have gone back. Before it uses a member, it reads that member's
+ * history over the same connection. It does so again after every failure and every pause, in which the member may have been
+ * exchanged. Members of every version serve that key.
+ */
+import { trustStoreKeyPaths } from '@cluster/auth/internal'
+import {
+  type FetchRequest,
+  getHeader,
+  type HttpClient,
+  HttpError,
+  isRequestNotSentError,
+  readText,
+} from '@cluster/http'
+import type { Key } from '@cluster/kv'
+import { type Clock, isClusterError } from '@cluster/prelude'
+import * as v from 'valibot'
+import { positionOf } from './history-record.ts'
+import { parseRecord } from './records.ts'
+import type { judgeStore, StorePosition } from './store-history.ts'
+
+/** A check lasts this long while the member keeps answering. */
+const checkLastsMs = 10_000
+/** No fleetd restarts within this time without a request failing. */
+const pauseMsMax = 2500
+
+export type StoreGuardOptions = {
+  readonly prefix: Key
+  /** The value of that header, if the store has users. */
+  readonly authorization?: string | undefined
+  readonly judge: (endpoint: string, position: StorePosition) => Promise<ReturnType<typeof judgeStore>>
+  /** Called when a member's history cannot be read. */
+  readonly onSilent?: ((endpoint: string) => void) | undefined
+  readonly clock: Pick<Clock, 'monotonicMs'>
+}
+
+const entrySchema = v.object({ node: v.object({ value: v.string(), modifiedIndex: v.number() }) })
+
+/** Returns a function that guards a client. A request to a refused member fails unsent, so the caller tries another. */
+export function createStoreGuard(options: StoreGuardOptions): (client: HttpClient) => HttpClient {
+  const { prefix, authorization, judge, onSilent, clock } = options
+  const passed = new Map<string, { readonly checkedMs: number; answeredMs: number }>()
+  const checking = new Map<string, ReturnType<typeof judge>>()
+
+  async function check(client: HttpClient, endpoint: string, timeoutMs: number): ReturnType<typeof judge> {
+    passed.delete(endpoint)
+    const { status, headers, body } = await client.fetch({
+      url: `${endpoint}/v2/keys${trustStoreKeyPaths(prefix).history}`,
+      headers: authorization === undefined ? [] : [['Authorization', authorization]],
+      timeToHeadersMs: timeoutMs,
+      idleTimeoutMs: timeoutMs,
+    })
+    const node = parseRecord(entrySchema, await readText(body, { sizeBytesMax: 128 * 1024 }))?.node
+    const index = Number(getHeader(headers, 'X-Etcd-Index'))
+    const entry = { value: node?.value ?? '', revision: node?.modifiedIndex ?? 0 }
+    // A member that refuses this read says why in its answer to the request itself.
+    const isRead = [200, 404].includes(status) && Number.isSafeInteger(index)
+    const verdict = isRead ? await judge(endpoint, positionOf(index, entry)) : 'follow'
+    if (verdict === 'follow') passed.set(endpoint, { checkedMs: clock.monotonicMs(), answeredMs: clock.monotonicMs() })
+    return verdict
+  }
+
+  function verdictOn(client: HttpClient, endpoint: string, request: FetchRequest): ReturnType<typeof judge> {
+    const [last, nowMs] = [passed.get(endpoint), clock.monotonicMs()]
+    if (last !== undefined && nowMs - last.checkedMs < checkLastsMs && nowMs - last.answeredMs < pauseMsMax)
+      return Promise.resolve('follow')
+    const timeoutMs = Math.min(request.timeToConnectMs ?? request.timeToHeadersMs ?? 3000, 15_000)
+    // Requests share a check only if they would wait equally long: a heartbeat must fail over in time.
+    const name = `${endpoint} ${timeoutMs}`
+    const pending =
+      checking.get(name) ??
+      check(client, endpoint, timeoutMs)
+        .finally(() => checking.delete(name))
+        .catch((cause: unknown) => {
+          onSilent?.(endpoint)
+          if (isRequestNotSentError(cause) || !isClusterError(cause)) throw cause
+          throw new HttpError('http/unreachable', cause.message, { hint: cause.hint })
+        })
+    checking.set(name, pending)
+    return pending
+  }
+
+  return (client) => ({
+    addresses: client.addresses,
+    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    async fetch(request) {
+      const { origin, pathname } = new URL(request.url)
+      const verdict = await verdictOn(client, origin, request)
+      // A member that lags still tells how it is.
+      if (verdict === 'gone-back' || (verdict === 'behind' && !['/status', '/health'].includes(pathname))) {
+        const hint = 'it has an earlier state of the store than this machine has seen; see "fleetctl status"'
+        throw new HttpError('http/unreachable', `${origin} is not used`, { hint })
+      }
+      try {
+        const response = await client.fetch(request)
+        const last = passed.get(origin)
+        if (last !== undefined) last.answeredMs = clock.monotonicMs()
+        return response
+      } catch (error) {
+        if (request.signal?.aborted !== true) passed.delete(origin)
+        throw error
+      }
+    },
+  })
+}
