@@ -51,6 +51,12 @@ export type Machine = {
   readonly hasStoreData: boolean
   /** The URLs of the members that fleetd has saved. `peers` is undefined if it never was a member with peers. */
   readonly saved: { readonly peers: readonly string[] | undefined; readonly clients: readonly string[] }
+  /** On a member, the store IDs of the members that its copy of the store has. Absent if fleetd has not saved them. */
+  readonly storeMemberIds?: readonly string[] | undefined
+  /** On a member from an old disk image: the peer URLs and the CAs of its cluster, as a member has proved them. */
+  readonly fence?: { readonly peers: readonly string[]; readonly authorities: readonly string[] } | undefined
+  /** On an agent: it remembers a state of the store, and follows no store that lacks it. */
+  readonly hasSeenStore?: boolean | undefined
   /** Undefined without a certificate file. A damaged file has neither field. */
   readonly certificate: { readonly holder?: string | undefined; readonly address?: string | undefined } | undefined
   /** The fingerprints of the CAs that the machine trusts, and of all that its cluster has had, oldest first. */

@@ -26,6 +26,8 @@ export const filesBesideStore = (storeDirectory: string, trustDirectory = '') =>
 export const trustFiles = (trustDirectory: string) => ({
   /** On an agent, the last known client URLs of the members. */
   storeMembers: `${trustDirectory}/store-members`,
+  /** On an agent, the latest state of the store that it has followed. */
+  storeHistory: `${trustDirectory}/store-history`,
 })
 
 /** The values of `trust_dir`, `store_dir` and `audit_log` that a machine gets unless fleet.conf has others. */

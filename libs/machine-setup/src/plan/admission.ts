@@ -63,7 +63,8 @@ function enterStore(machine: Machine, joined: JoinPreview, givesUpData: boolean)
   const listed = members.find(({ name }) => name === joined.machine)
   // A member that has been added, but has not started or not caught up, has no name yet.
   const added = members.find(({ name, peerUrl }) => name === '' && peerUrl === peer)
-  if (!givesUpData && (listed === undefined ? added !== undefined : machine.hasStoreData)) return ok([])
+  const keepsPlace = listed === undefined ? added !== undefined : machine.hasStoreData
+  if (keepsPlace && !givesUpData && !hasOtherHistory(machine, joined)) return ok([])
   const endpoints = members.flatMap(({ name, clientUrl, isUp }) =>
     isUp && name !== joined.machine ? (clientUrl ?? []) : [],
   )
@@ -75,6 +76,14 @@ function enterStore(machine: Machine, joined: JoinPreview, givesUpData: boolean)
     { kind: 'request-store', request: 'reset' },
     { kind: 'add-member', endpoints, peerUrl: peer },
   ])
+}
+
+/** Whether the machine's copy of the store is from the past, or from a cluster that has none of these other members. */
+function hasOtherHistory({ fence, storeMemberIds }: Machine, { machine, members }: JoinPreview): boolean {
+  const others = members.filter(({ name }) => name !== machine && name !== '')
+  const isApart =
+    storeMemberIds !== undefined && others.length > 0 && !others.some(({ id }) => storeMemberIds.includes(id))
+  return fence !== undefined || isApart
 }
 
 function configure(machine: Machine, joined: JoinPreview, role: Role, more: Settings): readonly Step[] {

@@ -3,8 +3,9 @@ import { isIpAddress, urlHostname } from '@cluster/http/internal'
 import { canonicalIpAddress } from '@cluster/prelude/internal'
 import type { JoinCheck, JoinToken } from '@cluster/trust'
 import type { Facts, Machine, RequestOf } from '../facts.ts'
-import { memberUrls, portsFrom } from '../layout.ts'
+import { memberUrls, portsFrom, trustFiles } from '../layout.ts'
 import type { Notice } from '../outcome.ts'
+import type { Step } from '../step.ts'
 import { planAdmission } from './admission.ts'
 import { checkKeptOut } from './clones.ts'
 import { ask, ifManaged, type Plan, type Refused, refuse } from './plan.ts'
@@ -82,12 +83,16 @@ function planEntry(
   ]
   const more = localAddress === undefined ? { public_ip: address } : {}
   const wanted = { urls: [token.url], localAddress, role: token.role, waitsFor: 'none', settings: more } as const
+  // A token is the operator's word that its cluster is the right one, even if that has gone back.
+  const forget: readonly Step[] = machine.hasSeenStore
+    ? [{ kind: 'remove', paths: [trustFiles(machine.paths.trust).storeHistory] }]
+    : []
   return planAdmission({ machine, admission }, wanted, (entry) => {
     const restarts = hasJoined(machine) && entry.isChanged
     return {
       kind: 'steps',
       notices,
-      steps: [...entry.steps, ...(restarts ? ifManaged(machine, { kind: 'restart-fleetd' }) : [])],
+      steps: [...entry.steps, ...forget, ...(restarts ? ifManaged(machine, { kind: 'restart-fleetd' }) : [])],
       outcome: {
         kind: 'joined',
         url: token.url,

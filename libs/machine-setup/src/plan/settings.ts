@@ -33,9 +33,10 @@ export const formerAddresses = (machine: Machine): readonly string[] =>
   hasJoined(machine) ? [...new Set([peerHost(machine) ?? [], machine.certificate?.address ?? []].flat())] : []
 
 /** The peer URLs of the other members, as far as this machine knows them. */
-export function knownPeers({ settings, saved }: Machine): readonly string[] {
+export function knownPeers({ settings, saved, fence }: Machine): readonly string[] {
   const clients = [...saved.clients, ...urlsIn(settings['etcd_servers'])]
   const peers = [
+    ...(fence?.peers ?? []),
     ...(saved.peers ?? []),
     ...urlsIn(settings['peers']),
     ...clients.map((url) => siblingUrl(url, 'client', 'peer')),

@@ -472,3 +472,28 @@ describe('restore', () => {
     expect(procedure(join, { ...agent, authorities: rotated }, answers).notices).toEqual(notices)
   })
 })
+
+describe('a machine from the past', () => {
+  const fenced: Machine = {
+    ...withSettings(member, { peers: at(1, 2380) }),
+    fence: { peers: [at(1, 2380), at(3, 2380)], authorities: ['next'] },
+  }
+
+  it.each<[string, Machine, boolean]>([
+    ['is fenced', fenced, true],
+    ['has gone on without the other members', { ...member, storeMemberIds: ['e1'] }, true],
+    ['has only missed a join', { ...member, storeMemberIds: ['e1', 'e2'] }, false],
+  ])("a token replaces the store of a member only if it is not the cluster's: it %s", (_, machine, isReplaced) => {
+    const { steps } = procedure(join, machine, cluster([listed(own, 1), listed(second, 2), listed(third, 3)]))
+    expect(steps.some(({ kind }) => kind === 'request-store')).toBe(isReplaced)
+  })
+
+  it('rejoin asks the members that have fenced it, although it knows none', () => {
+    expect(procedure(rejoin, fenced).steps[0]).toMatchObject({ application: { urls: [at(3, 2381)] } })
+  })
+
+  it('a token makes an agent forget the state of the store that it has seen', () => {
+    const { steps } = procedure(join, { ...agent, hasSeenStore: true }, agentToken)
+    expect(steps).toContainEqual({ kind: 'remove', paths: ['/s/trust/store-history'] })
+  })
+})

@@ -63,8 +63,8 @@ async function askMembers(
     'unready-or-closed': ['trust/not-ready', 'trust/not-listening'],
   }
   const codes: readonly string[] = awaited[waitsFor]
-  // Without a token, only the CAs that the machine trusts now count: the key of a former one may be stolen.
-  const fingerprints = machine.authorities.trusted
+  // Without a token, only the CAs that the machine trusts now count, and their successors: a former one may be stolen.
+  const fingerprints = [...machine.authorities.trusted, ...(machine.fence?.authorities ?? [])]
   const deadlineMs = clock.monotonicMs() + timeoutMs
   for (let round = 0; ; round++) {
     const failures: string[] = []

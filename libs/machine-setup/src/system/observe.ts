@@ -20,7 +20,7 @@ import {
   readLocalKeyring,
   resolveTrustDirectoryPaths,
 } from '@cluster/trust/files'
-import { addressInCertificate, askJoinEndpoint, caCreatedAtMs } from '@cluster/trust/internal'
+import { addressInCertificate, askJoinEndpoint, caCreatedAtMs, openMemberHistoryFiles } from '@cluster/trust/internal'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import { match } from 'ts-pattern'
 import type { Answers, Facts, Machine, Question, RequestOf, SetupRequest } from '../facts.ts'
@@ -83,6 +83,8 @@ export async function observeMachine(host: Host): Promise<Machine> {
   const peers = await readIfPresent(filesBesideStore(store, trust).peers)
   const pem = await readIfPresent(files.certFile)
   const certificate = tryOrUndefined(() => readCertificate(pem ?? ''))
+  const history = openMemberHistoryFiles(store)
+  const [saved, witness] = [await history.saved.read(), (await history.fence.read())?.witness]
   return {
     id: machineId.given || settings['machine_id'] || machineId.own || '',
     hostName: settings['host_name'] || hostname(),
@@ -95,6 +97,12 @@ export async function observeMachine(host: Host): Promise<Machine> {
       peers: peers === undefined ? undefined : urlsIn(peers),
       clients: urlsIn(await readIfPresent(trustFiles(trust).storeMembers)),
     },
+    storeMemberIds: saved?.position.members.map(({ id }) => id),
+    fence: witness && {
+      peers: witness.position.members.map(({ peerUrl }) => peerUrl),
+      authorities: witness.authorities,
+    },
+    hasSeenStore: existsSync(trustFiles(trust).storeHistory),
     certificate:
       pem === undefined
         ? undefined
