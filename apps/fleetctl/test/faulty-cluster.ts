@@ -1,5 +1,5 @@
 /** Three store members and an agent with fleetd's default timing, and the faults that `status` has to report. */
-import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
+import type { FleetCertificate, FleetStoreConflict, FleetStoreMember } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createTestCluster, createTestMachine, type TestMachine, testMachineId } from '@cluster/testing'
 import type { FleetctlOptions } from './run-fleetctl.ts'
@@ -32,6 +32,7 @@ export async function openFaultyCluster() {
     certificates: async (): Promise<readonly FleetCertificate[]> => [],
     listOnAgent: async (): Promise<readonly FleetStoreMember[]> =>
       (await list()).map((state, at) => (members[at]?.isBlocked ? { ...state, unreachedPort: 2379 } : state)),
+    conflicts: [] as FleetStoreConflict[],
   }
   const peerUrlOf = (index: number): string => `https://10.0.0.${index + 1}:2380`
   const answers = ({ index, isBroken }: ModelMember): boolean =>
@@ -64,6 +65,7 @@ export async function openFaultyCluster() {
       ports: {
         ...(index === 3 ? { remoteStore: { list: () => ports.listOnAgent() } } : { store }),
         certificates: () => ports.certificates(),
+        storeConflicts: async () => ports.conflicts,
         readLog: async function* () {},
       },
     })),

@@ -129,6 +129,18 @@ async function startWithBackup(faulty: FaultyCluster, schedule = 'daily') {
 }
 
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
+  'second-cluster': [
+    {
+      when: 'a backup was restored while the cluster runs',
+      async cause({ ports }) {
+        const rival = { machine: testMachineId(0), peerUrl: 'https://10.0.1.1:2380' }
+        ports.conflicts.push({ kind: 'second-cluster', ...rival, cause: 'restore', isLater: true })
+      },
+      says: /two clusters: a second one takes writes at 10.0.1.1.*\n +that cluster was restored from a backup of this one/,
+      typesFirstStep: true,
+      result: /m1/,
+    },
+  ],
   'store-quorum': [
     {
       when: 'the disks of two of three members hang',

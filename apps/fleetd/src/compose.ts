@@ -23,6 +23,7 @@ import { readProcessJournal } from '@cluster/supervisor'
 import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
 import { openDbusUnitManager, readJournal } from '@cluster/systemd'
 import { createDataJobs, stopOrphanedContainers } from '@cluster/systemd/internal'
+import type { FencedStore } from '@cluster/trust/internal'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
@@ -102,19 +103,30 @@ async function startFleetd(
   const audit = auditLog?.record
   const wiring = { ...context, log, audit }
   const trust = await trustModule?.openMachineCertificates(config, id, wiring)
+  const sourceAddress = address.current().sourceIp
+  const historyModule = trust && (await import('./history.ts'))
+  const history = await historyModule?.openMachineHistory(config, { machine: id, sourceAddress }, gate, wiring)
+  const fenced = history?.fence?.signal
+  if (history?.fence) trust?.serveHistory(history.fence)
   const isAgent = await hasAgentRole(config)
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
+  // A member that is fenced while it runs exits, and comes here at its next start.
+  if (fenced?.aborted) {
+    await serveApi(sockets, listeners, config, wiring)
+    await notifier.ready('fenced: see "fleetctl status"')
+    void notifier.keepAlive(signal)
+    await historyModule?.stayFenced(units, log, signal)
+  }
   const { programFolder } = process
   await trust?.followRevocations()
   const onObstacle = (reason: unknown): void => gate.setObstacle('store', reason)
   let checkStoreAccess: (() => void) | undefined
   const onMemberChange = (): void => checkStoreAccess?.()
-  const sourceAddress = address.current().sourceIp
   const opening = openKv(
     config,
-    { ...wiring, machine: id, programFolder, metrics, onObstacle, sourceAddress },
+    { ...wiring, machine: id, programFolder, metrics, onObstacle, sourceAddress, fenced, guard: history?.guard },
     onMemberChange,
   )
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
@@ -123,6 +135,8 @@ async function startFleetd(
     log.warn('this agent uses the v3 API, but a fleetd with store_dir keeps its cluster in the v2 keys', {
       hint: 'to join such a cluster, remove v3+ from etcd_servers',
     })
+  // First, because the CA forgets that the store is a restored one.
+  const historyPorts = await history?.attach(store)
   const certified = await trust?.attach(store)
   await serveStoreSocket(config, store.upstream, wiring)
 
@@ -176,6 +190,7 @@ async function startFleetd(
       config.unitManager === 'process' || config.systemdUser
         ? undefined
         : createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')]),
+    ...historyPorts,
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,
@@ -271,7 +286,7 @@ function openUnits(
   })
 }
 
-type OpenedKv = {
+type OpenedKv = Partial<Pick<FencedStore, 'local' | 'hasLostLog'>> & {
   readonly kv: Kv
   /** The current addresses of the store's members. Empty for the embedded store. */
   readonly addresses: () => readonly string[]
@@ -295,7 +310,7 @@ async function openKv(
   options: EmbeddedStoreOptions,
   onMemberChange: () => void,
 ): Promise<OpenedKv> {
-  const { onClose, log } = options
+  const { guard, onClose, log } = options
   if (config.storeDir !== '') {
     // Imported lazily, because most machines do not embed the store.
     const { openEmbeddedStore } = await import('./embedded-store.ts')
@@ -327,6 +342,7 @@ async function openKv(
   const kv = connectEtcd({
     ...access,
     endpoints: config.etcdServers,
+    guard,
     members: known && { before: await known.read(), keep: known.write },
     memory: { path: apiPath, ...createCheckpointFile(apiPath) },
     onMemberChange,
@@ -342,7 +358,7 @@ async function openKv(
       connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
     },
     remoteMembers: { list: kv.memberStates },
-    upstream: { endpoints: kv.endpoints, tls },
+    upstream: { endpoints: kv.endpoints, tls, guard },
     failed: new Promise(() => undefined),
   }
 }

@@ -6,8 +6,10 @@ import { sharedPrefixPermissions } from '@cluster/auth/internal'
 import type { Metrics } from '@cluster/daemon'
 import { agentRights, createKeyspace, FleetError } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
+import type { HttpClient } from '@cluster/http'
 import { type EmbeddedStore, openStore, type StoreDump } from '@cluster/kv-server'
 import { hasRaftLog, type OpenReplicaEvents, openStoreWithFallback } from '@cluster/kv-server/internal'
+import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import { createAgentAuthorizer } from '@cluster/trust'
@@ -33,6 +35,10 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   readonly sourceAddress?: string | undefined
   /** Receives why the store has not opened yet, and `undefined` when that is over. */
   readonly onObstacle?: ((reason: unknown) => void) | undefined
+  /** Closes the store at once. Its reason becomes the error of the start, or of `failed`. */
+  readonly fenced?: AbortSignal | undefined
+  /** Wraps the clients with which this machine reaches other members. */
+  readonly guard?: ((client: HttpClient) => HttpClient) | undefined
 }
 
 /** How long the store may take to open before fleetd looks for a reason, and how often it looks again. */
@@ -48,13 +54,23 @@ const v3RetentionMs = 300_000
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
 export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions) {
-  const { machine, programFolder, metrics, audit, log, onClose } = options
+  const { machine, programFolder, metrics, fenced, audit, log, onClose } = options
   // The daemon's signal only ends the start. The handover of units follows it, may take minutes, and needs the fallback.
   const closing = new AbortController()
   const { signal } = closing
   const abort = (): void => closing.abort(options.signal.reason)
   if (options.signal.aborted) abort()
   options.signal.addEventListener('abort', abort, { once: true })
+  const whenFenced = new Promise<never>((_, reject) => {
+    fenced?.throwIfAborted()
+    fenced?.addEventListener('abort', () => reject(fenced.reason), { once: true })
+  })
+  whenFenced.catch((reason: unknown) => closing.abort(reason))
+  let hasLostLog = false
+  const explain = (error: Error): Error => {
+    hasLostLog = isClusterError(error, 'kv-server/lost-log')
+    return withFleetdHint(error, config, peers?.own)
+  }
   const { storeDir: directory } = config
   const start = await takeStoreRequest(directory, log)
   let isForcedNewCluster = config.storeForceNewCluster || start.isForced
@@ -75,7 +91,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     const ended = new AbortController()
     const fail = (error: Error): void => {
       ended.abort()
-      onFatal(withFleetdHint(error, config, peers?.own))
+      onFatal(explain(error))
     }
     const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
     const waiting = { log, clock, signal, onWait }
@@ -100,9 +116,10 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       onFatal: fail,
     }).catch(async (error: Error) => {
       await start.finish(error)
-      throw withFleetdHint(error, config, peers?.own)
+      throw explain(error)
     })
     opened = store
+    hasLostLog = false
     await start.finish()
     // The request of "cluster recover" does not apply to a replica that is opened again.
     isForcedNewCluster = config.storeForceNewCluster
@@ -142,6 +159,10 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     closing.abort()
     return store.close(200)
   })
+  whenFenced.catch(() => store.close(0)).catch(() => undefined)
+  const failed = Promise.race([store.failed, whenFenced])
+  // The caller awaits it only when its own start is over.
+  failed.catch(() => undefined)
   const endpoints = (): readonly string[] => {
     const url = store.local()?.url
     const own = url === undefined ? [] : (clientUrls ?? [url])
@@ -152,7 +173,9 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const dump = () => dumpCurrent(store.local())
   return {
     kv: store.kv,
-    failed: store.failed,
+    failed,
+    local: store.local,
+    hasLostLog: () => hasLostLog,
     members,
     listPeers: members?.listPeers,
     dump,

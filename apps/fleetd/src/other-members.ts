@@ -2,7 +2,7 @@
 import { FleetError, type StoreMembers } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createHttpClient } from '@cluster/http'
-import { connectEtcd2, createV2Api, type V2Members } from '@cluster/kv-client'
+import { connectEtcd2, createV2Api, type EtcdConnectOptions, type V2Members } from '@cluster/kv-client'
 import { needsSecondSource } from '@cluster/kv-client/internal'
 import type { EmbeddedStore } from '@cluster/kv-server'
 import { createMemberDirectory, type StoreWithFallback } from '@cluster/kv-server/internal'
@@ -16,7 +16,7 @@ import { readRememberedPeerUrls, type StorePeers } from './store-peers.ts'
 export async function connectOtherMembers(
   config: FleetdConfig,
   { own, urls, tls }: Pick<StorePeers, 'own' | 'urls' | 'tls'>,
-  { signal, onClose, log }: LifecycleAndLoggers,
+  { signal, guard, onClose, log }: LifecycleAndLoggers & Pick<EtcdConnectOptions, 'guard'>,
 ) {
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
   // `fleetctl status`.
@@ -30,6 +30,7 @@ export async function connectOtherMembers(
     ...access,
     // A placeholder: no request is made before other members are known.
     endpoints: [own],
+    guard,
     currentEndpoints: () => (directory.otherClientUrls().length === 0 ? undefined : directory.otherClientUrls()),
     requestTimeoutMs: config.etcdRequestTimeout * 1000,
     probeMs: watchProbeIntervalMs(config),

@@ -7,7 +7,7 @@ import type { FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 
 /** How this machine reaches the members of the store. */
-export type StoreUpstream = Pick<LocalProxyOptions, 'endpoints' | 'tls'>
+export type StoreUpstream = Pick<LocalProxyOptions, 'endpoints' | 'tls' | 'guard'>
 
 /** Serves `store_socket` until shutdown. A failure is only logged, because units must run without it. */
 export async function serveStoreSocket(

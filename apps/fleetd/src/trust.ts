@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
 import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
-import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
+import { type Handler, jsonResponse, readTlsFiles, serve, textResponse } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2 } from '@cluster/kv-client'
@@ -24,6 +24,7 @@ import {
   TrustError,
 } from '@cluster/trust'
 import { createBackupDirectory, openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { historyPath } from '@cluster/trust/internal'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import { certificatesOf, createAuthorityPort } from './authority.ts'
 import { badConfigError, type FleetdConfig } from './config.ts'
@@ -84,12 +85,10 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
   const { storage } = manager
-  const handlers = { join: notStarted, api: notStarted }
-  const url = await serveJoinPort(
-    config,
-    (request) => (/^\/join(\/|$)/.test(request.path) ? handlers.join : handlers.api)(request),
-    wiring,
-  )
+  const handlers = { join: notStarted, api: notStarted, history: notStarted }
+  const handlerFor = (path: string): Handler =>
+    path === historyPath ? handlers.history : /^\/join(\/|$)/.test(path) ? handlers.join : handlers.api
+  const url = await serveJoinPort(config, (request) => handlerFor(request.path)(request), wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
 
@@ -114,6 +113,15 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
         )
       }
       await refresh()
+    },
+    /** Answers other machines' questions about the store's history from now on, and refuses joins once `signal` fires. */
+    serveHistory({ handler, signal: fenced }: { readonly handler: Handler; readonly signal: AbortSignal }): void {
+      handlers.history = handler
+      const refuse = (): void => {
+        handlers.join = () => textResponse(503, 'this member has data from the past\nmake a token on another member')
+      }
+      if (fenced.aborted) refuse()
+      fenced.addEventListener('abort', refuse, { once: true })
     },
     /** Serves fleet's API on the join port from now on. */
     serveApi(handler: Handler): void {

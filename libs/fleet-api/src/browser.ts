@@ -46,6 +46,7 @@ export type {
   FleetLogLine,
   FleetMachine,
   FleetSteps,
+  FleetStoreConflict,
   FleetStoreMember,
   FleetStoreMembership,
   FleetUnit,

@@ -49,6 +49,7 @@ export type {
   FleetLogLine,
   FleetMachine,
   FleetSteps,
+  FleetStoreConflict,
   FleetStoreMember,
   FleetStoreMembership,
   FleetUnit,

@@ -690,8 +690,8 @@ const storeMember = wireObject({
   peerUrls: withWireName('peerURLs', stringArray),
   problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
   silence: withOpenApiDescription(
-    "Why it has no state although its machine answers: a certificate is refused, or that fleetd's store is not open",
-    v.optional(v.picklist(['certificate', 'no-store'])),
+    'Why it has no state although its machine answers: a certificate is refused, its store is not open, or is from the past',
+    v.optional(v.picklist(['certificate', 'no-store', 'stale'])),
   ),
   stall: withOpenApiDescription(
     'Why it cannot acknowledge entries although it answers: its log cannot be written, or it reaches no leader',
@@ -707,6 +707,25 @@ const storeMember = wireObject({
 /** Extension: a Raft member of the store. `behind` is absent if the member does not answer. */
 export type FleetStoreMember = DecodedValue<typeof storeMember>
 
+const conflictSubject = { machine: v.string(), peerUrl: v.string() }
+
+const storeConflict = v.variant('kind', [
+  v.object({
+    kind: v.literal('stale-member'),
+    ...conflictSubject,
+    remedy: v.picklist(['rejoin', 'replace', 'new-id', 'recover']),
+  }),
+  v.object({
+    kind: v.literal('second-cluster'),
+    ...conflictSubject,
+    cause: v.picklist(['restore', 'recover', 'image']),
+    isLater: v.boolean(),
+  }),
+])
+
+/** Extension: a member that has returned with old data, or a member of a cluster that has split off from this one. */
+export type FleetStoreConflict = DecodedValue<typeof storeConflict>
+
 export const storeMembership = wireObject({
   isExternal: withWireName('external', optionalBoolean, 'The store is an etcd or kvd that fleetd cannot change'),
   mayFail: withOpenApiDescription(
@@ -717,6 +736,10 @@ export const storeMembership = wireObject({
   observer: withOpenApiDescription(
     'The ID of the answering machine, if a member has unreachedPort',
     v.optional(v.string()),
+  ),
+  conflicts: withOpenApiDescription(
+    'Members that have returned with old data, and members of a second cluster that has split off from this one',
+    v.optional(v.array(storeConflict)),
   ),
   localProblem: withOpenApiDescription(
     'Why the store of the answering machine is down, with the remedy. That machine uses the other members meanwhile',

@@ -79,10 +79,12 @@ export type FleetMachine = {
 /** The options of `createFleet`: the store, the unit manager, the machine, and the ports of optional features. */
 export type FleetOptions = Pick<
   ApiContext,
-  'authority' | 'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'audit' | 'metricsText'
+  'authority' | 'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'storeConflicts' | 'audit' | 'metricsText'
 > & {
   readonly kv: Kv
   readonly units: UnitManager
+  /** How many restores and recoveries precede the store; `undefined` while that is not known. */
+  readonly storeGeneration?: (() => number | undefined) | undefined
   /** Runs the probes of `HealthCheck=`. Without it, a unit with a health check never becomes ready. */
   readonly prober?: HealthProber | undefined
   /** Holds the files that travel with units. Without it, a unit with `File=` does not start on this machine. */
@@ -296,6 +298,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     listStoreMembers: (options.store ?? options.remoteStore)?.list,
     fileSetStorage: options.fileSetStorage,
     dataJobs: options.dataJobs,
+    storeGeneration: options.storeGeneration,
     secretSets,
     audit: options.audit,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),

@@ -19,6 +19,7 @@ type Category = 'unit' | 'machine' | 'application' | 'store' | 'cluster'
 
 /** What each kind of problem is about, and its tone. A unit's kind also has a predicate for several units. */
 export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Tone, predicate?: string]>> = {
+  'second-cluster': ['store', 'failed'],
   'store-quorum': ['store', 'failed'],
   'store-unknown': ['store', 'failed'],
   unreachable: ['machine', 'waiting'],

@@ -13,6 +13,7 @@ import { assessBackups } from './backup-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
+import { historyProblems } from './history-checks.ts'
 import { jobNotes, jobProblems, withoutJobOutages } from './job-checks.ts'
 import { overcommitProblems, rebalanceNotes } from './load-checks.ts'
 import {
@@ -83,6 +84,7 @@ const unansweredProblems = ({ unanswered }: StoreFacts): readonly ClusterProblem
 /** The checks that also work while machines and units cannot be read. */
 const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[] = [
   unansweredProblems,
+  historyProblems,
   storeToleranceProblems,
   storeMemberProblems,
   unreachedMemberProblems,

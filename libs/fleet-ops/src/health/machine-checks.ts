@@ -17,8 +17,10 @@ export function awayProblems({
   const certified = new Set(certificates.map(({ machineId }) => machineId))
   const awaited = new Set(knownMachines.flatMap(({ id, isAwaited }) => (isAwaited ? id : [])))
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))
+  // `historyProblems` reports such a member, with the remedy.
+  const isStale = (id: string) => store?.members.some(({ name, silence }) => name === id && silence === 'stale')
   return [...new Set([...stateOf.keys(), ...certified])]
-    .filter((id) => !machines.has(id))
+    .filter((id) => !machines.has(id) && !isStale(id))
     .map((id): ClusterProblem => {
       if (awaited.has(id)) return machineProblem({ code: 'awaited', about: id })
       const isCertified = certified.has(id)

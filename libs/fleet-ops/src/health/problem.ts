@@ -12,6 +12,7 @@ import { describeRemedy, type Remedy, withReversibleFirstStep } from './remedy.t
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
 export const problemKinds = [
+  'second-cluster',
   'store-quorum',
   'store-unknown',
   'store',
@@ -116,6 +117,11 @@ export type Finding =
   | UnitFinding
   | JobFinding
   | About<'backup-failed' | 'restore-failed', { failure: BackupFailure | undefined }>
+  | About<'member-stale', { url: string }>
+  | General<
+      'second-cluster',
+      { addresses: readonly string[]; cause: 'restore' | 'recover' | 'image'; isLater: boolean }
+    >
   | About<'backup-late'>
   | About<'apart-from-data', { dataOn: readonly string[] }>
 

@@ -20,6 +20,8 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
   return members.flatMap((member): readonly ClusterProblem[] => {
     const { id, name, votes, silence, stall, problems = [] } = member
     const subject = { about: id, name, url: member.peerUrls[0] ?? id }
+    // `historyProblems` reports it, with the remedy.
+    if (silence === 'stale') return []
     if (silent.has(id) && name === '' && silence === undefined && !store.isExternal)
       return [storeProblem({ code: 'member-not-started', ...subject })]
     if (silent.has(id)) {

@@ -44,6 +44,7 @@ export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStep
     readonly names: Pick<NameMirror, 'table'>
     readonly secretSets: SecretSets
     readonly policy: Policy
+    readonly storeGeneration?: (() => number | undefined) | undefined
     readonly registrationStatus: () => RegistrationStatus
     readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
     /** Time between two rounds when nothing triggers one. */
@@ -75,7 +76,7 @@ export function createAgent(options: AgentOptions) {
       onActed()
     },
   })
-  const dataLossGuard = createDataLossGuard(checkpointer, events)
+  const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeGeneration)
   const trackDataWriters = createDataWriterTracker()
   let refusedBefore: ReadonlySet<string> = new Set()
 

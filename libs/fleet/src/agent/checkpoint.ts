@@ -23,6 +23,8 @@ const checkpointSchema = v.object({
   bootId: v.string(),
   /** Revision of the last write of the machine key. */
   presenceRevision: v.optional(v.number()),
+  /** How many restores and recoveries preceded the store that was last read. Absent for 0. */
+  storeGeneration: v.optional(v.number()),
   /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
   /** By hash, the texts that units were launched with and that a load has overwritten. */

@@ -26,6 +26,7 @@ export type AgentContext = DaemonContext & {
   readonly prober: HealthProber
   readonly fileSetStorage?: FileSetStorage | undefined
   readonly dataJobs?: DataJobs | undefined
+  readonly storeGeneration?: (() => number | undefined) | undefined
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
   readonly rebooter: MachineRebooter

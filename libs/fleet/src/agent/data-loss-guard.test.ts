@@ -91,3 +91,15 @@ it('a unit that was submitted again and destroyed is not kept', async () => {
   agent.observe(viewWith(11), false)
   expect(agent.protects('a.service')).toBe(false)
 })
+
+it('running units are protected after a restore, even if its revision is higher by now', async () => {
+  const { checkpointer } = await live()
+  let generation = 0
+  const guard = createDataLossGuard(checkpointer, { storeLostData: () => undefined }, () => generation)
+  checkpointer.update({ launched: { 'a.service': hash } })
+  guard.observe(viewWith(10), true)
+  expect(guard.protects('a.service')).toBe(false)
+  generation = 1
+  guard.observe(viewWith(20), true)
+  expect(guard.protects('a.service')).toBe(true)
+})

@@ -10,7 +10,12 @@ import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'
 
-export function createDataLossGuard(checkpointer: Checkpointer, events: Pick<FleetEvents, 'storeLostData'>) {
+/** @param generation changes with a restore, after which the revision may be higher by the time this machine returns */
+export function createDataLossGuard(
+  checkpointer: Checkpointer,
+  events: Pick<FleetEvents, 'storeLostData'>,
+  generation?: () => number | undefined,
+) {
   /** The last revision that this machine has seen, including before a restart of fleetd. */
   let latest = checkpointer.record().presenceRevision ?? 0
 
@@ -18,8 +23,11 @@ export function createDataLossGuard(checkpointer: Checkpointer, events: Pick<Fle
     /** Call this after every registry update. @param resync whether the whole registry was read again */
     observe(view: ClusterView, resync: boolean): void {
       const isKnown = (unit: string): boolean => view.units.has(unit) || view.unreadableUnits.has(unit)
-      const { kept: before, launched } = checkpointer.record()
-      const missing = resync && view.revision < latest ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
+      const { kept: before, launched, storeGeneration: known = 0 } = checkpointer.record()
+      const storeGeneration = generation?.() ?? known
+      if (storeGeneration !== known) checkpointer.update({ storeGeneration })
+      const hasGoneBack = resync && (view.revision < latest || storeGeneration !== known)
+      const missing = hasGoneBack ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
       if (missing.length > 0) {
         events.storeLostData({ revision: view.revision, before: latest, units: excerpt(missing.join(' ')) })
       }

@@ -1,5 +1,11 @@
 import type { FleetAccess } from '@cluster/auth'
-import type { FleetCertificate, FleetClusterInfo, FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api'
+import type {
+  FleetCertificate,
+  FleetClusterInfo,
+  FleetStoreConflict,
+  FleetStoreMember,
+  FleetStoreMembership,
+} from '@cluster/fleet-api'
 import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/internal/portable'
 import type { Clock, Trigger } from '@cluster/prelude'
@@ -107,6 +113,8 @@ export type ApiContext = {
   readonly store?: StoreMembers | undefined
   /** Lists the members of a store of which this fleetd is not a member. `createFleet` sets `observer` to the machine's ID. */
   readonly remoteStore?: (Pick<StoreMembers, 'list'> & { readonly observer?: string }) | undefined
+  /** The stale members and second clusters that the members have found. It needs no quorum, and never rejects. */
+  readonly storeConflicts?: (() => Promise<readonly FleetStoreConflict[]>) | undefined
   /** This machine's ID, if it has only an agent's rights in the store. API callers are then limited to those rights. */
   readonly agent?: string | undefined
 }

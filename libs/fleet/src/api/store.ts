@@ -1,5 +1,5 @@
 /** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
-import type { FleetStoreMember } from '@cluster/fleet-api/browser'
+import type { FleetStoreConflict, FleetStoreMember } from '@cluster/fleet-api/browser'
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/internal'
 import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
@@ -14,14 +14,36 @@ export const getStoreStatus: RouteHandler<'store'> = async (context) =>
   (await readStoreMembership(context)) ?? noMembers()
 
 /** `undefined` if the store is embedded without peers. */
-export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'remoteStore' | 'agent'>) {
-  const { store, remoteStore, agent } = context
-  const members = await (store ?? remoteStore)?.list().catch(explainIsolation)
-  if (members === undefined) return undefined
+export async function readStoreMembership(
+  context: Pick<ApiContext, 'store' | 'remoteStore' | 'storeConflicts' | 'agent'>,
+) {
+  const { store, remoteStore, storeConflicts, agent } = context
+  const [listed, found = []] = await Promise.all([
+    (store ?? remoteStore)?.list().catch(explainIsolation),
+    storeConflicts?.(),
+  ])
+  if (listed === undefined) return undefined
+  const members = listed.map((member) => withConflicts(member, found))
+  const conflicts = found.length === 0 ? undefined : found
   // Only a store inside fleetd has agents.
   const isExternal = (store === undefined && agent === undefined) || undefined
   const observer = members.some(({ unreachedPort }) => unreachedPort !== undefined) ? remoteStore?.observer : undefined
-  return { isExternal, mayFail: failureTolerance(members), members, observer, localProblem: store?.localProblem?.() }
+  return {
+    isExternal,
+    mayFail: failureTolerance(members),
+    members,
+    observer,
+    conflicts,
+    localProblem: store?.localProblem?.(),
+  }
+}
+
+/** A member that answers for another history counts as lost, whatever it says. */
+function withConflicts(member: FleetStoreMember, conflicts: readonly FleetStoreConflict[]): FleetStoreMember {
+  const { id, name, peerUrls, votes } = member
+  const conflict = conflicts.find(({ peerUrl }) => peerUrls.includes(peerUrl))
+  if (conflict === undefined) return member
+  return { id, name, peerUrls, votes, leads: false, silence: conflict.kind === 'stale-member' ? 'stale' : undefined }
 }
 
 function explainIsolation(cause: unknown): never {

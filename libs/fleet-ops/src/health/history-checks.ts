@@ -1,0 +1,40 @@
+/** Members that have returned with data from the past, and second clusters. See docs/operating.md. Pure. */
+import type { FleetStoreConflict } from '@cluster/fleet-api/browser'
+import type { StoreFacts } from './facts.ts'
+import { type ClusterProblem, problemText } from './problem.ts'
+import type { Remedy } from './remedy.ts'
+
+/** One problem for each stale member, and one for all members of a second cluster. */
+export function historyProblems({ store }: StoreFacts): readonly ClusterProblem[] {
+  const { conflicts = [] } = store ?? {}
+  const stale = conflicts.filter((conflict) => conflict.kind === 'stale-member').map(staleMemberProblem)
+  const rivals = conflicts.filter((conflict) => conflict.kind === 'second-cluster')
+  const [first] = rivals
+  if (first === undefined) return stale
+  const { cause, isLater } = first
+  const addresses = rivals.map(({ peerUrl }) => new URL(peerUrl).hostname).sort()
+  const message = `there are two clusters: a second one takes writes at ${addresses.join(', ')}, and may run the same units`
+  const origin = {
+    restore: `${isLater ? 'that cluster was restored from a backup of this' : 'this cluster was restored from a backup of that'} one`,
+    recover: `"fleetctl cluster recover" has separated ${isLater ? 'that cluster from this' : 'this cluster from that'} one`,
+    image: 'one of the two has gone on from an old disk image',
+  }[cause]
+  const token = cause === 'restore' ? 'fleetctl machine replace NAME' : 'fleetctl token create --store'
+  const remedy: Remedy = {
+    text: 'compare the two, and switch off the members of the one that you give up',
+    command: 'fleetctl list-machines',
+    lastResort: { text: 'to keep such a machine, paste this line of the other cluster there', command: token },
+  }
+  const problem = problemText('second-cluster', message, remedy, origin)
+  return [{ code: 'second-cluster', addresses, cause, isLater, ...problem }, ...stale]
+}
+
+function staleMemberProblem(conflict: FleetStoreConflict & { kind: 'stale-member' }): ClusterProblem {
+  const { machine, peerUrl: url } = conflict
+  const remedy: Remedy =
+    conflict.remedy === 'rejoin' || conflict.remedy === 'recover'
+      ? { machine, command: `fleetctl cluster ${conflict.remedy}` }
+      : { text: 'paste the line of this command there', command: `fleetctl machine replace ${machine}` }
+  const message = `the store member ${machine} at ${url} has returned with data from the past, and counts as lost`
+  return { code: 'member-stale', about: machine, url, ...problemText('store', message, remedy) }
+}
