@@ -92,6 +92,7 @@ export const systemSuites = [
     'local-store',
     'machines',
     'members',
+    'old-images',
     'one-machine',
     'overlay-sources',
     'request-cost',

@@ -6,6 +6,7 @@ import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { invariantBugs } from './bugs/invariants.ts'
+import { oldImageBugs } from './bugs/old-images.ts'
 import { operatorBugs } from './bugs/operator.ts'
 import { replicationBugs } from './bugs/replication.ts'
 import { resticBugs } from './bugs/restic.ts'
@@ -30,6 +31,7 @@ export const plantedBugs = Object.entries({
   secrets: secretBugs,
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
+  'old-images': oldImageBugs,
   hosts: hostBugs,
   addresses: addressBugs,
   restic: resticBugs,
