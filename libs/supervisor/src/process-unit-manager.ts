@@ -29,6 +29,7 @@ import {
 import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
+import { dropOomProtection } from './oom-score.ts'
 import { readProcessJournal, supervisorLogIdentifier } from './process-journal.ts'
 import { isAlive } from './service/process-table.ts'
 import { findRunningSupervisor } from './supervisor-lock.ts'
@@ -226,7 +227,10 @@ export async function endProcessSupervisor({
 const runClient = ([client = '', ...args]: readonly string[], environment: NodeJS.ProcessEnv, signal: AbortSignal) =>
   new Promise<string | undefined>((resolve) => {
     const options = { env: { ...supervisorEnvironment(), ...environment }, signal, timeout: 3_600_000 }
-    execFile(client, args, options, (error, _stdout, stderr) => resolve(error ? stderr || error.message : undefined))
+    const child = execFile(client, args, options, (error, _stdout, stderr) =>
+      resolve(error ? stderr || error.message : undefined),
+    )
+    dropOomProtection(child.pid)
   })
 
 const logPath = (directory: string): string => join(directory, 'supervisor.log')
@@ -315,6 +319,7 @@ function startSupervisor(
       env: supervisorEnvironment(),
       stdio: ['ignore', output, output],
     })
+    dropOomProtection(child.pid)
     child.on('error', (error) => onFailure(`cannot be started: ${error.message}`))
     child.on('exit', (status, killer) => {
       if (status !== 0) onFailure(`ended with ${killer ?? `status ${status}`}`)

@@ -53,6 +53,10 @@ it('a program dumps no core, and no memory to a handler that ignores the limit',
   expect(stdout).toMatch(/core file size +0 .*\n00000000\n/s)
 })
 
+it.each(['fleetd', 'kvd', 'etcd2', 'flanneld'])('%s is not the first victim of a lack of memory', (name) => {
+  expect(fs.readFileSync(join(repository, `tools/package/files/${name}.service`), 'utf8')).toMatch(/^OOMScoreAdjust=-/m)
+})
+
 it('every shipped service forbids core dumps, and does not start Node past the header', () => {
   for (const path of filesIn(join(repository, 'tools/package/files'), '.service')) {
     expect(fs.readFileSync(path, 'utf8').match(/^LimitCORE=.*|\bnode\b/gm), path).toEqual(['LimitCORE=0'])
