@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { fetchServerCertificates } from '@cluster/http'
 import { type Certificate, PkiError, readCertificate, readCertificates } from '@cluster/pki'
+import { parsingFile } from '@cluster/pki/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CactlContext } from './context.ts'
 
@@ -21,7 +22,10 @@ export async function resolveCertificateChain({ depot }: CactlContext, name: str
   const data = await readFile(name).catch((cause: unknown) => {
     throw new PkiError('pki/not-found', `${name} is neither in the depot nor a file that can be read`, { cause })
   })
-  return atLeastOne(readCertificates(data), name)
+  return atLeastOne(
+    parsingFile(name, () => readCertificates(data)),
+    name,
+  )
 }
 
 type Chain = readonly [Certificate, ...Certificate[]]

@@ -362,3 +362,12 @@ it('invalid arguments create no files', async () => {
     expect([line, (await cactl(line)).exit]).toEqual([line, 1])
   expect(readdirSync(folder)).toEqual([])
 })
+
+it.each(['ca.crt', 'ca.key'])('names its %s if that is empty', async (name) => {
+  await cactl('init')
+  await cactl('new-cert web')
+  const path = join(folder, 'depot', name)
+  rmSync(path)
+  writeFileSync(path, '', { mode: 0o400 })
+  expect((await cactl('sign web')).stderr).toContain(`${path}: there is no`)
+})

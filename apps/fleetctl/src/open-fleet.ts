@@ -97,11 +97,13 @@ export async function readClientTlsFiles(settings: GlobalFlagValues): Promise<Cl
   const caFile = settings.caFile || settings.etcdCafile
   if (caFile === '' && settings.crlFile !== '') throw settingsError('--crl-file needs --ca-file')
   const ca = await readPath(caFile)
-  const crl = await readPath(
-    settings.crlFile || (caFile && (await import('./files/machine-crl.ts')).defaultCrlFileForCa(caFile)),
-  )
-  const cert = await readPath(settings.certFile || settings.etcdCertfile)
-  const key = await readPath(settings.keyFile || settings.etcdKeyfile)
+  const crlFile = settings.crlFile || (caFile && (await import('./files/machine-crl.ts')).defaultCrlFileForCa(caFile))
+  const [certFile, keyFile] = [settings.certFile || settings.etcdCertfile, settings.keyFile || settings.etcdKeyfile]
+  const [crl, cert, key] = [await readPath(crlFile), await readPath(certFile), await readPath(keyFile)]
   if ((ca ?? cert ?? key) === undefined) return undefined
+  // The client gets only the texts, so its errors could not name a damaged file.
+  const pair = certFile && keyFile ? { certFile, keyFile } : {}
+  const { readTlsFiles } = await import('./files/machine-crl.ts')
+  await readTlsFiles({ caFile: caFile || undefined, crlFile: crlFile || undefined, ...pair })
   return Object.fromEntries(Object.entries({ ca, crl, cert, key }).filter(([, text]) => text !== undefined))
 }

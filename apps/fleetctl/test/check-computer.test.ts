@@ -23,6 +23,8 @@ const well: HostProbe = {
   isRoot: true,
   askLocalStore: async () => undefined,
   peerUrls: async () => undefined,
+  ownStoreProblem: async () => undefined,
+  checkTrustFiles: async () => [],
   askFleetd: async () => 3,
   joinedAddress: async () => undefined,
   publishedAddresses: async () => [],
@@ -94,6 +96,16 @@ it.each<[string, Partial<HostProbe>, string, string]>([
   ['store', { read: async () => undefined, isRoot: false }, 'warning', 'were not checked'],
   ['firewall', { ask: async () => new HttpError('http/connect-timeout', 'silence') }, 'error', '10.0.0.1:2379'],
   ['clock', { ask: async () => ({ status: 200, aheadMs: -60_000 }) }, 'warning', '10.0.0.1 is 60 s behind this one'],
+  ['store', { ownStoreProblem: async () => 'it is empty' }, 'error', "this machine's store is down"],
+  [
+    'certificates',
+    {
+      read: async () => 'trust_dir = "/t"',
+      checkTrustFiles: async (path) => [{ message: `${path}/a`, hint: 'mend it' }],
+    },
+    'error',
+    '/t/a',
+  ],
   ['fleetd', { askFleetd: async () => new Error('fleetd cannot be reached') }, 'error', 'fleetd cannot be reached'],
 ])('doctor finds a fault of %s, and says what to do', async (about, change, state, message) => {
   const found = (await checkHost({ ...well, ...change })).find((part) => part.about === about && part.state !== 'good')

@@ -1,3 +1,4 @@
+import { fileURLToPath } from 'node:url'
 import { expect, it, vi } from 'vitest'
 import { openFleetClient } from '../src/open-fleet.ts'
 import { createComputer, fleetctlWith } from './run-fleetctl.ts'
@@ -11,6 +12,11 @@ it('--driver=etcd checks the owner of the default endpoint', async () => {
   })
   await run('--driver=etcd', 'list-units')
   expect(connect.mock.lastCall).toMatchObject([{ usesLocalStore: true }])
+})
+
+it('a TLS file that is damaged is named', async () => {
+  const damaged = fileURLToPath(import.meta.url)
+  expect((await run('--endpoint=https://127.0.0.1:1', `--ca-file=${damaged}`, 'list-units')).stderr).toContain(damaged)
 })
 
 it('a password is not sent without TLS', async () => {

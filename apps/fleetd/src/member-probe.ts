@@ -8,8 +8,16 @@ import { siblingUrl } from '@cluster/trust/internal/ports'
 
 type Client = Pick<HttpClient, 'fetch'>
 
-/** The states as this machine sees them, and the IDs of the members to which its requests have failed. Never rejects. */
-export async function probeMembers(listed: Parameters<typeof readMemberStates>[0], client: Client) {
+/**
+ * The states as this machine sees them, and the IDs of the members to which its requests have failed. Never rejects.
+ *
+ * @param hasJoinPorts whether the port after a member's peer port is its join port, as in a cluster with its own CA
+ */
+export async function probeMembers(
+  listed: Parameters<typeof readMemberStates>[0],
+  client: Client,
+  hasJoinPorts: boolean,
+) {
   const failures = new Map<string, unknown>()
   const fetch: Client['fetch'] = (request) =>
     client.fetch(request).catch((error: unknown) => {
@@ -22,7 +30,8 @@ export async function probeMembers(listed: Parameters<typeof readMemberStates>[0
     const error = failures.get(`${url}/status`)
     if (state.behind !== undefined || error === undefined) return state
     failed.add(state.id)
-    return { ...state, silence: await findSilence(url, error, client) }
+    if (isClusterError(error, 'http/tls')) return { ...state, silence: 'certificate' }
+    return hasJoinPorts ? { ...state, silence: await findSilence(url, error, client) } : state
   }
   return { states: await Promise.all((await readMemberStates(listed, { fetch })).map(explain)), failed }
 }
@@ -32,9 +41,8 @@ export async function probeMembers(listed: Parameters<typeof readMemberStates>[0
  * tells them apart: it asks for no certificate, and it is open before the store is.
  */
 async function findSilence(peerUrl: string, error: unknown, client: Client): Promise<FleetStoreMember['silence']> {
-  if (isClusterError(error, 'http/tls')) return 'certificate'
   const isCut = isClusterError(error, 'http/connection-reset')
-  if (!peerUrl.startsWith('https:') || !(isCut || isClusterError(error, 'http/connection-refused'))) return undefined
+  if (!isCut && !isClusterError(error, 'http/connection-refused')) return undefined
   try {
     ;(await client.fetch({ url: `${siblingUrl(peerUrl, 'peer', 'join')}/join`, timeToHeadersMs: 1000 })).discard()
     return isCut ? 'certificate' : 'no-store'

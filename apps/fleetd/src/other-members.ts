@@ -21,7 +21,7 @@ export async function connectOtherMembers(
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
   // `fleetctl status`.
   const client = createHttpClient({ tls })
-  const remembered = await readRememberedPeerUrls(config).catch(() => [])
+  const remembered = (await readRememberedPeerUrls(config).catch(() => [])).filter((url) => URL.canParse(url))
   // A member that goes on alone must not find the members that it leaves.
   const seeds = config.storeForceNewCluster ? [] : remembered.length > 0 ? remembered : urls
   const directory = createMemberDirectory({ ownPeerUrl: own, seeds, client, signal })
@@ -46,6 +46,7 @@ export async function connectOtherMembers(
     await change(api.members)
   }
 
+  const probe = (listed: Parameters<typeof probeMembers>[0]) => probeMembers(listed, client, config.trustDir !== '')
   /** The client URLs of the other members, healthy ones first. */
   const endpoints = () => (directory.otherClientUrls().length === 0 ? [] : kv.endpoints())
 
@@ -57,11 +58,11 @@ export async function connectOtherMembers(
     },
     endpoints,
     /** The states of the members as this one sees them, without asking any of them about another. */
-    probe: async (local: EmbeddedStore) => (await probeMembers(await local.members.list(), client)).states,
+    probe: async (local: EmbeddedStore) => (await probe(await local.members.list())).states,
     /** Why the local store, which has not opened, finds no quorum; `undefined` if enough members answer. */
     async explainWait(): Promise<Error | undefined> {
       const listed = seeds.filter((url) => url !== own).map((url) => ({ id: url, name: '', peerUrls: [url] }))
-      return explainMissingQuorum((await probeMembers(listed, client)).states, clock.nowMs())
+      return explainMissingQuorum((await probe(listed)).states, clock.nowMs())
     },
     /** The store's membership for fleet's API. Each member is asked for its own state. */
     membersOf(
@@ -73,7 +74,7 @@ export async function connectOtherMembers(
         listPeers,
         localProblem: store.problem,
         async list() {
-          const probing = listPeers().then((listed) => probeMembers(listed, client))
+          const probing = listPeers().then((listed) => probe(listed))
           const isComplete = probing.then(({ failed }) => failed.size === 0)
           // A member that does not answer here may only be cut off from this machine, or only at its peer port.
           const isDoubted = await needsSecondSource(isComplete, clock)

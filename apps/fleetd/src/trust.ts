@@ -65,7 +65,7 @@ const crlRefreshIntervalMs = 300_000
 /**
  * Opens `trust_dir`, and on a member the join port. That port answers 503 until `attach` and `serveApi` are called.
  *
- * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
+ * @throws DaemonError `daemon/bad-config`, also for files that cannot be used
  */
 export async function openMachineCertificates(config: FleetdConfig, machine: string, wiring: LifecycleAndLoggers) {
   const { log, signal, audit } = wiring
@@ -80,6 +80,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
   const seenAddress = createCheckpointFile(resolveTrustDirectoryPaths(config.trustDir).seenAddressFile)
   const manager = await openTrustManager(config.trustDir, {
     ...common,
+    address: URL.canParse(config.peerAddress) ? urlHostname(config.peerAddress) : undefined,
     hasLostAddress: (address) => hasLostAddress(address, seenAddress),
   }).catch((error: unknown) => {
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error

@@ -3,10 +3,11 @@
  * which holds only data. Connections are encrypted, but a client can authenticate the member only if it was given that
  * certificate.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
+import { readPkiFile } from '@cluster/pki/internal'
 
 const monthMs = 30 * 86_400_000
 /** Ten years, because the certificate is renewed only at start-up and a member may run for years. */
@@ -26,7 +27,7 @@ export async function ensureAutoTlsCertificate(
 ): Promise<{ readonly certFile: string; readonly keyFile: string }> {
   const folder = join(`${dataDirectory}-tls`, side)
   const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
-  if (existsSync(certFile) && readCertificate(readFileSync(certFile)).notAfter.getTime() - nowMs > monthMs)
+  if (existsSync(certFile) && (await readPkiFile(certFile, readCertificate)).notAfter.getTime() - nowMs > monthMs)
     return { certFile, keyFile }
   // A single-use CA: its key is discarded after signing.
   const authority = await createAuthority({ subject: 'kvd, made by itself' })

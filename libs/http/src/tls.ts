@@ -94,6 +94,10 @@ export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): 
   const ca = caFile === undefined ? undefined : readPem(caFile)
   if (ca !== undefined && caFile !== undefined) certificateOf(ca, caFile)
   const crl = crlFile === undefined ? undefined : readPem(crlFile)
+  if (crl !== undefined && !/^-----END X509 CRL-----/m.test(crl)) {
+    const hint = 'expected PEM text: -----BEGIN X509 CRL-----'
+    throw new HttpError('http/tls-file', `${crlFile} contains no revocation list`, { hint })
+  }
   const trusted = { ...(ca === undefined ? {} : { ca }), ...(crl === undefined ? {} : { crl }) }
   if (keyFile === undefined || certFile === undefined) return trusted
   const [key, cert] = [readPem(keyFile), readPem(certFile)]

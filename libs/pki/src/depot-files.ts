@@ -3,7 +3,7 @@
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { type AtomicWriteOptions, writeFileAtomic } from '@cluster/fs'
-import { PkiError } from './errors.ts'
+import { PkiError, parsingFile } from './errors.ts'
 
 /** The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, `key` for a host's key. */
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
@@ -73,6 +73,16 @@ export class DepotFiles {
   /** Deletes files. Missing ones are ignored. */
   remove(...files: readonly string[]): Promise<unknown> {
     return Promise.all(files.map((file) => rm(this.path(file), { force: true })))
+  }
+
+  /** Reads and parses a file. An error of the parser names it. */
+  async parse<Value>(
+    file: string,
+    parse: (text: string) => Value,
+    privacy?: FilePermissionKind,
+  ): Promise<Awaited<Value>> {
+    const text = await this.read(file, privacy)
+    return await parsingFile(this.path(file), () => parse(text))
   }
 
   /** Reads a file, after checking its permissions. @throws `pki/not-found`, `pki/unsafe-mode` */

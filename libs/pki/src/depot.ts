@@ -74,7 +74,7 @@ export class Depot {
 
   /** The authority's certificate, without its key. */
   async readAuthorityCertificate(): Promise<Certificate> {
-    return readCertificate(await this.#files.read('ca.crt'))
+    return await this.#files.parse('ca.crt', readCertificate)
   }
 
   /**
@@ -86,7 +86,7 @@ export class Depot {
     const present = ['ca.crt', 'ca.next.crt', 'ca.old.crt'].filter((file) => file === 'ca.crt' || files.includes(file))
     const read = await Promise.all(
       present.map(async (file) => {
-        const chain = readCertificates(await this.#files.read(file))
+        const chain = await this.#files.parse(file, readCertificates)
         const roots = chain.filter(isSelfIssued)
         return roots.length > 0 ? roots : chain.slice(0, 1)
       }),
@@ -96,7 +96,7 @@ export class Depot {
 
   /** The intermediates that a server sends after its own certificate. Empty if the CA is a root. */
   async readIntermediates(): Promise<readonly Certificate[]> {
-    return readCertificates(await this.#files.read('ca.crt')).filter((certificate) => !isSelfIssued(certificate))
+    return (await this.#files.parse('ca.crt', readCertificates)).filter((certificate) => !isSelfIssued(certificate))
   }
 
   /** The CA's key file as PEM, possibly encrypted. `readKey` parses it. */
@@ -128,7 +128,7 @@ export class Depot {
    * @throws `pki/not-found`, `pki/malformed`
    */
   async readRequest(name: string): Promise<CertificateRequest> {
-    return readCsr(await this.#files.read(filesOf(name).request))
+    return await this.#files.parse(filesOf(name).request, readCsr)
   }
 
   /** A host's key file as PEM, possibly encrypted. */
@@ -165,7 +165,7 @@ export class Depot {
    * @throws `pki/not-found` if its request is not signed yet, `pki/malformed`
    */
   async readCertificate(name: string): Promise<Certificate> {
-    return readCertificate(await this.#files.read(filesOf(name).certificate))
+    return await this.#files.parse(filesOf(name).certificate, readCertificate)
   }
 
   /** All hosts, sorted by name, including those whose request is not signed yet. */
@@ -203,7 +203,7 @@ export class Depot {
   /** The CRLs in `ca.crl`, or undefined if none was ever published. */
   async readRevocationLists(): Promise<readonly RevocationList[] | undefined> {
     const files = await this.#files.list()
-    return files.includes('ca.crl') ? readRevocationLists(await this.#files.read('ca.crl')) : undefined
+    return files.includes('ca.crl') ? await this.#files.parse('ca.crl', readRevocationLists) : undefined
   }
 
   /** Rebuilds `ca.crl` from the journal. During a rotation it holds one CRL for each of the two CAs. */
@@ -288,8 +288,8 @@ export class Depot {
   }
 
   async #openAuthority(file: string, passphrase?: Passphrase): Promise<Authority> {
-    const key = await readKey(await this.#files.read(`${file}.key`, 'secret'), passphrase)
-    const chain = readCertificates(await this.#files.read(`${file}.crt`))
+    const key = await this.#files.parse(`${file}.key`, (pem) => readKey(pem, passphrase), 'secret')
+    const chain = await this.#files.parse(`${file}.crt`, readCertificates)
     const [certificate = readCertificate('')] = chain
     const intermediates = chain.filter((one) => !isSelfIssued(one))
     return authorityFromCertificate(certificate, key, intermediates)

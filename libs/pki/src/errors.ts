@@ -31,3 +31,23 @@ export const malformedError = (reason: string, cause?: unknown): PkiError =>
 
 /** A `pki/not-allowed` error. */
 export const notAllowedError = (message: string, hint: string) => new PkiError('pki/not-allowed', message, { hint })
+
+/**
+ * Runs a parser on the content of a file. Parsers see only text, so every caller that has read a file must use this.
+ *
+ * @throws the parser's error, with `path` in its message unless it is about a passphrase
+ */
+export function parsingFile<Value>(path: string, parse: () => Value): Value {
+  const withPath = (error: unknown): never => {
+    if (!(error instanceof PkiError) || error.code === 'pki/wrong-passphrase' || error.message.includes(path))
+      throw error
+    throw new PkiError(error.code, `${path}: ${error.message}`, { hint: error.hint, cause: error.cause })
+  }
+  try {
+    const value = parse()
+    // The cast is safe: the promise has the same type, and only another reason for a rejection.
+    return value instanceof Promise ? (value.catch(withPath) as Value) : value
+  } catch (error) {
+    return withPath(error)
+  }
+}

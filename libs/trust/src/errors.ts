@@ -4,6 +4,8 @@ import { ClusterError } from '@cluster/prelude'
 export type TrustErrorCode =
   /** The machine has no certificate, or one that was issued for another machine ID. */
   | 'trust/not-joined'
+  /** A file of the trust directory cannot be used, and the machine cannot mend it. */
+  | 'trust/damaged-file'
   /** The join endpoint is not the one that the token names, has failed, or cannot be reached in both directions. */
   | 'trust/join-failed'
   /** The host of the join endpoint is up, and nothing listens on the port. */

@@ -22,3 +22,4 @@ export {
   type TrustDirectoryPaths,
   writeMachineCredentials,
 } from './trust-directory.ts'
+export { checkTrustDirectory, type TrustFileProblem } from './trust-repair.ts'

@@ -3,9 +3,11 @@ import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { urlHostname } from '@cluster/http/internal'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { readPkiFile } from '@cluster/pki/internal'
 import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
 import { addressInCertificate } from './ledger.ts'
 import { resolveTrustDirectoryPaths } from './trust-directory.ts'
+import { copyPathOf } from './trust-repair.ts'
 
 /** The address with which a machine has joined. */
 export type JoinedAddress = {
@@ -30,8 +32,10 @@ export async function readJoinedAddress(settings: {
   const peer = URL.canParse(url) ? await resolve(urlHostname(url)) : undefined
   if (peer !== undefined && ipAddressScope(peer) === 'network') return { address: peer, isRequired: true }
   if (trustDir === '') return undefined
-  const certificate = await readFile(resolveTrustDirectoryPaths(trustDir).certFile)
-    .then((text) => readCertificate(text))
+  const { certFile } = resolveTrustDirectoryPaths(trustDir)
+  // fleetd mends a damaged certificate only after it has chosen its address.
+  const certificate = await readPkiFile(certFile, readCertificate)
+    .catch(() => readPkiFile(copyPathOf(certFile), readCertificate))
     .catch(() => undefined)
   const address = certificate && (await resolve(addressInCertificate(certificate)))
   if (certificate === undefined || address === undefined) return undefined

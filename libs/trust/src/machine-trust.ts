@@ -14,7 +14,7 @@ import {
   readKey,
   readRevocationLists,
 } from '@cluster/pki'
-import { hasIssuerName, isCrlIssuedBy } from '@cluster/pki/internal'
+import { hasIssuerName, isCrlIssuedBy, parsingFile } from '@cluster/pki/internal'
 import type { MachineCredentialStorage } from './storage.ts'
 import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
@@ -34,17 +34,25 @@ export type TrustUpdate = {
   readonly revocationLists?: string | undefined
 }
 
-/** Reads and parses the machine's certificate, trusted CAs and CRLs. @throws `pki/malformed` */
-export const readMachineCredentials = async (
-  storage: Pick<MachineCredentialStorage, 'read'>,
-): Promise<ParsedMachineCredentials> => ({
-  certificate: readCertificate(await storage.read('certificate')),
-  authorities: readCertificates(await storage.read('authorities')),
-  revocationLists: readRevocationLists(await storage.read('revoked')),
+type ReadableStorage = Pick<MachineCredentialStorage, 'read' | 'pathOf'>
+
+async function readPart<Value>(
+  { read, pathOf }: ReadableStorage,
+  part: Parameters<ReadableStorage['read']>[0],
+  parse: (text: string) => Value,
+): Promise<Awaited<Value>> {
+  const text = await read(part)
+  return await parsingFile(pathOf?.(part) ?? part, () => parse(text))
+}
+
+/** Reads and parses the machine's certificate, trusted CAs and CRLs. @throws `pki/malformed`, which names the file */
+export const readMachineCredentials = async (storage: ReadableStorage): Promise<ParsedMachineCredentials> => ({
+  certificate: await readPart(storage, 'certificate', readCertificate),
+  authorities: await readPart(storage, 'authorities', readCertificates),
+  revocationLists: await readPart(storage, 'revoked', readRevocationLists),
 })
 
-export const readMachineKey = async (storage: Pick<MachineCredentialStorage, 'read'>): Promise<KeyObject> =>
-  await readKey(await storage.read('key'))
+export const readMachineKey = (storage: ReadableStorage): Promise<KeyObject> => readPart(storage, 'key', readKey)
 
 /** The machine's credentials after an update. No update can roll back its CAs or CRLs, or make the machine distrust its own certificate. */
 export function applyTrustUpdate(

@@ -27,6 +27,8 @@ export type LocalAuthority = v.InferOutput<typeof localAuthoritySchema>
 export type MachineCredentialStorage = {
   /** `key` is the machine's private key in PEM. */
   readonly read: (part: keyof MachineCredentials | 'key') => Promise<string>
+  /** Where a part is kept, for the message of an error. */
+  readonly pathOf?: ((part: keyof MachineCredentials | 'key') => string) | undefined
   /** Replaces one part of the credentials. */
   readonly write: (part: keyof MachineCredentials, pem: string) => Promise<void>
   /** The fingerprints of every CA that has been written here, and of their predecessors, oldest first. */

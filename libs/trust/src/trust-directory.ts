@@ -4,16 +4,9 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile, rename, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectoryAsync, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
-import {
-  createCsr,
-  createKey,
-  readCertificate,
-  readCertificateRole,
-  readCertificates,
-  readKey,
-  renderKey,
-} from '@cluster/pki'
-import { joinPem } from '@cluster/pki/internal'
+import { createCsr, createKey, readCertificateRole, readCertificates, readKey, renderKey } from '@cluster/pki'
+import { joinPem, parsingFile, readPkiFile } from '@cluster/pki/internal'
+import { isClusterError } from '@cluster/prelude'
 import type { ClusterBackup } from './backup.ts'
 import type { BackupDirectory } from './backup-schedule.ts'
 import { mergeCaHistories } from './ca-history.ts'
@@ -27,6 +20,7 @@ import { localAuthoritySchema, type MachineCredentialStorage, type MachineCreden
 import type { JoinToken } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
+import { copyPathOf, repairTrustDirectory, writeWithCopy } from './trust-repair.ts'
 
 /** The paths in a trust directory. */
 export type TrustDirectoryPaths = {
@@ -83,10 +77,11 @@ export function createFileCredentialStorage(files: TrustDirectoryPaths): Machine
   const paths = { certificate: files.certFile, authorities: files.caFile, revoked: files.crlFile, key: files.keyFile }
   return {
     read: (part) => readFile(paths[part], 'utf8'),
+    pathOf: (part) => paths[part],
     async write(part, pem) {
       // First, so that no crash loses the fingerprint of a CA that is dropped.
       if (part === 'authorities' && existsSync(files.caFile)) await writeCaHistory(files, await readCaHistory())
-      await writePublic(paths[part], pem)
+      await writeWithCopy(paths[part], pem)
     },
     readCaHistory,
     readAuthority: async () =>
@@ -106,20 +101,27 @@ async function openKeyFile(machine: string, keyFile: string): Promise<MachineKey
 
 async function peekKeyFile(machine: string, keyFile: string): Promise<MachineKey> {
   const keyText = existsSync(keyFile) ? await readFile(keyFile, 'utf8') : renderKey(await createKey())
-  return { keyFile, keyText, request: (await createCsr({ subject: machine, key: await readKey(keyText) })).pem }
+  return {
+    keyFile,
+    keyText,
+    request: (await createCsr({ subject: machine, key: await parsingFile(keyFile, () => readKey(keyText)) })).pem,
+  }
 }
 
-/** The machine's key, which is created if it does not exist. */
-export const createMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
-  openKeyFile(machine, keyFile)
+/** The machine's key, which is created if it does not exist. For a damaged one, this is `createNextMachineCsr`. */
+export const createMachineCsr = (machine: string, files: TrustDirectoryPaths): Promise<MachineKey> =>
+  openKeyFile(machine, files.keyFile).catch(ifDamaged(() => createNextMachineCsr(machine, files)))
+
+const ifDamaged = (next: () => Promise<MachineKey>) => (error: unknown) =>
+  isClusterError(error, 'pki/malformed') ? next() : Promise.reject(error)
 
 /** A key to replace the machine's key. It is kept beside that until `writeMachineCredentials`, so a retry uses the same. */
 export const createNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
   openKeyFile(machine, `${keyFile}.next`)
 
 /** As `createMachineCsr`, but a key that does not exist is made in memory only. */
-export const peekMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
-  peekKeyFile(machine, keyFile)
+export const peekMachineCsr = (machine: string, files: TrustDirectoryPaths): Promise<MachineKey> =>
+  peekKeyFile(machine, files.keyFile).catch(ifDamaged(() => peekNextMachineCsr(machine, files)))
 
 /** As `createNextMachineCsr`, but a key that does not exist is made in memory only. */
 export const peekNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
@@ -196,27 +198,33 @@ export async function isTokenForOtherCluster(
   nowMs: number,
 ): Promise<boolean> {
   const { keyFile, certFile, caFile } = files
-  if (![keyFile, certFile, caFile].every(existsSync)) return false
+  // A machine whose files are damaged joins again to get new ones.
+  const read = (path: string) => readPkiFile(path, readCertificates).catch(() => [])
+  const [[certificate], authorities] = [await read(certFile), await read(caFile)]
+  if (!existsSync(keyFile) || certificate === undefined || authorities.length === 0) return false
   if ((await readCaFingerprints(files)).history.some((one) => fingerprints.includes(one))) return false
   if ((await createFileCredentialStorage(files).readAuthority())?.isInterim) return false
-  return +readCertificate(await readFile(certFile)).notAfter > nowMs
+  return +certificate.notAfter > nowMs
 }
 
 /**
- * Checks a trust directory, and returns its trust manager.
+ * Checks a trust directory, mends what it can, and returns its trust manager. With `address`, a member whose certificate
+ * and its copy are damaged issues itself one for that address.
  *
- * @throws `trust/not-joined`; PkiError for files that cannot be used
+ * @throws `trust/not-joined`, `trust/damaged-file`
  */
 export async function openTrustManager(
   directory: string,
-  options: Omit<TrustManagerOptions, 'storage'>,
+  options: Omit<TrustManagerOptions, 'storage' | 'repair'> & { readonly address?: string | undefined },
 ): Promise<TrustManager> {
   const files = resolveTrustDirectoryPaths(directory)
-  if (!existsSync(files.certFile)) {
+  if (![files.certFile, copyPathOf(files.certFile), files.authorityFile].some(existsSync)) {
     throw new TrustError('trust/not-joined', `trust_dir: there is no ${files.certFile}`, {
       hint: 'run "fleetctl cluster init" on the first machine of a cluster, and "fleetctl cluster join" on the others',
     })
   }
+  const repair = () => repairTrustDirectory(files, { ...options, nowMs: options.clock.nowMs() })
+  await repair()
   const storage = createFileCredentialStorage(files)
   const holder = readCertificateRole((await readMachineCredentials(storage)).certificate)?.holder
   if (holder !== options.machine) {
@@ -224,7 +232,7 @@ export async function openTrustManager(
     const hint = 'was the disk copied? To join as a machine of its own, paste the line of "fleetctl token create" here'
     throw new TrustError('trust/not-joined', message, { hint })
   }
-  return await createTrustManager({ ...options, storage })
+  return await createTrustManager({ ...options, storage, repair })
 }
 
 /** A backup leaves this much room, which the store's log needs if it is on the same file system. */

@@ -37,6 +37,8 @@ export type TrustManagerOptions = {
   readonly storage: MachineCredentialStorage
   /** Whether the machine has had this IP address of its certificate, and no longer has it. Never rejects. */
   readonly hasLostAddress?: ((address: string) => Promise<boolean>) | undefined
+  /** Mends the storage after its credentials could not be read. */
+  readonly repair?: (() => Promise<void>) | undefined
   /** The lifetime of new certificates. */
   readonly lifetimeMs: number
   readonly clock: Clock
@@ -124,7 +126,11 @@ function createUpdater(options: TrustManagerOptions): Apply {
   }
   const apply: Apply = async (update) => {
     const now = new Date(clock.nowMs())
-    const held = await readMachineCredentials(storage)
+    const held = await readMachineCredentials(storage).catch(async (error: unknown) => {
+      if (options.repair === undefined) throw error
+      await options.repair()
+      return await readMachineCredentials(storage)
+    })
     const updated = applyTrustUpdate(held, update, now)
     const next = applyTrustUpdate(updated, await interimFor(updated), now)
     await writeChanges(storage, held, next, log)

@@ -31,6 +31,7 @@ const addToHosts = {
   script: "echo '$1' >> /etc/hosts",
   result: 'gone',
 } as const
+const typedByStatus = { notTyped: 'it needs other members; status.e2e.test.ts types it' }
 const typedByNames = { notTyped: 'it needs the name server; the name-*.e2e.test.ts type it' }
 
 const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped: string }>> = {
@@ -42,6 +43,9 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
   'address-changed': { notTyped: 'it needs other members; members.e2e.test.ts types it' },
   'names-leave-network': { notTyped: 'it needs a second network; nat.e2e.test.ts types it' },
   'context-member': { notTyped: 'it repeats the hint of the failed request, which the tests of login check' },
+  'trust-file': typedByStatus,
+  'own-store-down': typedByStatus,
+  'fleetd-refuses': typedByStatus,
   'names-not-set-up': typedByNames,
   'names-port-taken': typedByNames,
   'name-server-down': typedByNames,

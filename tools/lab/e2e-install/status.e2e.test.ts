@@ -166,7 +166,7 @@ it('a member whose clock is 400 days ahead is not called away, and says itself w
     expect(said).toMatch(/machine node3 answers, but refuses our certificate.*\n +its units may still run there/)
     expect(said).not.toMatch(/is away|revoke|store remove/)
   }
-  expect(await sh('m3', 'timeout 5 fleetctl status 2>&1 || :')).toContain('compare the clocks')
+  expect(await sh('m3', 'timeout 10 fleetctl status 2>&1 || :')).toContain('compare the clocks')
   await sh(
     'm3',
     'rm /run/systemd/system/fleetd.service.d/clock.conf; systemctl daemon-reload; systemctl restart fleetd',
@@ -184,6 +184,52 @@ it('a member whose store was deleted answers, and doctor there names the remedy'
   expect(await cluster.sh('m1', 'fleetctl store || :')).not.toContain('store remove')
   await cluster.sh('m3', 'fleetctl cluster rejoin --yes')
   await untilWell('m1')
+})
+
+const trust = '/var/lib/fleet/trust'
+/** Empties files of the trust directory while fleetd is stopped, and returns what doctor says of the directory. */
+const damage = (machine: string, files: string) =>
+  cluster.sh(
+    machine,
+    `systemctl stop fleetd.socket fleetd; cd ${trust}; truncate --size 0 ${files}
+    (fleetctl doctor || :) | grep -A1 ${trust}; systemctl start fleetd.socket`,
+  )
+
+it.each([
+  ['m3', 'machine.crt machine.crt.copy store-peers'],
+  ['m3', 'authority.json'],
+  ['m4', 'machine.crt ca.crt ca.crl store-members'],
+])('a restart on %s mends %s, as doctor says', async (machine, files) => {
+  expect(await damage(machine, files)).toMatch(/ is damaged: .*\n.*systemctl restart fleetd/)
+  await cluster.sh(machine, 'systemctl restart fleetd')
+  await untilWell(machine)
+  await cluster.sh(
+    machine,
+    `cd ${trust}; for file in ${files}; do timeout 20 sh -c "until test -s $file; do sleep 0.2; done"; done`,
+  )
+})
+
+it.each([
+  ['m4', 'machine.crt machine.crt.copy ca.crl ca.crl.copy', 'token create', ''],
+  ['m4', 'machine.key', 'machine replace', ' --yes node4'],
+  ['m3', 'machine.key', 'machine replace', ' --yes node3'],
+])('fleetd on %s names its empty %s at once, and the line of "%s" mends that', async (machine, files, words, more) => {
+  const said = new RegExp(`${trust}/${files.split(' ')[0]} is damaged: .*\\n.*fleetctl ${words}`)
+  expect(await damage(machine, files)).toMatch(said)
+  expect(await cluster.sh(machine, 'timeout 18 fleetctl status 2>&1 || :')).toMatch(said)
+  await cluster.sh(machine, lastLine(await cluster.sh('m1', `fleetctl ${words}${more}`)))
+  await untilWell(machine)
+})
+
+it('fleetd names the line of a damaged fleet.conf on its socket', async () => {
+  const said = await cluster.sh(
+    'm4',
+    `cp -p /etc/fleet/fleet.conf /run; sed -i '1i what is this' /etc/fleet/fleet.conf; systemctl restart --no-block fleetd
+    until (timeout 15 fleetctl list-machines 2>&1 || :) | grep fleet.conf; do sleep 0.5; done
+    cp -p /run/fleet.conf /etc/fleet`,
+  )
+  expect(said).toContain('/etc/fleet/fleet.conf:1')
+  await untilWell('m4')
 })
 
 it('an agent reports a member that is down, and the lost failure tolerance', async () => {

@@ -12,6 +12,7 @@ import { replicationBugs } from './bugs/replication.ts'
 import { resticBugs } from './bugs/restic.ts'
 import { rolloutBugs } from './bugs/rollout.ts'
 import { secretBugs } from './bugs/secrets.ts'
+import { statusBugs } from './bugs/status.ts'
 import { stolenMachineBugs } from './bugs/stolen-machine.ts'
 import { upgradeBugs } from './bugs/upgrades.ts'
 import type { Mutation, PlantedBug } from './planted-bug.ts'
@@ -34,6 +35,7 @@ export const plantedBugs = Object.entries({
   'old-images': oldImageBugs,
   hosts: hostBugs,
   addresses: addressBugs,
+  status: statusBugs,
   restic: resticBugs,
   operator: operatorBugs,
   data: dataBugs,

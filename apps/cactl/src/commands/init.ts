@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import { listFlag, stringFlag } from '@cluster/cli'
 import {
   type Authority,
@@ -9,6 +8,7 @@ import {
   readCertificates,
   readKey,
 } from '@cluster/pki'
+import { readPkiFile } from '@cluster/pki/internal'
 import {
   alreadyExistsError,
   keyFlags,
@@ -69,11 +69,10 @@ async function takeOver({ passphrases }: CactlContext, cert: string, key: string
     throw new PkiError('pki/not-found', `--${cert === '' ? 'cert' : 'key'} is missing`, {
       hint: 'an authority is a certificate and its private key: give both',
     })
-  const [certificate, ...above] = readCertificates(await readFile(cert))
+  const [certificate, ...above] = await readPkiFile(cert, readCertificates)
   if (certificate?.extensions.basicConstraints === undefined)
     throw new PkiError('pki/not-allowed', `${cert} is not the certificate of an authority`)
-  const pem = await readFile(key)
-  const opened = await passphrases.open(key, async (passphrase) => readKey(pem, passphrase))
+  const opened = await readPkiFile(key, (pem) => passphrases.open(key, async (passphrase) => readKey(pem, passphrase)))
   return authorityFromCertificate(certificate, opened, [certificate, ...above])
 }
 

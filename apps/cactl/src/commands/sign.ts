@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, stringFlag } from '@cluster/cli'
 import { PkiError, type Profile, type ProfileName, profiles, readCfsslProfile, readCsr, signCsr } from '@cluster/pki'
+import { readPkiFile } from '@cluster/pki/internal'
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 
@@ -34,7 +35,7 @@ export const signCommand = defineCactlCommand({
     if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
       throw alreadyExistsError('Certificate')
     const file = flags.csr
-    const request = file === '' ? await depot.readRequest(name) : readCsr(await readFile(file))
+    const request = file === '' ? await depot.readRequest(name) : await readPkiFile(file, readCsr)
     // The subject of a CSR from a file is untrusted, so the NAME argument replaces it.
     const subject = file === '' ? undefined : name
     const { profile, lifetimeMs } = await profileIn(flags)

@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises'
 import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
 import { urlHostname } from '@cluster/http/internal'
 import { check, readCertificates } from '@cluster/pki'
+import { readPkiFile } from '@cluster/pki/internal'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 import { isServerUrl, resolveCertificateChain } from '../named-certificate.ts'
@@ -31,7 +31,7 @@ export const verifyCommand = defineCactlCommand({
     const [certificate, ...intermediates] = await resolveCertificateChain(context, word)
     const [file, name, purpose] = [flags.ca, flags.name, flags.purpose]
     const findings = check(certificate, {
-      authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),
+      authorities: file === '' ? await depot.readTrusted() : await readPkiFile(file, readCertificates),
       intermediates,
       name: name !== '' ? name : isServerUrl(word) ? urlHostname(word) : undefined,
       purpose: purpose ?? (isServerUrl(word) ? 'server' : undefined),

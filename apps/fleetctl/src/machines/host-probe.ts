@@ -19,7 +19,7 @@ import type { HostProbe } from '@cluster/fleet-ops/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
 import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
-import { readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
@@ -92,6 +92,10 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
   },
   parseConfig: parseFleetConf,
   trustFilesIn: resolveTrustDirectoryPaths,
+  checkTrustFiles: (directory, isMember) =>
+    checkTrustDirectory(resolveTrustDirectoryPaths(directory), { isMember, nowMs: context.clock.nowMs() }),
+  ownStoreProblem: async () =>
+    (await orUndefined(withFleet(context, (fleet) => fleet.store(context.signal))))?.localProblem,
   askFleetd: () =>
     withFleet(context, async (fleet) => (await fleet.listMachines(context.signal)).length).catch(asError),
   peerUrls: async () => {

@@ -1,5 +1,6 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
 
+import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import { isClusterError } from '@cluster/prelude'
 import { parseSubnetEnv } from '@cluster/subnet'
@@ -20,6 +21,8 @@ export async function checkHost(probe: HostProbe): Promise<readonly HostCheckRes
     checkSelinux,
     checkDisk,
     checkOverlay,
+    checkTrustFiles,
+    checkOwnStore,
   ]
   return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
@@ -111,10 +114,34 @@ async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostChec
   return [resultsAbout('overlay').error('bridge-outside-subnet', problem.message, problem.remedy)]
 }
 
+/** Only root can read the key. */
+async function checkTrustFiles(probe: HostProbe): Promise<readonly HostCheckResult[]> {
+  const setting = probe.parseConfig((await probe.read(defaultConfigFile)) ?? '')
+  const directory = setting('trust_dir')
+  if (!directory || !probe.isRoot) return []
+  const files = resultsAbout('certificates')
+  const problems = await probe.checkTrustFiles(directory, Boolean(setting('store_dir')))
+  if (problems.length === 0) return [files.good(`the key and the certificates in ${directory} can be used`)]
+  return problems.map(({ message, hint }) => files.error('trust-file', message, hint))
+}
+
+/** fleetd answers through the other members meanwhile, so no other check finds the cause. */
+async function checkOwnStore({ ownStoreProblem }: HostProbe): Promise<readonly HostCheckResult[]> {
+  const problem = await ownStoreProblem()
+  if (problem === undefined) return []
+  return [resultsAbout('store').error('own-store-down', "this machine's store is down", problem)]
+}
+
 async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {
   const machines = await askFleetd()
   if (typeof machines === 'number')
     return resultsAbout('fleetd').good(`fleetd answers and lists ${pluralize(machines, 'machine')}`)
+  const reasons = (isFleetApiError(machines) && machines.answer?.reasons) || []
+  // The last line of fleetd's own reason is its remedy.
+  if (reasons.length > 1) {
+    const message = `fleetd cannot serve: ${reasons.slice(0, -1).join('; ')}`
+    return resultsAbout('fleetd').error('fleetd-refuses', message, reasons.at(-1) ?? '')
+  }
   const kind = isClusterError(machines, 'fleet-api/timeout') ? 'fleetd-timeout' : 'fleetd-unreachable'
   const hint =
     kind === 'fleetd-timeout'

@@ -59,7 +59,10 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     const local = setting('etcd_servers') === '' ? await probe.askLocalStore() : undefined
     if (local !== undefined) return [checkLocalStore(local.endpoint, local.answer)]
     const tls = await readTls(probe, setting, 'etcd')
-    const urls = urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
+    // `etcd_servers` was written when this machine joined. fleetd saves the current members below a heading.
+    const saved = setting('trust_dir') === '' ? undefined : await probe.read(`${setting('trust_dir')}/store-members`)
+    const current = urlsIn(saved?.replace(/.*/, '') ?? '')
+    const urls = current.length > 0 ? current : urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
     const hint =
@@ -139,7 +142,7 @@ function explainSilence(url: string, error: Error): HostCheckResult {
     }
     case 'http/tls':
     case 'http/connection-reset': {
-      const hint = `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`
+      const hint = `a certificate may be refused: compare the clocks, and see the log of ${hostname}, or fleetctl doctor tls ${host}`
       return store.error('store-tls', message, hint)
     }
     default: {

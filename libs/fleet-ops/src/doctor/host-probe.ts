@@ -35,6 +35,9 @@ export type HostProblemKind =
   | 'store-tls'
   | 'store-name'
   | 'firewall'
+  | 'trust-file'
+  | 'own-store-down'
+  | 'fleetd-refuses'
   | 'fleetd-timeout'
   | 'fleetd-unreachable'
   | 'context-member'
@@ -52,6 +55,7 @@ export type HostCheckResult = {
     | 'address'
     | 'ports'
     | 'firewall'
+    | 'certificates'
     | 'store'
     | 'fleetd'
   readonly message: string
@@ -101,6 +105,13 @@ export type HostProbe = {
   >
   /** Peer URLs of the store's members, from the local fleetd. */
   readonly peerUrls: () => Promise<readonly string[] | undefined>
+  /** Why the store inside the local fleetd is down, with the remedy. */
+  readonly ownStoreProblem: () => Promise<string | undefined>
+  /** The files of a `trust_dir` that cannot be used. */
+  readonly checkTrustFiles: (
+    directory: string,
+    isMember: boolean,
+  ) => Promise<readonly { readonly message: string; readonly hint: string }[]>
   /** The number of machines that the local fleetd lists, or the error of that request. */
   readonly askFleetd: () => Promise<number | Error>
   /** The address with which this machine has joined, from these settings of fleet.conf. Undefined if it has not. */

@@ -36,7 +36,8 @@ export function planAdmission(
 ): Plan {
   const { role, settings = {}, ...rest } = wanted
   // A machine that a token gave another ID, and that failed before it wrote fleet.conf, is no clone.
-  const needsNewKey = hasJoined(machine) && machine.certificate !== undefined && !holdsOwnCertificate(machine)
+  // A damaged certificate does not show that the key is another machine's.
+  const needsNewKey = hasJoined(machine) && machine.certificate?.holder !== undefined && !holdsOwnCertificate(machine)
   const application = { ...rest, needsNewKey }
   if (admission === undefined) return ask({ kind: 'admission', application })
   if (admission.kind === 'failed')

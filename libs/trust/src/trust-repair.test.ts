@@ -1,0 +1,82 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { seededRandom, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { readMachineCredentials } from './machine-trust.ts'
+import {
+  createFileCredentialStorage,
+  createMachineCsr,
+  foundCluster,
+  openTrustManager,
+  resolveTrustDirectoryPaths,
+} from './trust-directory.ts'
+import { checkTrustDirectory } from './trust-repair.ts'
+
+const nowMs = Date.parse('2030-01-01')
+
+/** The directory of a member, with these files emptied. Without `authority.json`, it is like that of an agent. */
+async function damage(...names: readonly string[]) {
+  const directory = mkdtempSync(join(tmpdir(), 'trust-repair-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const files = resolveTrustDirectoryPaths(directory)
+  await foundCluster(files, { machine: 'm1', address: '10.0.0.1', nowMs })
+  const texts = () => [files.certFile, files.caFile, files.crlFile].map((path) => readFileSync(path, 'utf8'))
+  const before = texts()
+  for (const name of names) writeFileSync(join(directory, name), '')
+  const clock = { ...createManualClock(), nowMs: () => nowMs }
+  const options = { machine: 'm1', hostName: 'm1', address: '10.0.0.1', lifetimeMs: 1e9, clock }
+  const open = () => openTrustManager(directory, { ...options, random: seededRandom(1), log: silentLogger })
+  const check = (atMs = nowMs) => checkTrustDirectory(files, { isMember: true, nowMs: atMs })
+  return { directory, files, before, texts, open, check }
+}
+
+it.each(['machine.crt', 'ca.crt', 'ca.crl'])('any machine restores its empty %s from the copy', async (name) => {
+  const { directory, files, before, texts, open, check } = await damage(name, 'authority.json')
+  const path = join(directory, name)
+  await expect(readMachineCredentials(createFileCredentialStorage(files))).rejects.toThrow(`${path}: `)
+  expect(await check()).toMatchObject([{ path, hint: expect.stringContaining('systemctl restart fleetd') }])
+  await open()
+  expect(texts()).toEqual(before)
+})
+
+it('a member that has no copy of its certificate and its CA issues itself a new certificate', async () => {
+  const { open, check, texts, before } = await damage('machine.crt', 'machine.crt.copy', 'ca.crt', 'ca.crt.copy')
+  const { certificate } = await readMachineCredentials((await open()).storage)
+  expect(certificate.extensions.subjectAltName).toContainEqual({ kind: 'ip', value: '10.0.0.1' })
+  expect([await check(), texts().slice(1)]).toEqual([[], before.slice(1)])
+})
+
+it.each([
+  [['machine.key'], 'fleetctl machine replace'],
+  [['ca.crl', 'ca.crl.copy'], 'fleetctl token create'],
+  [['machine.crt', 'machine.crt.copy', 'authority.json'], 'fleetctl token create'],
+])('without %j, fleetd names the file and the way back', async (names, command) => {
+  const { directory, open } = await damage(...names)
+  await expect(open()).rejects.toMatchObject({
+    message: expect.stringContaining(`${directory}/${names[0]} is damaged`),
+    hint: expect.stringContaining(command),
+  })
+})
+
+it('a running machine mends a file at its next round', async () => {
+  const { files, open, texts, before } = await damage()
+  const manager = await open()
+  writeFileSync(files.certFile, 'rubbish')
+  await manager.refreshRevocations([{ get: async () => undefined }], '/trust', new AbortController().signal)
+  expect(texts()).toEqual(before)
+})
+
+it('a machine with a damaged key joins with a new one, and keeps the old file until it is admitted', async () => {
+  const { files } = await damage('machine.key')
+  expect((await createMachineCsr('m1', files)).keyFile).toBe(`${files.keyFile}.next`)
+})
+
+it("the check finds a member's damaged copy of the CA, and a clock that is far off", async () => {
+  const { files, check } = await damage('authority.json')
+  expect(await check(nowMs + 400 * 86_400_000)).toMatchObject([
+    { path: files.certFile, hint: expect.stringContaining('compare the clocks') },
+    { path: files.authorityFile },
+  ])
+})

@@ -1,0 +1,70 @@
+/** Bugs against what `fleetctl status` and `doctor` promise about machines in trouble. */
+import type { PlantedBug } from '../planted-bug.ts'
+
+const guide = 'docs/operating.md'
+
+export const statusBugs: readonly PlantedBug[] = [
+  {
+    name: 'unreached-is-down',
+    about: 'a member that one machine cannot reach counts as down',
+    promise: [guide, 'the quorum is the same on every machine'],
+    file: 'libs/kv-client/src/member-states.ts',
+    find: 'seen.length > 0 ? seen : inferStates',
+    replace: 'seen.length < 0 ? seen : inferStates',
+    test: ['libs/kv-client/src/member-states.test.ts', 'the state that another member sees'],
+  },
+  {
+    name: 'isolated-claims-no-quorum',
+    about: 'a member that reaches no other says that the quorum is lost',
+    promise: [guide, 'A machine that reaches too few members says that it cannot tell'],
+    file: 'libs/fleet-api/src/failure-tolerance.ts',
+    find: 'behind === undefined).length > voters.length',
+    replace: 'behind === undefined).length > 2 * voters.length',
+    test: ['apps/fleetctl/test/remedies.test.ts', 'two of three members are silent'],
+  },
+  {
+    name: 'missing-link-unpublished',
+    about: 'only the agent knows that it cannot reach a member',
+    promise: [guide, 'the missing link is a problem of its own'],
+    file: 'libs/fleet/src/fleet.ts',
+    find: 'unreached: storeAccess?.unreached(),',
+    replace: '',
+    test: ['apps/fleetctl/test/remedies.test.ts', 'gives the same status as a member'],
+  },
+  {
+    name: 'irreversible-advice-first',
+    about: 'a problem begins with a command that cannot be undone',
+    promise: [guide, 'That first step can always be undone'],
+    file: 'libs/fleet-ops/src/health/problem.ts',
+    find: 'withReversibleFirstStep(given)',
+    replace: 'given',
+    test: ['libs/fleet-ops/src/health/remedy.test.ts'],
+  },
+  {
+    name: 'answering-machine-away',
+    about: 'a member with a wrong clock is called away',
+    promise: [guide, 'Silent is not gone'],
+    file: 'libs/fleet-ops/src/health/machine-checks.ts',
+    find: 'behind !== undefined || silence !== undefined',
+    replace: 'behind !== undefined',
+    test: ['apps/fleetctl/test/remedies.test.ts', 'the clock of a member is wrong'],
+  },
+  {
+    name: 'obstacle-untold',
+    about: 'a fleetd that cannot serve keeps its reason from fleetctl',
+    promise: [guide, 'A fleetd that cannot serve gives its reason'],
+    file: 'apps/fleetd/src/api-gate.ts',
+    find: "peer.kind === 'unix'",
+    replace: "peer.kind !== 'unix'",
+    test: ['apps/fleetd/src/listeners.test.ts', 'a fleetd that cannot serve'],
+  },
+  {
+    name: 'damaged-certificate-stays',
+    about: 'fleetd fails at each start with an empty certificate',
+    promise: [guide, 'a member issues itself a new certificate'],
+    file: 'libs/trust/src/trust-directory.ts',
+    find: '  await repair()\n',
+    replace: '',
+    test: ['libs/trust/src/trust-repair.test.ts', 'issues itself a new certificate'],
+  },
+]
