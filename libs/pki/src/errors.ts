@@ -39,8 +39,7 @@ export const notAllowedError = (message: string, hint: string) => new PkiError('
  */
 export function parsingFile<Value>(path: string, parse: () => Value): Value {
   const withPath = (error: unknown): never => {
-    if (!(error instanceof PkiError) || error.code === 'pki/wrong-passphrase' || error.message.includes(path))
-      throw error
+    if (!(error instanceof PkiError) || error.code === 'pki/wrong-passphrase') throw error
     throw new PkiError(error.code, `${path}: ${error.message}`, { hint: error.hint, cause: error.cause })
   }
   try {

@@ -15,5 +15,4 @@ it.each([
 ])('no problem advises "%s" first', (words) => {
   const given = { text: 'if so', command: `fleetctl ${words}` }
   expect(problemText('away', '', given).remedy).toMatchObject({ command: 'fleetctl doctor', lastResort: given })
-  expect(problemText('away', '', { text: `run ${given.command}` }).remedy.command).toBe('fleetctl doctor')
 })

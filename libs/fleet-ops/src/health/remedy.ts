@@ -31,13 +31,27 @@ export const withMachineArguments = (remedy: Remedy, argumentOf: (id: string) =>
   ...(remedy.lastResort && { lastResort: withMachineArguments(remedy.lastResort, argumentOf) }),
 })
 
-/** The commands that give up a machine, a member, a unit or data. */
-const irreversible =
-  /fleetctl (machine (revoke|replace|forget)|store remove|cluster (recover|restore|rejoin)|data restore|destroy)\b| --(force|leave-data)\b/
+/** The subcommands and flags of fleetctl that give up a machine, a member, a unit or data. */
+const irreversibleWords = [
+  ...['revoke', 'replace', 'forget'].map((verb) => ['machine', verb]),
+  ...['recover', 'restore', 'rejoin'].map((verb) => ['cluster', verb]),
+  ['store', 'remove'],
+  ['data', 'restore'],
+  ['fleetctl', 'destroy'],
+  ['--force'],
+  ['--leave-data'],
+]
+
+function isIrreversible({ command = '' }: RemedyStep): boolean {
+  const words = command.split(' ')
+  return irreversibleWords.some((run) =>
+    words.some((_, at) => run.every((word, offset) => words[at + offset] === word)),
+  )
+}
 
 /** Puts a harmless step before a remedy that begins with an irreversible one. Every problem's remedy passes here. */
 export function withReversibleFirstStep(remedy: Remedy): Remedy {
   const { lastResort, ...first } = remedy
-  if (!irreversible.test(describeRemedy(first))) return remedy
+  if (!isIrreversible(first)) return remedy
   return { text: 'look for the cause first', machine: first.machine, command: 'fleetctl doctor', lastResort: first }
 }

@@ -118,7 +118,7 @@ async function hasLastingTrouble(operator: Operator): Promise<boolean> {
 }
 
 /** The commands that a remedy names to explain a problem, not to end it. */
-const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events|data list)/
+const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events)/
 
 /**
  * The operator corrects no cause that a refusal names: neither the files of a halted update, nor the labels without
@@ -140,8 +140,9 @@ async function isRightlyRefused(operator: Operator, line: string): Promise<boole
 
 /** The last resort, if the first step only looks. `doctor` needs a real machine. */
 function commandOf({ command = '', lastResort }: ClusterProblem['remedy']): string {
-  const onlyLooks = /^$|^fleetctl (doctor|data list|list-machines)/.test(command)
-  return onlyLooks ? (lastResort?.command ?? command.replace('fleetctl doctor', '')) : command
+  const [, name, verb] = command.split(' ')
+  const onlyLooks = name === undefined || name === 'doctor' || name === 'list-machines' || verb === 'list'
+  return onlyLooks ? (lastResort?.command ?? (name === 'doctor' ? '' : command)) : command
 }
 
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
