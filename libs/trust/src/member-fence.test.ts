@@ -61,7 +61,14 @@ function memoryFile<Value>(value?: Value): RecordFile<Value> {
 
 const emptyFiles = (): MemberHistoryFiles => ({ saved: memoryFile(), fence: memoryFile(), generation: memoryFile() })
 
-type Data = { entries: Map<string, KvEntry>; index: number; branch: string; members: string[]; silent: string[] }
+type Data = {
+  isLeaderless?: boolean
+  entries: Map<string, KvEntry>
+  index: number
+  branch: string
+  members: string[]
+  silent: string[]
+}
 
 const founded = (): Data => ({ entries: new Map(), index: 1, branch: 'c', members: ['m1'], silent: [] })
 
@@ -87,7 +94,13 @@ function viewOf(data: Data, machine: string): LocalStore {
     members: { list: async () => data.members.map((id) => ({ id, name: id, peerUrls: [`https://${id}:2380`] })) },
     status: () => {
       const peerProblems = data.silent.map((about) => ({ about }))
-      return { memberId: machine, leaderId: machine, voters: data.members, problems: [], peerProblems }
+      return {
+        memberId: machine,
+        leaderId: data.isLeaderless ? undefined : machine,
+        voters: data.members,
+        problems: [],
+        peerProblems,
+      }
     },
   }
 }
@@ -260,6 +273,11 @@ it('a restored cluster finds the one that still runs, and both report the other 
   expect(await healthy.fence.conflicts()).toMatchObject([{ ...conflict, peerUrl: 'https://m5:2380', isLater: true }])
   expect(await restored.fence.conflicts()).toMatchObject([{ ...conflict, peerUrl: 'https://m2:2380', isLater: false }])
   expect([healthy.fence.signal.aborted, restored.fence.signal.aborted]).toEqual([false, false])
+
+  expect(healthy.obstacle).toBeUndefined()
+  data.isLeaderless = true
+  await clock.advance(1000)
+  expect(healthy.obstacle).toMatchObject({ code: 'trust/superseded' })
 
   const waiting = await start(m2, data, { files: healthy.files, hasQuorum: false })
   await clock.advance(12_000)

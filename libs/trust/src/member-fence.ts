@@ -85,7 +85,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
   const attempt = createFailureLog(log, 'the history of the store is not compared; trying again')
   let fence: Fence | undefined
   /** The latest proof from each machine. A member that is alone can judge it only once its store is open. */
-  const unjudged = new Map<string, MemberState>()
+  const witnesses = new Map<string, MemberState>()
 
   const stop = (found: Fence): void => {
     fence = found
@@ -96,7 +96,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
   }
   const judge = async (witness: MemberState): Promise<void> => {
     if (fence !== undefined) return
-    if (self.store()?.local() === undefined) unjudged.set(witness.machine, witness)
+    witnesses.set(witness.machine, witness)
     const verdict = async () => {
       const own = await self.read()
       return own && judgeMember(own, witness)
@@ -108,7 +108,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     if (stale === undefined || fenced.signal.aborted) return
     // Without the file, the member is told again after its next start.
     await attempt(() => files.fence.write({ ...stale, witness }))
-    stop({ ...stale, witness })
+    if (!fenced.signal.aborted) stop({ ...stale, witness })
   }
   const judgeReceived = async (received: Received | undefined): Promise<void> => {
     if (received?.state !== undefined && received.signer.isTrusted) await judge(received.state)
@@ -119,9 +119,9 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     return { ...own, isAlone: false, isWritable: false, stale: { reason: fence.reason, remedy: fence.remedy } }
   }
 
-  // A member that works through the others belongs to their cluster, whatever its own copy says.
+  // A fenced member is no cluster. One that works through the others belongs to theirs, whatever its own copy says.
   const conflictWith = (own: MemberState, other: MemberState): HistoryConflict | undefined =>
-    own.hasServed && self.store()?.local() === undefined ? undefined : findConflict(own, other)
+    fence !== undefined || (own.hasServed && self.store()?.local() === undefined) ? undefined : findConflict(own, other)
 
   const ask = async (peerUrl: string, signal: AbortSignal): Promise<void> => {
     const state = await readOwn()
@@ -153,7 +153,9 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     const due = position === undefined ? [] : schedule.due(position, store?.local()?.status(), findings.all())
     for (const peerUrl of due.filter((one) => one !== options.peerUrl))
       void attempt(() => ask(peerUrl, signal)).then(() => schedule.finish(peerUrl))
-    const rival = store === undefined ? findings.all().find(({ kind }) => kind === 'second-cluster') : undefined
+    // A restored cluster's revocations can reach the former members, which then refuse each other and even themselves.
+    const hasLeader = store?.local()?.status().leaderId !== undefined
+    const rival = hasLeader ? undefined : findings.all().find(({ kind }) => kind === 'second-cluster')
     if (fence === undefined) onObstacle(rival && supersededError(rival, machine))
     // Writes wait while there is no quorum, which is when the questions matter most.
     if (store !== undefined) void writeOnce(store, signal)
@@ -183,7 +185,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
       const local = store.local()
       if (local === undefined || !isSoleVoter(local)) return
       await writeOnce(store, signal)
-      for (const witness of unjudged.values()) await judge(witness)
+      for (const witness of witnesses.values()) await judge(witness)
     },
     async conflicts(signal) {
       const store = self.store()
