@@ -88,8 +88,8 @@ export const invariantBugs: readonly PlantedBug[] = [
     about: 'an agent stops the units that a wiped store lacks',
     promise: ['ARCHITECTURE.md', 'A unit is stopped or moved because data is missing.'],
     file: 'libs/fleet/src/agent/data-loss-guard.ts',
-    find: 'resync && view.revision < latest',
-    replace: 'resync && view.revision > latest',
+    find: 'view.revision < latest',
+    replace: 'view.revision > latest',
     test: ['libs/fleet/src/agent/data-loss-guard.test.ts'],
   },
   {
