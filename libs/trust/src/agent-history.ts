@@ -61,7 +61,9 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
       log.warn(reason.message, { hint: reason.hint })
     if (reason === undefined) reasons.delete(endpoint)
     else reasons.set(endpoint, reason)
-    onObstacle(isFollowing() ? undefined : [...reasons.values()][0])
+    // A fault of this machine comes first, because no repair of a member ends it.
+    const all = [...reasons.values()]
+    onObstacle(isFollowing() ? undefined : (all.find(({ code }) => code === 'trust/superseded') ?? all[0]))
   }
   const isFollowing = (): boolean => [...followedMs.values()].some((ms) => clock.monotonicMs() - ms < followedMsMax)
   const forgetIfRemoved = async (): Promise<void> => {

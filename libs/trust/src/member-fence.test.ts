@@ -172,7 +172,7 @@ function createNetwork() {
         await clock.advance(0)
         return result.status === 'fulfilled'
       }
-      return Object.assign(state, { file, uses })
+      return Object.assign(state, { file, uses, history })
     },
   }
 }
@@ -324,4 +324,14 @@ it('an only member that has gone back is shown its own statement by an agent, wh
   await clock.advance(5000)
   const recovered = await start(m1, { ...image, branch: 'c+1' })
   expect([await uses('m1'), recovered.fence.signal.aborted]).toEqual([true, false])
+})
+
+it('an agent from before a rotation asks for a token, whatever else is wrong with a member', async () => {
+  const { start, startAgent, image } = await grow(m2Rotated)
+  const old = await startAgent(agent)
+  await old.uses('m2')
+  await start(m1, image)
+  await old.uses('m1')
+  await old.history.onSilent('https://m2:2379')
+  expect(old.obstacle).toMatchObject({ code: 'trust/superseded', hint: expect.stringContaining('token create') })
 })
