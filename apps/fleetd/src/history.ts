@@ -77,6 +77,10 @@ export async function openMachineHistory(
 
   const files = openMemberHistoryFiles(storeDir)
   const request = await readFile(filesBesideStore(resolve(storeDir)).request, 'utf8').catch(() => '')
+  // Agents follow a recovery only if its generation exceeds the one that they have seen, which the image does not know.
+  const proof = request === 'force' ? await files.fence.read() : undefined
+  if (proof !== undefined)
+    await files.generation.write(Math.max(generationOf(proof.witness.position), (await files.generation.read()) ?? 0))
   // An operator has given up this copy of the store, or has chosen to go on with it.
   if (request === 'reset' || request === 'force') await Promise.all([files.fence.remove(), files.saved.remove()])
   const fence = await openMemberFence({ ...common, machine, prefix, peerUrl: peerAddress, files })
