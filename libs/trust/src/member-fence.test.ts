@@ -287,6 +287,32 @@ it('a restored cluster finds the one that still runs, and both report the other 
   expect(waiting.obstacle).toBeUndefined()
 })
 
+it('a restored cluster reports members that joined after its backup, and still run', async () => {
+  const { start, switchOff, clock, data, image, healthy } = await grow()
+  data.silent = ['m1']
+  const restored = await start(m1, { ...image, branch: 'restored' })
+  await clock.advance(45_000)
+  expect(await healthy.fence.conflicts()).toMatchObject([{ kind: 'second-cluster', peerUrl: 'https://m1:2380' }])
+  expect(await restored.fence.conflicts()).toMatchObject([{ kind: 'second-cluster', peerUrl: 'https://m2:2380' }])
+  switchOff('m2')
+  await clock.advance(32_000)
+  expect(await restored.fence.conflicts()).toEqual([])
+})
+
+it.each([
+  ['https://m9:2380', 1],
+  ['https://m2:2380', 0],
+  ['https://[', 0],
+])('a thief can report a second cluster, but not at a member or a malformed URL: %s', async (peerUrl, count) => {
+  const { send, healthy } = await grow(m2Rotated)
+  const thief = createHistoryExchange(m5.storage, send)
+  const { state } = (await thief.ask('https://m2:2381', {})) ?? expect.unreachable()
+  const timelines: typeof state.position.timelines = [{ id: 'forged', index: 0, generation: 1 }]
+  const position = { ...state.position, timelines }
+  await thief.ask('https://m2:2381', { state: { ...state, machine: 'm5', peerUrl, position } })
+  expect(await healthy.fence.conflicts()).toHaveLength(count)
+})
+
 it('a healthy cluster neither writes nor asks', async () => {
   const { clock, data, dialled } = await grow()
   const before = [data.index, dialled.length]
@@ -334,4 +360,34 @@ it('an agent from before a rotation asks for a token, whatever else is wrong wit
   await old.uses('m1')
   await old.history.onSilent('https://m2:2379')
   expect(old.obstacle).toMatchObject({ code: 'trust/superseded', hint: expect.stringContaining('token create') })
+})
+
+it('a check that another one of the same member has overtaken is not judged', async () => {
+  const answers: ((index: number) => void)[] = []
+  const judged: number[] = []
+  const client: HttpClient = {
+    addresses: () => [],
+    [Symbol.asyncDispose]: async () => undefined,
+    async fetch({ url }) {
+      const index = url.endsWith('/history') ? await new Promise<number>((resolve) => answers.push(resolve)) : 0
+      const body = (async function* () {
+        yield Buffer.from('{}')
+      })()
+      return { status: 404, headers: [['X-Etcd-Index', String(index)]], body, discard: () => undefined }
+    },
+  }
+  const guard = createStoreGuard({
+    prefix,
+    clock: createManualClock(),
+    async judge(_, { index }) {
+      judged.push(index)
+      return 'follow'
+    },
+  })(client)
+  const [slow, fast] = [1000, 2000].map((timeToHeadersMs) => guard.fetch({ url: 'https://m1:2379/', timeToHeadersMs }))
+  answers[1]?.(11)
+  await fast
+  answers[0]?.(10)
+  await slow
+  expect(judged).toEqual([11])
 })

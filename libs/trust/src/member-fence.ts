@@ -131,6 +131,16 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     findings.set(`asked ${peerUrl}`, conflict && { ...conflict, peerUrl })
   }
 
+  const schedule = createSchedule(clock)
+  const noteCaller = (own: MemberState, other: MemberState, isTrusted: boolean): void => {
+    // A conflict makes the member at its URL count as lost, and a thief could name any. Members are asked instead.
+    if (!isTrusted && own.position.members.some(({ peerUrl }) => peerUrl === other.peerUrl)) return
+    const conflict = conflictWith(own, other)
+    if (generationOf(other.position) >= generationOf(own.position)) findings.set(`called ${other.machine}`, conflict)
+    // A call from an earlier generation may be a replay, so only an answer counts.
+    else if (conflict !== undefined && isTrusted) schedule.callBack(other.peerUrl)
+  }
+
   const handler: Handler = async ({ method, body }) => {
     const text = method === 'POST' ? await readText(body, { sizeBytesMax: exchangeBytesMax }) : undefined
     const request = await exchange.open(parseRecord(statementSchema, text))
@@ -139,15 +149,13 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     if (request.signer.isTrusted) await judgeReceived(await exchange.open(request.evidence))
     const [state, other] = [await readOwn(), request.state]
     if (state === undefined) return textResponse(503, 'this member has no history yet')
-    // A caller from the past stops when it has read the answer. Earlier generations are asked, so they cannot be replayed.
+    // A caller from the past stops when it has read the answer.
     const isRival = other !== undefined && judgeMember(other, state) === undefined && other.stale === undefined
-    if (isRival && generationOf(other.position) >= generationOf(state.position))
-      findings.set(`called ${other.machine}`, conflictWith(state, other))
+    if (isRival) noteCaller(state, other, request.signer.isTrusted)
     const answer = await exchange.seal({ nonce: request.nonce, state })
     return { status: 200, headers: [['Content-Type', 'application/json']], body: answer }
   }
 
-  const schedule = createSchedule(clock)
   const tick = (signal: AbortSignal): void => {
     const [store, position] = [self.store(), self.position()]
     const due = position === undefined ? [] : schedule.due(position, store?.local()?.status(), findings.all())
@@ -299,9 +307,12 @@ function createFindings({ machine, prefix, clock, log }: MemberFenceOptions) {
 /** Decides which machines to ask now, by their peer URLs. A machine is not asked again until `finish`. */
 function createSchedule(clock: Pick<Clock, 'monotonicMs'>) {
   const askedMs = new Map<string, number>()
+  const callers = new Set<string>()
   let change = { former: '', atMs: 0 }
   return {
     finish: (peerUrl: string): void => void askedMs.set(peerUrl, clock.monotonicMs()),
+    /** Adds a machine to the next round. It may have joined after the backup that this store was restored from. */
+    callBack: (peerUrl: string): void => void callers.add(peerUrl),
     /** @param status undefined while the store is not open */
     due(
       { members, former }: StorePosition,
@@ -319,7 +330,9 @@ function createSchedule(clock: Pick<Clock, 'monotonicMs'>) {
         const isEager = isInConflict(peerUrl) || nowMs - change.atMs < formerMembers.eagerMs
         return [peerUrl, isEager ? askEveryMs.troubled : formerMembers.everyMs] as const
       })
-      const due = [...ofMembers, ...ofFormer].flatMap(([url, everyMs]) =>
+      const ofCallers = [...callers].map((peerUrl) => [peerUrl, askEveryMs.troubled] as const)
+      callers.clear()
+      const due = [...new Map([...ofCallers, ...ofMembers, ...ofFormer])].flatMap(([url, everyMs]) =>
         nowMs - (askedMs.get(url) ?? Number.NEGATIVE_INFINITY) >= everyMs ? url : [],
       )
       for (const url of due) askedMs.set(url, Number.POSITIVE_INFINITY)

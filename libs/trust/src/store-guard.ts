@@ -51,6 +51,8 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
       idleTimeoutMs: timeoutMs,
     })
     const node = parseRecord(entrySchema, await readText(body, { sizeBytesMax: 128 * 1024 }))?.node
+    // A check that has overtaken this one may have read a later index, beside which this one would look like the past.
+    if (passed.has(endpoint)) return 'follow'
     const index = Number(getHeader(headers, 'X-Etcd-Index'))
     const entry = { value: node?.value ?? '', revision: node?.modifiedIndex ?? 0 }
     // A member that refuses this read says why in its answer to the request itself.

@@ -175,6 +175,11 @@ it.each<[string, MemberState, MemberState]>([
     serving(alone, 'm1'),
   ],
   [
+    'a member that starts, with its statement from a recovery that was given up',
+    booted(rotated, 'm1'),
+    { ...serving(recoveredAlone, 'm1'), isWritable: false },
+  ],
+  [
     'a member with a new address',
     { ...booted(joined, 'm3'), peerUrl: 'https://new:2380' },
     serving(write(joined), 'm2'),

@@ -9,7 +9,7 @@ const timelinesMax = 32
 const formerMax = 8
 
 const name = v.pipe(v.string(), v.regex(/^[\w+-]{0,64}$/))
-const url = v.pipe(v.string(), v.regex(/^https:\/\/[\w.:[\]-]{1,300}$/))
+const url = v.pipe(v.string(), v.regex(/^https:\/\/[\w.:[\]-]{1,300}$/), v.url())
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const listOf = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(64))
 
@@ -166,7 +166,12 @@ export function judgeMember(own: MemberState, other: MemberState): Staleness | u
   return reason && { reason, remedy: chooseRemedy(own, other) }
 }
 
+const isOwnStatement = (own: MemberState, other: MemberState): boolean =>
+  other.machine === own.machine && other.peerUrl === own.peerUrl
+
 function findReason(own: MemberState, other: MemberState): Staleness['reason'] | undefined {
+  // An agent may still show what this member signed after a restore or a recovery that has been given up since.
+  if (isOwnStatement(own, other) && !own.isAlone) return undefined
   const [mine, theirs] = [own.position, other.position]
   const common = mine.timelines.findLast(({ id }) => theirs.timelines.some((one) => one.id === id))
   const isAlongside = isSameBranch(mine, theirs)
@@ -193,7 +198,7 @@ function findReason(own: MemberState, other: MemberState): Staleness['reason'] |
 
 function chooseRemedy(own: MemberState, other: MemberState): Staleness['remedy'] {
   const listed = other.position.members.find(({ machine }) => machine === own.machine)
-  if (other.machine === own.machine && other.peerUrl === own.peerUrl) return 'recover'
+  if (isOwnStatement(own, other)) return 'recover'
   if (other.keys.includes(own.keyId)) return 'rejoin'
   return listed === undefined || listed.peerUrl === own.peerUrl ? 'replace' : 'new-id'
 }

@@ -39,8 +39,8 @@ export const oldImageBugs: readonly PlantedBug[] = [
     about: 'a restored cluster never dials the former members',
     promise: ['docs/operating.md', '`fleetctl status` on both reports `second-cluster`'],
     file: 'libs/trust/src/member-fence.ts',
-    find: '[...ofMembers, ...ofFormer]',
-    replace: '[...ofMembers]',
+    find: '...ofMembers, ...ofFormer]',
+    replace: '...ofMembers]',
     test: [protocol, 'a restored cluster finds'],
   },
   {
