@@ -152,8 +152,16 @@ function readReply<Value>({ url }: JoinTarget, { status, text }: Reply, schema: 
 async function exchange({ url, fingerprints, secret, localAddress }: JoinTarget, path: string, request: object) {
   const presented = (await fetchServerCertificates(url)).map((one) => readCertificate(one))
   const root = presented.find((one) => fingerprints.includes(one.fingerprint))
+  if (root === undefined && secret === undefined)
+    throw failure(
+      `the server at ${url} has no CA that this machine trusts`,
+      'paste a line of "fleetctl token create" here',
+    )
   if (root === undefined)
-    throw failure(`the server at ${url} is not the cluster of this token`, 'nothing was sent; make a new token')
+    throw failure(
+      `the server at ${url} is not the cluster of this token, or the token is from before "cluster rotate-ca"`,
+      'nothing was sent; make a new token',
+    )
   const own = presented[0]?.extensions.subjectAltName.map(({ value }) => value) ?? []
   if (isIpAddress(urlHostname(url)) && !own.includes(urlHostname(url)))
     throw failure(

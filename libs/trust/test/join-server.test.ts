@@ -69,7 +69,10 @@ it('the secret of a token is not sent to a server with another CA, and a wrong o
   const { request, token, audited } = await openMember()
   const target = await token('agent')
   await expect(joinCluster({ ...target, fingerprints: ['0'.repeat(64)] }, { machine, request })).rejects.toThrow(
-    'is not the cluster of this token',
+    'is not the cluster of this token, or the token is from before "cluster rotate-ca"',
+  )
+  await expect(joinCluster({ url: target.url, fingerprints: [] }, { machine, request })).rejects.toThrow(
+    'has no CA that this machine trusts',
   )
   expect(audited).toEqual([])
   await expect(joinCluster({ ...target, secret: `${target.secret}x` }, { machine, request })).rejects.toThrow(
