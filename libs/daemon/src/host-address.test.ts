@@ -14,7 +14,7 @@ function choose(listed: string, { source, ...wish }: HostAddressWish & { readonl
     const [device = '', address = '', length, flag] = line.split(/[ /]/)
     return { device, address, prefixLength: Number(length), isTransient: flag !== undefined }
   })
-  const texts = [wish.given, wish.toward, ...(wish.current ?? [])].flatMap((text) => text ?? [])
+  const texts = [wish.given, wish.toward, wish.near, ...(wish.current ?? [])].flatMap((text) => text ?? [])
   const chosen = chooseHostAddress(wish, {
     addresses,
     defaultRoutes: [
@@ -47,6 +47,15 @@ it.each<[string, string, Parameters<typeof choose>[1], string]>([
   ['the family of the cluster', dual, { toward: 'fd00::b', source: 'fd00::a' }, 'fd00::a'],
   ['loopback on one computer', dual, { toward: '127.0.0.2', source: '127.0.0.1' }, '127.0.0.1'],
   ['none without a route to the cluster', 'eth0 10.0.0.1/24', { toward: 'fd00::b' }, 'no-route'],
+  ['that of the route to a former address', dual, { near: '10.9.0.2', source: '10.9.0.1' }, '10.9.0.1'],
+  ['the default one without a route to a former address', 'eth0 10.0.0.1/24', { near: 'fd00::b' }, '10.0.0.1'],
+  ['the default one after loopback', dual, { near: '127.0.0.2', source: '127.0.0.1' }, '10.0.0.1'],
+  [
+    'neither of two near a former address',
+    `${dual}, eth1 10.8.0.1/24, eth1 10.8.0.9/24`,
+    { near: '10.8.0.2', source: '10.8.0.1' },
+    'ambiguous',
+  ],
   ['the given one, in canonical form', dual, { given: '[FD00:0::A]', current: ['10.0.0.1'] }, 'fd00::a'],
   ['a given host name', dual, { given: 'node1.example.org' }, 'node1.example.org'],
   ['no host name for 127.0.1.1', dual, { given: 'node1' }, 'unreachable-scope'],

@@ -20,6 +20,8 @@ export type HostAddressWish = {
   readonly current?: readonly (string | undefined)[] | undefined
   /** A machine of the cluster, whose route decides. Default: the default route, of IPv4 or else of IPv6. */
   readonly toward?: string | undefined
+  /** An address that the cluster has had. Without `toward`, its route decides if there is one. */
+  readonly near?: string | undefined
 }
 
 /** A canonical IP address, or a host name as it was given. `passedOver` are the other addresses of its interface. */
@@ -58,7 +60,7 @@ export async function findPublicIp(): Promise<string> {
   return found.ok ? found.value.address : found.error.kind === 'ambiguous' ? (found.error.candidates[0] ?? '') : ''
 }
 
-async function observe({ given, current = [], toward }: HostAddressWish): Promise<HostNetwork> {
+async function observe({ given, current = [], near, toward = near }: HostAddressWish): Promise<HostNetwork> {
   const resolved = new Map<string, string>()
   for (const text of [given, toward, ...current]) {
     const address = text && (canonicalIpAddress(text) ?? (await lookup(text).catch(() => undefined))?.address)
@@ -71,7 +73,7 @@ async function observe({ given, current = [], toward }: HostAddressWish): Promis
 
 /** The decision of `findHostAddress`. Pure. */
 export function chooseHostAddress(
-  { given, current = [], toward }: HostAddressWish,
+  { given, current = [], toward, near }: HostAddressWish,
   network: HostNetwork,
 ): Result<HostAddress, HostAddressRefusal> {
   const { addresses, defaultRoutes, resolved, source } = network
@@ -80,6 +82,10 @@ export function chooseHostAddress(
   if (given) return checkGiven(given, network, candidates)
   const kept = current.flatMap((text) => (text ? checkGiven(text, network, candidates) : [])).find((one) => one.ok)
   if (kept !== undefined) return kept
+  if (toward === undefined && ipAddressScope(resolved.get(near ?? '') ?? '') === 'network') {
+    const found = chooseHostAddress({ toward: near }, network)
+    if (found.ok || found.error.kind !== 'no-route') return found
+  }
 
   const gateway = defaultRoutes[0]?.gateway
   const on = (device: string | undefined, family: string) =>

@@ -95,6 +95,8 @@ export type Question =
       readonly given?: string | undefined
       readonly current?: readonly string[]
       readonly toward?: string | undefined
+      /** Without `toward`: an address that the cluster has had. The default route decides only if none leads there. */
+      readonly near?: string | undefined
     }
   /** The first of these addresses that the machine has. */
   | { readonly kind: 'keptAddress'; readonly candidates: readonly string[] }

@@ -8,7 +8,7 @@ import type { Step } from '../step.ts'
 import { planAdmission } from './admission.ts'
 import { checkKeptOut, checkOldAddress } from './clones.ts'
 import { ask, type Plan, refuse, thenRestart } from './plan.ts'
-import { hasJoined, isMember, knownPeers, memberSettings, movedSettings } from './settings.ts'
+import { hasJoined, isMember, knownPeers, memberSettings, movedSettings, peerHost } from './settings.ts'
 
 type Move = { readonly given: string | undefined; readonly named: readonly string[]; readonly peers: readonly string[] }
 
@@ -43,7 +43,8 @@ function planMemberMove({ given, named, peers }: Move, facts: Facts): Plan {
   if (unfit !== undefined) return unfit
   // The default route may lead to another network than that of the members.
   const toward = peers[0] === undefined ? undefined : urlHostname(peers[0])
-  if (facts.address === undefined) return ask({ kind: 'address', given, current: named, toward })
+  if (facts.address === undefined)
+    return ask({ kind: 'address', given, current: named, toward, near: peerHost(machine) })
   if (!facts.address.ok) return refuse(facts.address.error)
   if (missingCaKey === undefined) return ask({ kind: 'missingCaKey' })
   if (missingCaKey !== null) return refuse({ kind: 'no-ca-key', path: missingCaKey })

@@ -30,7 +30,7 @@ export function planRestore(request: RequestOf<'restore'>, facts: Facts): Plan {
   if (facts.address === undefined) {
     // A machine that has been in the cluster stays in the cluster's network, whatever its default route.
     const given = request.address ?? (hasJoined(machine) ? undefined : machine.settings['public_ip'])
-    return ask({ kind: 'address', given, current: [...formerAddresses(machine), ...addresses] })
+    return ask({ kind: 'address', given, current: [...formerAddresses(machine), ...addresses], near: addresses[0] })
   }
   if (!facts.address.ok) return refuse(facts.address.error)
   const address = facts.address.value

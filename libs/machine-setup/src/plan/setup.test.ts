@@ -375,6 +375,8 @@ describe('a new address', () => {
     [[{ ...readdress, members: ['FD00:0::A'] }, member], { current: ['fd00::a'] }],
     [[{ ...readdress, members: ['10.9.0.1', '10.9.0.2'] }, member], { current: ['10.9.0.1', '10.9.0.2'] }],
     [[forcedRestore, member], { current: ['10.0.0.1', '10.0.0.2', '10.0.0.3'] }],
+    [[restore, fresh], { near: '10.0.0.2' }],
+    [[readdress, withSettings(member, { peers: at(1, 2380) })], { toward: undefined, near: '10.0.0.1' }],
   ])("is looked for in the cluster's network before the default route (%#)", (given, wanted) => {
     expect(plan(...given).questions.find(({ kind }) => kind === 'address')).toMatchObject(wanted)
   })
