@@ -70,6 +70,15 @@ describe('an upgrade', () => {
   })
 
   it.each([
+    ['drops', 'does not keep', '', false],
+    ['keeps', 'keeps', script, true],
+  ])("%s an agent's record of the store if the installed version %s it up to date", (_, __, installed, isKept) => {
+    const record = 'var/lib/fleet/trust/store-history'
+    const { run, has } = createMachine({ [record]: '{}', 'usr/lib/cluster/setup': installed })
+    expect([run('preinst', 'upgrade').status, has(record)]).toEqual([0, isKept])
+  })
+
+  it.each([
     ['fails', { 'bin/fleetctl': 'echo no quorum; exit 1' }, {}, 1, /has failed: no quorum\n.*nothing was changed/],
     [
       'fails, and is not required',

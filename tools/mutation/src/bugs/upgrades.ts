@@ -66,7 +66,7 @@ export const upgradeBugs: readonly PlantedBug[] = [
     about: 'The package upgrades a member without a backup.',
     promise: [page, 'the package first writes a backup of the cluster'],
     file: setup,
-    find: '*preinst) back_up ;;',
+    find: '    back_up\n',
     replace: '',
     test: [setupTest, 'makes a backup on a member'],
   },
