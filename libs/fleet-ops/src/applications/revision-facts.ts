@@ -10,6 +10,7 @@ export async function readRevisionFacts(context: OpsContext) {
   return {
     cluster: new Map(units.map((unit) => [unit.name, unit.options])),
     outdatedMachine: outdated && machineLabel(outdated.id, machines),
-    isMixed: [...machines.values()].some(({ versionSkew }) => versionSkew !== undefined),
+    // A machine that is too old holds nothing back. Other defaults would rewrite, and so restart, the units with data.
+    isMixed: [...machines.values()].some(({ versionSkew }) => versionSkew === 'behind'),
   } satisfies Partial<RevisionSource>
 }
