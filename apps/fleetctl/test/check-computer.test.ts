@@ -133,6 +133,18 @@ it("doctor uses the cluster's client certificate on a machine that has joined", 
   expect(shown).toEqual([{ ca: `${trust}/ca.crt`, cert: `${trust}/machine.crt`, key: `${trust}/machine.key` }])
 })
 
+it.each([
+  ['the members that fleetd has saved', 'https://a:2379', 'https://b:2379 answers'],
+  ['etcd_servers, if that has changed since', 'https://c:2379', 'https://c:2379 answers'],
+])('on an agent, doctor dials %s', async (_, servers, message) => {
+  const texts: typeof files = {
+    '/etc/fleet/fleet.conf': `trust_dir = "/t"\netcd_servers = "${servers}"\n`,
+    '/t/store-members': 'members of https://a:2379\nhttps://b:2379\n',
+  }
+  const parts = await checkHost({ ...well, read: async (path) => texts[path] })
+  expect(parts.filter(({ about }) => about === 'store')).toMatchObject([{ message }])
+})
+
 const member = `store_dir = "/s"\nstore_listen = "https://10.0.0.1:2379"\npeer_address = "https://10.0.0.1:2380"
 peers = "https://10.0.0.1:2380,https://[fd00::2]:2380"\n`
 

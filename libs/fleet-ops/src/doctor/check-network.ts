@@ -61,8 +61,11 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     const tls = await readTls(probe, setting, 'etcd')
     // `etcd_servers` was written when this machine joined. fleetd saves the current members below a heading.
     const saved = setting('trust_dir') === '' ? undefined : await probe.read(`${setting('trust_dir')}/store-members`)
-    const current = urlsIn(saved?.replace(/.*/, '') ?? '')
-    const urls = current.length > 0 ? current : urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
+    const [heading = '', ...current] = saved?.trim().split('\n') ?? []
+    const given = urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
+    // The heading repeats that setting. fleetd ignores the file once the setting has changed.
+    const isInUse = current.length > 0 && urlsIn(heading).toSorted().join() === given.toSorted().join()
+    const urls = isInUse ? urlsIn(current.join(' ')) : given
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
     const hint =
