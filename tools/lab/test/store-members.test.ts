@@ -112,7 +112,7 @@ it('a machine that lost its disk is replaced while the others go on', async () =
 it('two of three are lost: the third goes on alone', async () => {
   await follow('backup', third)
   await Promise.all([first, second].map(killMachine))
-  await eventually(third, 'fleetctl store').toContain('The store takes no changes')
+  await eventually(third, 'fleetctl store').toContain('From here, the store takes no changes')
   await follow('alone', third)
   await eventually(third, submit('late.service')).toContain('exit 0')
   await eventually(third, listUnits).toBe('early.service\nlate.service\nexit 0\n')
