@@ -78,6 +78,14 @@ it('a stopped member does not go on alone while it would have a quorum with the 
   expect(await run({ kind: 'recover' })).toMatchObject({ refusal: { kind: 'fleetd-stopped' } })
 })
 
+it("a restore asks for the backup's key if the member's own key is damaged", async () => {
+  const { host } = await createMember()
+  writeFileSync(`${host.stateDirectory}/trust/machine.key`, 'damaged')
+  const askSecret = (secret: string) => Promise.reject(new Error(`asked for ${secret}`))
+  const request = { kind: 'restore', backupFile: host.configFile, isForced: true } as const
+  await expect(prepareSetup({ ...host, askSecret }, request)).rejects.toThrow('asked for backup-key')
+})
+
 it('planning to grow from a stopped kvd neither starts it nor makes a key', async () => {
   const { root, host, state } = await createMachine()
   mkdirSync(`${root}/var/lib/kvd/data`, { recursive: true })

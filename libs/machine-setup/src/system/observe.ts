@@ -230,7 +230,8 @@ async function readBackup(
     const key = await read(keyFile)
     return key.ok ? await decode(key.value) : key
   }
-  const ownKey = (await readLocalKeyring(resolveTrustDirectoryPaths(paths.trust)))?.backupKey
+  // Damaged files may be the reason for the restore.
+  const ownKey = (await readLocalKeyring(resolveTrustDirectoryPaths(paths.trust)).catch(() => undefined))?.backupKey
   const ignoreUnreadable = (error: unknown) =>
     isClusterError(error, 'trust/bad-backup') ? undefined : Promise.reject(error)
   const own = ownKey === undefined ? undefined : await decode(ownKey).catch(ignoreUnreadable)
