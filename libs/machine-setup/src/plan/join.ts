@@ -88,7 +88,8 @@ function planEntry(
     ? [{ kind: 'remove', paths: [trustFiles(machine.paths.trust).storeHistory] }]
     : []
   return planAdmission({ machine, admission }, wanted, (entry) => {
-    const restarts = hasJoined(machine) && entry.isChanged
+    // A fleetd that has failed to start stays for seconds to tell why. A later "systemctl start" would share that failure.
+    const restarts = hasJoined(machine) && (entry.isChanged || (machine.isManaged && !machine.isFleetdActive))
     return {
       kind: 'steps',
       notices,

@@ -499,3 +499,9 @@ describe('a machine from the past', () => {
     expect(steps).toContainEqual({ kind: 'remove', paths: ['/s/trust/store-history'] })
   })
 })
+
+it('join restarts a fleetd that does not run, so that a start which is failing does not fail the pasted line', () => {
+  const restart = expect.objectContaining({ steps: expect.arrayContaining([{ kind: 'restart-fleetd' }]) })
+  expect(plan(join, agent, agentToken)).not.toEqual(restart)
+  expect(plan(join, { ...agent, isFleetdActive: false }, agentToken)).toEqual(restart)
+})
