@@ -137,20 +137,26 @@ export async function openPackagedCluster({
   const guideLab = await openGuideLab(members + agents + spare, versions, engine, rootfs, shape)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
+  const untilListed = (count: number) =>
+    until(() => sh('m1', 'fleetctl list-machines --no-legend'), {
+      what: `${count} machines in the cluster`,
+      timeoutMs: 60_000,
+      everyMs: 1000,
+      is: (list) => list.trim().split('\n').length === count,
+    })
   try {
     await Promise.all(machines.map((machine) => type(machine, 'each:install')))
     if (members === 0) return guideLab
     const memberLine = lastLine(await type('m1', 'first:init'))
-    for (const machine of machines.slice(1, members)) await sh(machine, memberLine)
+    for (const [at, machine] of machines.slice(1, members).entries()) {
+      await sh(machine, memberLine)
+      // A store of two depends on a member that has only just started. The previous release then fails a join on a busy host.
+      if (versions.includes('previous')) await untilListed(at + 2)
+    }
     for (const machine of machines.slice(members, members + agents)) {
       await sh(machine, lastLine(await sh('m1', 'fleetctl token create')))
     }
-    await until(() => sh('m1', 'fleetctl list-machines --no-legend'), {
-      what: `${members + agents} machines in the cluster`,
-      timeoutMs: 60_000,
-      everyMs: 1000,
-      is: (list) => list.trim().split('\n').length === members + agents,
-    })
+    await untilListed(members + agents)
     return guideLab
   } catch (error) {
     await guideLab[Symbol.asyncDispose]()
