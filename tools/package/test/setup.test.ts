@@ -24,7 +24,9 @@ function createMachine(files: Readonly<Record<string, string>>) {
   }
   for (const [path, text] of Object.entries(all)) {
     mkdirSync(dirname(join(root, path)), { recursive: true })
-    writeFileSync(join(root, path), path.startsWith('bin/') ? `#!/bin/sh\n${text}\n` : text, { mode: 0o755 })
+    writeFileSync(join(root, path), path.startsWith('bin/') ? `#!/bin/sh\n${text}\n` : text.replace('ROOT', root), {
+      mode: 0o755,
+    })
   }
   return {
     run: (name: string, action: string, env = {}) =>
@@ -59,6 +61,21 @@ describe('a downgrade', () => {
 })
 
 describe('an upgrade', () => {
+  it.each([
+    ['deletes the histories that the installed version has not maintained', '#!/bin/sh', false],
+    ['keeps the histories of a version that maintains them', script, true],
+  ])('%s', (_, installed, isKept) => {
+    const histories = ['var/lib/fleet/trust/store-history', 'store/.history', 'store/.fenced']
+    const { run, has } = createMachine({
+      ...member,
+      'etc/fleet/fleet.conf': 'store_dir = "ROOT/store"\n',
+      'usr/lib/cluster/setup': installed,
+      ...Object.fromEntries(histories.map((path) => [path, ''])),
+    })
+    expect(run('preinst', 'upgrade').status).toBe(0)
+    expect(histories.map(has)).toEqual([isKept, isKept, isKept])
+  })
+
   it('makes a backup on a member, and keeps the two before it and the nightly ones', () => {
     const earlier = ['cluster-1.backup', 'upgrade-1.backup', 'upgrade-91.backup', 'upgrade-92.backup']
     const { run, backups } = createMachine({
@@ -67,15 +84,6 @@ describe('an upgrade', () => {
     })
     const [made] = /upgrade-\w+\.backup/.exec(run('preinst', 'upgrade').stderr) ?? []
     expect(backups()).toEqual(['cluster-1.backup', made, 'upgrade-91.backup', 'upgrade-92.backup'])
-  })
-
-  it.each([
-    ['drops', 'does not keep', '', false],
-    ['keeps', 'keeps', script, true],
-  ])("%s an agent's record of the store if the installed version %s it up to date", (_, __, installed, isKept) => {
-    const record = 'var/lib/fleet/trust/store-history'
-    const { run, has } = createMachine({ [record]: '{}', 'usr/lib/cluster/setup': installed })
-    expect([run('preinst', 'upgrade').status, has(record)]).toEqual([0, isKept])
   })
 
   it.each([
