@@ -120,7 +120,8 @@ async function startFleetd(
     await historyModule?.stayFenced(units, log, signal)
   }
   const { programFolder } = process
-  await trust?.followRevocations()
+  // An agent's guard would make it follow each member that it asks.
+  await trust?.followRevocations(history?.fence && history.guard)
   const onObstacle = (reason: unknown): void => gate.setObstacle('store', reason)
   let checkStoreAccess: (() => void) | undefined
   const onMemberChange = (): void => checkStoreAccess?.()

@@ -14,6 +14,7 @@ import {
   createHistoryTransport,
   createStoreGuard,
   type FencedStore,
+  findForkCause,
   generationOf,
   judgeStore,
   openAgentHistory,
@@ -29,7 +30,7 @@ import type { LifecycleAndLoggers } from './listeners.ts'
 
 /** What a machine does so that it neither serves nor follows a store from the past. */
 export type MachineHistory = {
-  /** Keeps a client of the store away from members that have gone back. */
+  /** Keeps a client of the store away from members that have gone back, and a member from a restored cluster. */
   readonly guard: (client: HttpClient) => HttpClient
   /** On a member: the signal that fires when it is fenced, and its answers to other machines. */
   readonly fence?: { readonly signal: AbortSignal; readonly handler: Handler }
@@ -91,7 +92,10 @@ export async function openMachineHistory(
       ...guarding,
       async judge(_, position) {
         const own = fence.position()
-        return own !== undefined && judgeStore(own, position) === 'gone-back' ? 'gone-back' : 'follow'
+        if (own === undefined) return 'follow'
+        // A restored cluster has revoked this member and its peers, which would then refuse each other.
+        const isRestored = findForkCause(own, position) === 'restore'
+        return isRestored || judgeStore(own, position) === 'gone-back' ? 'gone-back' : 'follow'
       },
     }),
     async attach({ kv, local = () => undefined, hasLostLog = () => false }) {

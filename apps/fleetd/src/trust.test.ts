@@ -1,5 +1,5 @@
 /** What fleetd adds to `@cluster/trust`, on a real trust directory and a store in memory. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
@@ -12,9 +12,11 @@ import { createFakeSystemd, createManualClock, createModelKv, testMachineId } fr
 import { freePort } from '@cluster/testing/support/free-port'
 import { joinCluster, readJoinToken } from '@cluster/trust'
 import { foundCluster, readJoinedAddress, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { openMemberHistoryFiles } from '@cluster/trust/internal'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig } from './config.ts'
+import { openMachineHistory } from './history.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import { openMachineCertificates, withTrustDirTlsDefaults } from './trust.ts'
 
@@ -55,15 +57,22 @@ async function found() {
 type Machine = Awaited<ReturnType<typeof found>>
 
 /** The client port of another member, which has a newer CRL than this machine. */
-async function serveRevocation({ files, closers }: Pick<Machine, 'files' | 'closers'>) {
+async function serveRevocation({ files, closers }: Pick<Machine, 'files' | 'closers'>, history?: object) {
   const { signer } = (await readLocalKeyring(files)) ?? expect.unreachable()
   const { pem } = await createRevocationList(signer, {
     revoked: new Map([['0a', {}]]),
     now: new Date(Date.now() + 1000),
   })
-  const node = { key: `${keyspace.trust}/news/revoked`, value: pem, modifiedIndex: 1, createdIndex: 1 }
+  const node = { key: `${keyspace.trust}/news/revoked`, modifiedIndex: 1, createdIndex: 1 }
   const other = await serve(
-    () => ({ status: 200, headers: [['X-Etcd-Index', '1']], body: JSON.stringify({ action: 'get', node }) }),
+    ({ path }) => {
+      const value = path.endsWith('/history') ? JSON.stringify(history) : pem
+      return {
+        status: 200,
+        headers: [['X-Etcd-Index', '1']],
+        body: JSON.stringify({ action: 'get', node: { ...node, value } }),
+      }
+    },
     { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls: await readTlsFiles(files) },
   )
   closers.push(() => other.close(0))
@@ -160,6 +169,52 @@ it.each([
   writeFileSync(path, `https://127.0.0.1:${port + portOffset}\n`)
   await (await machine.open(config)).followRevocations()
   expect(readFileSync(machine.files.crlFile, 'utf8')).toBe(pem)
+})
+
+const positionIn = (branch: string, generation: number) => ({
+  timelines: [{ id: `t${generation}`, index: 1, generation }] as [{ id: string; index: number; generation: number }],
+  branch,
+  members: [],
+  former: [],
+  index: 1,
+})
+
+async function openHistory({ defaults, trustDir, storeDir, wiring }: Machine) {
+  const config = { ...defaults, trustDir, storeDir, peerAddress: 'https://127.0.0.1:2380' }
+  const self = { machine: testMachineId(0), sourceAddress: undefined }
+  return (await openMachineHistory(config, self, { setObstacle: () => undefined }, wiring)) ?? expect.unreachable()
+}
+
+it.each([
+  ['its own cluster', positionIn('c', 0), true],
+  ['its cluster after a recovery', positionIn('c+1', 1), true],
+  ['a cluster that was restored at the address of a member', positionIn('restored', 1), false],
+])('whether a member takes the revocations of %s', async (_, position, isTaken) => {
+  const machine = await found()
+  const { pem, port } = await serveRevocation(machine, position)
+  mkdirSync(machine.storeDir)
+  const saved = { member: 'a', position: positionIn('c', 0), keys: [], links: [] }
+  await openMemberHistoryFiles(machine.storeDir).saved.write(saved)
+  const trust = await machine.open({ peers: [`https://127.0.0.1:${port + 1}`] })
+  await trust.followRevocations((await openHistory(machine)).guard)
+  expect(readFileSync(machine.files.crlFile, 'utf8') === pem).toBe(isTaken)
+})
+
+it('the recovery of a fenced member lifts the fence, and exceeds the generation in its proof', async () => {
+  const machine = await found()
+  mkdirSync(machine.storeDir)
+  const files = openMemberHistoryFiles(machine.storeDir)
+  const witness = {
+    ...{ machine: 'm1', member: 'a', peerUrl: 'https://m1:2380', position: positionIn('restored', 3) },
+    ...{ keyId: '', issuer: '', authorities: [], retired: [], keys: [] },
+    ...{ isAlone: true, isWritable: true, hasServed: true },
+  }
+  await files.fence.write({ reason: 'superseded', remedy: 'recover', witness })
+  await files.generation.write(1)
+  writeFileSync(filesBesideStore(machine.storeDir).request, 'force')
+  const { fence } = await openHistory(machine)
+  // The next timeline gets the generation after the one in this file.
+  expect([fence?.signal.aborted, await files.generation.read()]).toEqual([false, 3])
 })
 
 it('a certificate is valid for 30 days by default', async () => {

@@ -8,7 +8,7 @@ import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@clu
 import { type Handler, jsonResponse, readTlsFiles, serve, textResponse } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
-import { connectEtcd2 } from '@cluster/kv-client'
+import { connectEtcd2, type EtcdConnectOptions } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
 import { filesBesideStore, trustFiles } from '@cluster/machine-setup/layout'
@@ -96,7 +96,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
   return {
     renewUntil: manager.renewUntil,
     /** Asks the members for revocations now, and again every few minutes. Call it before the store is used. */
-    async followRevocations(): Promise<void> {
+    async followRevocations(guard?: EtcdConnectOptions['guard']): Promise<void> {
       // The first list stays, because a revoked member may have supplied a later one.
       const first = await knownMemberUrls(config)
       const refresh = async (): Promise<void> => {
@@ -108,7 +108,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
           if (!signal.aborted) void refresh()
         })
         await manager.refreshRevocations(
-          [...urls].map((one) => readerOf(one, config)),
+          [...urls].map((one) => readerOf(one, config, guard)),
           prefix,
           round.signal,
         )
@@ -174,10 +174,10 @@ export async function reachesMember(config: FleetdConfig): Promise<boolean> {
 }
 
 /** Reads from one member, over a connection of its own. */
-const readerOf = (url: string, { trustDir }: FleetdConfig): Pick<Kv, 'get'> => ({
+const readerOf = (url: string, { trustDir }: FleetdConfig, guard: EtcdConnectOptions['guard']): Pick<Kv, 'get'> => ({
   async get(key, signal) {
     const tls = await readTlsFiles(resolveTrustDirectoryPaths(trustDir))
-    await using kv = connectEtcd2({ endpoints: [url], tls, requestTimeoutMs: 3000, random })
+    await using kv = connectEtcd2({ endpoints: [url], tls, guard, requestTimeoutMs: 3000, random })
     return await kv.get(key, signal)
   },
 })

@@ -35,6 +35,15 @@ export const oldImageBugs: readonly PlantedBug[] = [
     test: [table, 'both sides go on'],
   },
   {
+    name: 'restore-revokes-running-cluster',
+    about: 'the members that still run take the revocations of a restored cluster, and refuse each other',
+    promise: ['docs/operating.md', 'so neither is stopped'],
+    file: 'apps/fleetd/src/history.ts',
+    find: 'isRestored || ',
+    replace: '',
+    test: ['apps/fleetd/src/trust.test.ts', 'takes the revocations'],
+  },
+  {
     name: 'former-members-not-asked',
     about: 'a restored cluster never dials the former members',
     promise: ['docs/operating.md', '`fleetctl status` on both reports `second-cluster`'],
