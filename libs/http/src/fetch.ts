@@ -38,6 +38,8 @@ export type FetchRequest = {
   readonly timeToSendMs?: number | undefined
   /** The longest pause within the response body. Default 10 s; use `Infinity` for a long poll. */
   readonly idleTimeoutMs?: number | undefined
+  /** Awaited before the request is sent on a connection that is not a reused one. If it rejects, nothing is sent. */
+  readonly onNewConnection?: (() => Promise<void>) | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -222,12 +224,17 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       })
     })
     const { serverOwners } = transport
+    const { onNewConnection } = request
     const write = (): void => void outgoing.end(body)
-    if (serverOwners === undefined || socketPath !== undefined) return write()
+    const writeOnNew = onNewConnection === undefined ? write : (): void => void onNewConnection().then(write, abandon)
+    const checksOwner = serverOwners !== undefined && socketPath === undefined
+    if (!checksOwner && onNewConnection === undefined) return write()
     // Node sends nothing before `end`, not even the headers.
     outgoing.once('socket', (socket) => {
       if (outgoing.reusedSocket) write()
-      else socket.once('connect', () => verifyServerOwner(socket, serverOwners).then(write, abandon))
+      else if (checksOwner)
+        socket.once('connect', () => verifyServerOwner(socket, serverOwners).then(writeOnNew, abandon))
+      else writeOnNew()
     })
   })
 }

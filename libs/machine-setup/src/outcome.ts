@@ -163,7 +163,7 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
     .with({ kind: 'restored' }, ({ createdAtMs, predecessor, vacant, isStarted }) => [
       `The cluster is restored as of ${formatUtcMinute(createdAtMs)}. This machine has taken the place of ${predecessor.name}.`,
       ...(isStarted ? [] : ['Start fleetd next.']),
-      'Agents that still run find the cluster again by a line of "fleetctl token create".',
+      'Agents that still run, but do not find this cluster or refuse it, need a line of "fleetctl token create".',
       'Until then their units start nowhere else. For an agent that is lost: fleetctl machine revoke NAME',
       ...describeVacancies(vacant, successorLine),
     ])

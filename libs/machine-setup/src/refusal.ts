@@ -149,7 +149,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     .with({ kind: 'members-not-ready' }, ({ failures }) =>
       say(
         ['the members are still not ready', ...failures].join('\n'),
-        'if they have new addresses too, run this command on each of them first. When "fleetctl status" works there, run it here again',
+        'if they have new addresses too, run this command on each of them first. When "fleetctl status" works there, run it here again. If this is one of two members and has lost its data, first run on the other: fleetctl cluster recover',
       ),
     )
     .with({ kind: 'has-cluster' }, () =>

@@ -19,6 +19,8 @@ import { generationOf, judgeStore, lastTimeline } from './store-history.ts'
 /** The index grows with every heartbeat, so it is not written each time. A new timeline is. */
 const saveEveryMs = 300_000
 const askEveryMs = 5000
+/** One recent statement is enough to fence a member, so its agents take turns: together they ask every two seconds. */
+const evidenceLasts = { msPerAgent: 2000, msMax: 600_000 }
 /** A member that is refused is an obstacle only if no other has been followed for this long. */
 const followedMsMax = 15_000
 
@@ -54,6 +56,7 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
   /** When each member was last followed, if it has not failed since. */
   const followedMs = new Map<string, number>()
   const askedMs = new Map<string, number>()
+  let collected: { readonly timeline: string; readonly untilMs: number } | undefined
   const reasons = new Map<string, TrustError>()
 
   const explain = (endpoint: string, reason: TrustError | undefined): void => {
@@ -93,6 +96,8 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
     const answer = await ask(endpoint)
     if (typeof answer !== 'object' || !answer.signer.isTrusted || seen === undefined) return
     if (judgeStore(seen.position, answer.state.position) !== 'follow') return
+    const lastsMs = Math.min((answer.agents ?? 0) * evidenceLasts.msPerAgent, evidenceLasts.msMax)
+    collected = { timeline: lastTimeline(answer.state.position).id, untilMs: clock.monotonicMs() + lastsMs }
     const isFirst = saved?.evidence === undefined
     seen = { position: answer.state.position, evidence: answer.statement }
     if (isFirst) await save()
@@ -119,7 +124,8 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
       explain(endpoint, undefined)
       // The request does not wait for the disk, which may hang.
       if (isNews || clock.monotonicMs() - savedMs > saveEveryMs) void save()
-      if (isAlone) void collectEvidence(endpoint)
+      const isRecent = collected?.timeline === lastTimeline(position).id && clock.monotonicMs() < collected.untilMs
+      if (isAlone && !(isRecent && seen.evidence !== undefined)) void collectEvidence(endpoint)
       return verdict
     },
     async onSilent(endpoint) {
@@ -145,5 +151,7 @@ const wentBackError = (endpoint: string): TrustError =>
   new TrustError(
     'trust/store-went-back',
     `the store at ${urlHostname(endpoint)} has an earlier state than this machine has seen, so it is not followed`,
-    { hint: `start the members that have the present data; or, to follow that store, ${pasteToken}` },
+    {
+      hint: `start the members that have the present data; or, if that store was restored or is to go on, ${pasteToken}`,
+    },
   )

@@ -78,7 +78,12 @@ export function fencedError({ reason, remedy, witness }: Fence, machine: string)
     revoked: `${cluster} has revoked it since`,
   }[reason]
   const message = `this member has returned with data from the past, so it runs no units and takes no writes: ${proof}`
-  return new TrustError('trust/fenced', message, { hint: describeStaleRemedy(remedy, machine) })
+  const { members } = witness.position
+  const isPair = remedy !== 'recover' && members.length === 2 && members.some((one) => one.machine === machine)
+  const first = `the other member has no quorum alone, so first, on ${urlHostname(witness.peerUrl)}: fleetctl cluster recover. Then, `
+  return new TrustError('trust/fenced', message, {
+    hint: `${isPair ? first : ''}${describeStaleRemedy(remedy, machine)}`,
+  })
 }
 
 /** Why a member that waits for its quorum may wait in vain. */

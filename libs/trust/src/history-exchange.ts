@@ -20,6 +20,8 @@ export const exchangeBytesMax = 128 * 1024
 const timeoutMs = 3000
 
 const messageSchema = v.object({
+  /** In an answer: how many agents have asked this member since its start. */
+  agents: v.optional(v.number()),
   /** An answer repeats that of the request, so that a recorded answer cannot be played again. */
   nonce: v.pipe(v.string(), v.maxLength(32)),
   /** Counts only from a member. */

@@ -126,14 +126,19 @@ function createNetwork() {
   const services = { send, clock, log: silentLogger }
   /** The stores' client ports. Each answers with its history, and notes other requests. */
   const served: string[] = []
+  const checked: string[] = []
+  const connected = new WeakSet<object>()
   const client: HttpClient = {
     addresses: () => [],
     [Symbol.asyncDispose]: async () => undefined,
-    async fetch({ url }) {
+    async fetch({ url, onNewConnection }) {
       const { hostname, pathname } = new URL(url)
-      const { data } = hosts.get(hostname) ?? expect.unreachable(url)
+      const host = hosts.get(hostname) ?? expect.unreachable(url)
+      if (!connected.has(host)) await onNewConnection?.()
+      connected.add(host)
+      const { data } = host
       const entry = data.entries.get(pathname.replace('/v2/keys', ''))
-      if (entry === undefined) served.push(hostname)
+      ;(entry === undefined ? served : checked).push(hostname)
       const body = (async function* () {
         yield Buffer.from(JSON.stringify({ node: { value: entry?.value, modifiedIndex: entry?.revision } }))
       })()
@@ -145,6 +150,7 @@ function createNetwork() {
     send,
     dialled,
     served,
+    checked,
     switchOff(machine: string): void {
       hosts.get(machine)?.stop()
       hosts.delete(machine)
@@ -214,6 +220,8 @@ it.each([
 
   const restarted = await start(m1, image, { files: stale.files, hasQuorum: false })
   expect([restarted.fence.signal.aborted, restarted.obstacle]).toMatchObject([true, { code: 'trust/fenced' }])
+  // The other of two members has no quorum.
+  expect(restarted.obstacle).toMatchObject({ hint: expect.stringMatching(/first, on m2: fleetctl cluster recover/) })
 
   await start(second === m2 ? m1 : await certify(newCa, 'm1'), data)
   await clock.advance(4000)
@@ -350,6 +358,39 @@ it('an only member that has gone back is shown its own statement by an agent, wh
   await clock.advance(5000)
   const recovered = await start(m1, { ...image, branch: 'c+1' })
   expect([await uses('m1'), recovered.fence.signal.aborted]).toEqual([true, false])
+})
+
+it('an idle agent seldom reads the history, and the agents of an only member take turns at its statements', async () => {
+  const { start, startAgent, send, clock, dialled, checked } = createNetwork()
+  const data = founded()
+  await start(m1, data)
+  for (let count = 2; count <= 20; count++)
+    await createHistoryExchange((await certify(oldCa, `a${count}`, 'agent')).storage, send).ask('https://m1:2381', {})
+  dialled.length = 0
+  const { uses } = await startAgent(agent)
+  for (let count = 0; count < 40; count++) {
+    await uses('m1')
+    await clock.advance(3000)
+  }
+  expect([checked.length, dialled.length]).toEqual([4, 2])
+  await start(m1, data)
+  await uses('m1')
+  expect([checked.length, dialled.length]).toEqual([5, 3])
+})
+
+it('an agent asks for a token if a new machine has restored a backup from before an earlier restore', async () => {
+  const { start, startAgent } = createNetwork()
+  const backup = founded()
+  await start(m1, backup)
+  await start(m1, { ...structuredClone(backup), branch: 'first' })
+  const before = await startAgent(agent)
+  await before.uses('m1')
+  await start(m1, { ...structuredClone(backup), branch: 'second' })
+  const after = await startAgent(agent, before.file)
+  expect([await after.uses('m1'), after.obstacle]).toMatchObject([
+    false,
+    { hint: expect.stringMatching(/was restored.*fleetctl token create/) },
+  ])
 })
 
 it('an agent from before a rotation asks for a token, whatever else is wrong with a member', async () => {

@@ -141,6 +141,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     else if (conflict !== undefined && isTrusted) schedule.callBack(other.peerUrl)
   }
 
+  const agents = new Set<string>()
   const handler: Handler = async ({ method, body }) => {
     const text = method === 'POST' ? await readText(body, { sizeBytesMax: exchangeBytesMax }) : undefined
     const request = await exchange.open(parseRecord(statementSchema, text))
@@ -152,7 +153,8 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     // A caller from the past stops when it has read the answer.
     const isRival = other !== undefined && judgeMember(other, state) === undefined && other.stale === undefined
     if (isRival) noteCaller(state, other, request.signer.isTrusted)
-    const answer = await exchange.seal({ nonce: request.nonce, state })
+    if (request.signer.isTrusted && !request.signer.isMember) agents.add(request.signer.machine)
+    const answer = await exchange.seal({ nonce: request.nonce, state, agents: agents.size })
     return { status: 200, headers: [['Content-Type', 'application/json']], body: answer }
   }
 

@@ -1,7 +1,7 @@
 /**
  * Keeps a client of the store away from members that have gone back. Before it uses a member, it reads that member's
- * history over the same connection. It does so again after every failure and every pause, in which the member may have been
- * exchanged. Members of every version serve that key.
+ * history. A machine that is set back breaks its connections, so it does so again after a failure, and for a new
+ * connection after a pause. Members of every version serve that key.
  */
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import {
@@ -19,8 +19,8 @@ import { positionOf } from './history-record.ts'
 import { parseRecord } from './records.ts'
 import type { judgeStore, StorePosition } from './store-history.ts'
 
-/** A check lasts this long while the member keeps answering. */
-const checkLastsMs = 10_000
+/** Further checks only keep the position recent. One is due after this time and this many answers, or after `msMax`. */
+const checkLasts = { ms: 10_000, answers: 10, msMax: 60_000 }
 /** No fleetd restarts within this time without a request failing. */
 const pauseMsMax = 2500
 
@@ -39,7 +39,7 @@ const entrySchema = v.object({ node: v.object({ value: v.string(), modifiedIndex
 /** Returns a function that guards a client. A request to a refused member fails unsent, so the caller tries another. */
 export function createStoreGuard(options: StoreGuardOptions): (client: HttpClient) => HttpClient {
   const { prefix, authorization, judge, onSilent, clock } = options
-  const passed = new Map<string, { readonly checkedMs: number; answeredMs: number }>()
+  const passed = new Map<string, { readonly checkedMs: number; answeredMs: number; answers: number }>()
   const checking = new Map<string, ReturnType<typeof judge>>()
 
   async function check(client: HttpClient, endpoint: string, timeoutMs: number): ReturnType<typeof judge> {
@@ -58,14 +58,18 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
     // A member that refuses this read says why in its answer to the request itself.
     const isRead = [200, 404].includes(status) && Number.isSafeInteger(index)
     const verdict = isRead ? await judge(endpoint, positionOf(index, entry)) : 'follow'
-    if (verdict === 'follow') passed.set(endpoint, { checkedMs: clock.monotonicMs(), answeredMs: clock.monotonicMs() })
+    if (verdict === 'follow')
+      passed.set(endpoint, { checkedMs: clock.monotonicMs(), answeredMs: clock.monotonicMs(), answers: 0 })
     return verdict
   }
 
-  function verdictOn(client: HttpClient, endpoint: string, request: FetchRequest): ReturnType<typeof judge> {
+  function hasPassed(endpoint: string, isNewConnection: boolean): boolean {
     const [last, nowMs] = [passed.get(endpoint), clock.monotonicMs()]
-    if (last !== undefined && nowMs - last.checkedMs < checkLastsMs && nowMs - last.answeredMs < pauseMsMax)
-      return Promise.resolve('follow')
+    if (last === undefined || (isNewConnection && nowMs - last.answeredMs >= pauseMsMax)) return false
+    return nowMs - last.checkedMs < (last.answers < checkLasts.answers ? checkLasts.msMax : checkLasts.ms)
+  }
+
+  function verdictOn(client: HttpClient, endpoint: string, request: FetchRequest): ReturnType<typeof judge> {
     const timeoutMs = Math.min(request.timeToConnectMs ?? request.timeToHeadersMs ?? 3000, 15_000)
     // Requests share a check only if they would wait equally long: a heartbeat must fail over in time.
     const name = `${endpoint} ${timeoutMs}`
@@ -87,16 +91,20 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
     async fetch(request) {
       const { origin, pathname } = new URL(request.url)
-      const verdict = await verdictOn(client, origin, request)
-      // A member that lags still tells how it is.
-      if (verdict === 'gone-back' || (verdict === 'behind' && !['/status', '/health'].includes(pathname))) {
-        const hint = 'it has an earlier state of the store than this machine has seen; see "fleetctl status"'
-        throw new HttpError('http/unreachable', `${origin} is not used`, { hint })
+      const admit = async (isNewConnection: boolean): Promise<void> => {
+        if (hasPassed(origin, isNewConnection)) return
+        const verdict = await verdictOn(client, origin, request)
+        // A member that lags still tells how it is.
+        if (verdict === 'gone-back' || (verdict === 'behind' && !['/status', '/health'].includes(pathname))) {
+          const hint = 'it has an earlier state of the store than this machine has seen; see "fleetctl status"'
+          throw new HttpError('http/unreachable', `${origin} is not used`, { hint })
+        }
       }
+      await admit(false)
       try {
-        const response = await client.fetch(request)
+        const response = await client.fetch({ ...request, onNewConnection: () => admit(true) })
         const last = passed.get(origin)
-        if (last !== undefined) last.answeredMs = clock.monotonicMs()
+        if (last !== undefined) Object.assign(last, { answeredMs: clock.monotonicMs(), answers: last.answers + 1 })
         return response
       } catch (error) {
         if (request.signal?.aborted !== true) passed.delete(origin)
