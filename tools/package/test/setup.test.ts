@@ -103,6 +103,23 @@ describe('an upgrade', () => {
       stderr: expect.stringMatching(stderr),
     })
   })
+
+  const usual = { 'var/lib/kvd/data/wal': '' }
+  it.each([
+    ['kvd.service', 'its usual directory', usual, /^cluster: the backup before this upgrade is .*\.store\n$/],
+    ['kvd.service', 'another directory', {}, /^cluster: no backup of the store in kvd.service/],
+    [
+      'kvd.service',
+      'another directory, and a leftover in the usual one',
+      { ...usual, 'etc/kvd/kvd.env': 'ETCD_DATA_DIR="/srv/kvd"\n' },
+      /^cluster: no backup of the store in kvd.service/,
+    ],
+    ['etcd2.service', 'kvd', { 'bin/readlink': 'echo kvd' }, /^cluster: no backup of the store in etcd2.service/],
+    ['etcd2.service', "Debian's etcd", { 'bin/readlink': 'exit 1' }, /^$/],
+  ])('says whether it has saved the store of %s with %s', (service, _, files, stderr) => {
+    const { run } = createMachine({ 'bin/systemctl': `[ "$3" = ${service} ]`, 'bin/kvctl': '', ...files })
+    expect(run('preinst', 'upgrade')).toMatchObject({ status: 0, stderr: expect.stringMatching(stderr) })
+  })
 })
 
 it('a removal first lets fleetd hand its units over', () => {
