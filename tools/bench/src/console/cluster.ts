@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { kvdCommand, soloTimeoutFlags, startServer } from '@cluster/conformance/server-process'
 import { createKeyspace, createRegistry, type Registry } from '@cluster/fleet'
+import { engineVersion } from '@cluster/fleet/internal'
 import { connectEtcd2 } from '@cluster/kv-client'
 import { systemClock } from '@cluster/prelude/system'
 import { agentKeys } from '@cluster/scheduler/internal'
@@ -97,7 +98,8 @@ async function fill(
   await forEachConcurrently([...ids.entries()], async ([index, id]) => {
     const metadata = { zone: 'abcd'.charAt(index % 4), rack: `r${index % 40}`, disk: 'ssd' }
     const machine = { id, hostName: hostName(index), publicIp: `10.1.${index >> 8}.${index & 255}`, metadata }
-    await agent.keys.machine(id).put({ ...machine, version: '1.0.0', engineDisabled: true, agentKeys })
+    const versions = { version: '1.0.0', clusterVersion: engineVersion }
+    await agent.keys.machine(id).put({ ...machine, ...versions, engineDisabled: true, agentKeys })
   })
   const unitFile = (group: string, disk: string) =>
     loadableUnit(
