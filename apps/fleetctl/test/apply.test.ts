@@ -72,6 +72,7 @@ describe('apply', () => {
                         sticky: stays on the machine that gets it (StateDirectory=shop)
         + mail.service  add
         + web@.service  2 instances: add
+      This raises the cluster version to 3, for Recover=on-failure. No machine can go back to an older release afterwards.
 
       db.service on m1: ready with revision 1
       mail.service on m2: ready with revision 1

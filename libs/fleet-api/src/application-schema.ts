@@ -169,6 +169,8 @@ export const plan = wireObject({
   ),
   sources: sourceChanges,
   pruned: v.array(text),
+  /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
+  versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
   refusals: v.array(
     v.object({ kind: text, text, hint: text, source: optionalText, line: optionalText, reasons: optionalTexts }),
   ),

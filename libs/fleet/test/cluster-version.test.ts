@@ -32,8 +32,12 @@ it.each([
 describe('the API', () => {
   const oldKey = '/_coreos.com/fleet/machines/old/record'
   const withData = '[Service]\nExecStart=/bin/sleep 1\nStateDirectory=db\n[X-Fleet]\nSticky=yes\nMinReadySec=1\n'
+  const revisionOf = (name: string, text: string) => ({
+    groups: [{ name, text, targetState: 'launched', source: name } as const],
+    sources: [],
+  })
   const apply = async ({ client }: TestCluster, name: string, text: string) => {
-    const revision = { groups: [{ name, text, targetState: 'launched', source: name } as const], sources: [] }
+    const revision = revisionOf(name, text)
     const { basedOn } = await client.planApplication('shop', { revision })
     return await client.commitApplication('shop', { revision, basedOn, mayPrune: true })
   }
@@ -73,17 +77,25 @@ describe('the API', () => {
       const { title } = Object(clusterFeatures)[feature]
       await expect(cluster.wait(use(cluster)), feature).rejects.toThrow(`${title} needs a newer fleetd on old (down)`)
     }
+    await expect(uses.machineLabels(cluster)).rejects.toThrow('counts as old until it is back: start it')
     expect(await read()).toEqual(before)
     expect(await skews()).toEqual(['behind'])
 
     await store.put(oldKey, record({ clusterVersion: engineVersion }))
     await client.requestStep('all.service', { kind: 'restart', isDryRun: true })
+    const raiseOf = async (lines: string) =>
+      (await client.planApplication('shop', { revision: revisionOf('db.service', withData + lines) })).versionRaise
+    expect([await raiseOf(''), await raiseOf('Recover=on-failure\n')]).toEqual([
+      undefined,
+      { to: 3, features: [{ name: 'recoverOnFailure', title: 'Recover=on-failure' }] },
+    ])
     await clock.advance(100)
     expect(await versions()).toEqual(['2', '2'])
     await uses.recoverOnFailure(cluster)
     await clock.advance(3000)
     expect([await versions(), cluster.runsOn('a.service')]).toEqual([['3', '3'], [0]])
     expect((await client.engine()).machineId).toBe(machineIdAt(0))
+    expect(await raiseOf('Recover=on-failure\n')).toBeUndefined()
 
     await store.put(oldKey, record({}))
     expect(await skews()).toEqual(['too-old'])

@@ -21,7 +21,13 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
-  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderVersionRaise(plan)}`
+}
+
+function renderVersionRaise({ versionRaise }: ApplicationPlan): string {
+  if (versionRaise === undefined) return ''
+  const features = escapeControlCharacters(versionRaise.features.map(({ title }) => title).join(', '))
+  return `This raises the cluster version to ${versionRaise.to}, for ${features}. No machine can go back to an older release afterwards.\n`
 }
 
 /** `+` added, `-` removed, `~` changed, `=` unchanged. */

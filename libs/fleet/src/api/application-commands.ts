@@ -50,7 +50,7 @@ import { applicationNotFoundReply } from './application-status.ts'
 import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
-import { enableFeatures, featureRefusal } from './features.ts'
+import { enableFeatures, featureRefusal, planVersionRaise } from './features.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
 
@@ -500,9 +500,10 @@ function authorizeUnits(
   return undefined
 }
 
-function toReply({ stored, proposal, plan }: Planned): ApplicationPlan {
+function toReply({ stored, view, proposal, plan, features }: Planned): ApplicationPlan {
   const basedOn = newestNumber(stored.application)
-  return { ...plan, application: stored.name, basedOn, revision: proposal.cause === undefined ? basedOn : basedOn + 1 }
+  const revision = proposal.cause === undefined ? basedOn : basedOn + 1
+  return { ...plan, application: stored.name, basedOn, revision, versionRaise: planVersionRaise(view, features) }
 }
 
 function conflict({ name, application }: ApplicationEntry): Refusal {

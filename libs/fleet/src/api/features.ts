@@ -1,6 +1,13 @@
 /** Refuses a feature until every machine has it, and raises the cluster version before its first use. */
+import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { Refusal } from '@cluster/rollout'
-import { type ClusterFeature, clusterFeatures, findFeatureObstacle, versionFor } from '../registry/cluster-version.ts'
+import {
+  type ClusterFeature,
+  clusterFeatures,
+  clusterVersionOf,
+  findFeatureObstacle,
+  versionFor,
+} from '../registry/cluster-version.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { baseEngineVersion } from '../registry/codec.ts'
 import type { ApiContext } from './context.ts'
@@ -9,6 +16,10 @@ import { type ErrorReply, errorReply } from './reply.ts'
 const machinesNamedMax = 10
 /** A conflict means that another writer has raised the version, which happens only once for each version. */
 const attemptsMax = 4
+/** An older leader leaves the cluster version out of a machine's record. */
+const downHint =
+  'A machine that is down may be upgraded already, and counts as old until it is back: start it. ' +
+  'If it is permanently gone: "fleetctl machine revoke MACHINE", or without a CA "fleetctl machine forget MACHINE"'
 
 /** The refusal of the first feature that some machine lacks. */
 export function featureRefusal(view: ClusterView, features: readonly ClusterFeature[]): Refusal | undefined {
@@ -20,11 +31,19 @@ export function featureRefusal(view: ClusterView, features: readonly ClusterFeat
     .slice(0, machinesNamedMax)
     .map((id) => `${nameOf(id)}${view.machines.has(id) ? '' : ' (down)'}`)
   const more = machines.length > names.length ? ` and ${machines.length - names.length} more` : ''
+  const upgrade = `upgrade ${machines.length === 1 ? 'that machine' : 'those machines'} first; "fleetctl list-machines" shows the versions`
   return {
     kind: 'not-possible',
     text: `${clusterFeatures[feature].title} needs a newer fleetd on ${names.join(', ')}${more}`,
-    hint: `upgrade ${machines.length === 1 ? 'that machine' : 'those machines'} first; "fleetctl list-machines" shows the versions`,
+    hint: machines.every((id) => view.machines.has(id)) ? upgrade : `${upgrade}. ${downHint}`,
   }
+}
+
+/** The raise of the cluster version that the use of these features would cause, if any. */
+export function planVersionRaise(view: ClusterView, used: readonly ClusterFeature[]): ApplicationPlan['versionRaise'] {
+  const raising = used.filter((feature) => clusterFeatures[feature].version > clusterVersionOf(view))
+  if (raising.length === 0) return undefined
+  return { to: versionFor(raising), features: raising.map((name) => ({ name, title: clusterFeatures[name].title })) }
 }
 
 /**

@@ -646,6 +646,19 @@ it('during an upgrade, a unit with data gets the defaults of the previous versio
   expect(linesOf(built, 'TimeoutStartSec|Recover')).toEqual({ 'db.service': 'Recover=restart' })
 })
 
+it.each([
+  ['', 'Type=simple', 'settings'],
+  ['', 'Type=notify\nTimeoutStartSec=1h', 'settings'],
+  ['', 'Type=notify', 'restart'],
+  ['Recover=restart', 'Type=notify', 'settings'],
+])('after an upgrade, a unit with data that gains %j and has %j needs: %s', (added, lines, change) => {
+  const optionsOf = (fleet: string, isMixed: boolean) => {
+    const { revision } = build({ 'db.service': service(fleet, `${lines}\nStateDirectory=db`) }, { isMixed })
+    return readOptionsOrEmpty(revision.groups[0]?.text ?? '')
+  }
+  expect(classifyUnitChange(optionsOf('', true), optionsOf(added, false))).toBe(change)
+})
+
 it('a follower of a unit with data is rolled back, but not moved', () => {
   const built = build({
     'db.service': service('', 'StateDirectory=db'),
