@@ -154,7 +154,7 @@ module.exports = {
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
-          '^libs/trust/src/(trust-directory|history-files)\\.ts$',
+          '^libs/trust/src/(trust-directory|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // The data directory, for decideMemberOrProxy and openProxy.
@@ -215,13 +215,15 @@ module.exports = {
       name: 'few-open-sockets',
       comment:
         'supervisor: its process is asked over a Unix socket and reads pipes; fleetctl: fd-forward is a socket; ' +
-        'port-allocator binds ports to test them; exec-probes reads the results of its companion units',
+        'port-allocator binds ports to test them; exec-probes reads the results of its companion units; ' +
+        'host-network matches subnets',
       severity: 'error',
       from: allBut(
         'libs/http',
         'libs/grpc',
         'libs/dns',
         'libs/supervisor',
+        'libs/daemon/src/host-network',
         'libs/unit-manager/src/port-allocator',
         'libs/systemd/src/exec-probes',
         'apps/fleetctl/src/machines/forward',

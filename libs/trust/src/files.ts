@@ -18,8 +18,7 @@ export {
   readCaFingerprints,
   readdressMember,
   readLocalKeyring,
-  resolveTrustDirectoryPaths,
-  type TrustDirectoryPaths,
   writeMachineCredentials,
 } from './trust-directory.ts'
+export { resolveTrustDirectoryPaths, type TrustDirectoryPaths } from './trust-paths.ts'
 export { checkTrustDirectory, type TrustFileProblem } from './trust-repair.ts'

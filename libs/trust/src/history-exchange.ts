@@ -65,8 +65,6 @@ export function createHistoryTransport(
   }
 }
 
-export type HistoryExchange = ReturnType<typeof createHistoryExchange>
-
 /** @param links the links that this machine knows now */
 export function createHistoryExchange(
   storage: Pick<MachineCredentialStorage, 'read'>,

@@ -6,7 +6,7 @@ import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { readPkiFile } from '@cluster/pki/internal'
 import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
 import { addressInCertificate } from './ledger.ts'
-import { resolveTrustDirectoryPaths } from './trust-directory.ts'
+import { resolveTrustDirectoryPaths } from './trust-paths.ts'
 import { copyPathOf } from './trust-repair.ts'
 
 /** The address with which a machine has joined. */

@@ -20,32 +20,8 @@ import { localAuthoritySchema, type MachineCredentialStorage, type MachineCreden
 import type { JoinToken } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
+import { resolveTrustDirectoryPaths, type TrustDirectoryPaths } from './trust-paths.ts'
 import { copyPathOf, repairTrustDirectory, writeWithCopy } from './trust-repair.ts'
-
-/** The paths in a trust directory. */
-export type TrustDirectoryPaths = {
-  readonly certFile: string
-  readonly keyFile: string
-  readonly caFile: string
-  readonly crlFile: string
-  /** A member's copy of the CA, encrypted for `keyFile`. */
-  readonly authorityFile: string
-  /** The fingerprints of the CAs that the cluster has had, one on each line. */
-  readonly caHistoryFile: string
-  /** The address in the certificate, once the machine has had it. */
-  readonly seenAddressFile: string
-}
-
-/** The paths in the trust directory `directory`. */
-export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPaths => ({
-  certFile: join(directory, 'machine.crt'),
-  keyFile: join(directory, 'machine.key'),
-  caFile: join(directory, 'ca.crt'),
-  crlFile: join(directory, 'ca.crl'),
-  authorityFile: join(directory, 'authority.json'),
-  caHistoryFile: join(directory, 'ca-history'),
-  seenAddressFile: join(directory, 'seen-address'),
-})
 
 const writeSecret = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o600, fsync: true })
 

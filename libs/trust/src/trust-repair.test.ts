@@ -5,13 +5,8 @@ import { seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { readMachineCredentials } from './machine-trust.ts'
-import {
-  createFileCredentialStorage,
-  createMachineCsr,
-  foundCluster,
-  openTrustManager,
-  resolveTrustDirectoryPaths,
-} from './trust-directory.ts'
+import { createFileCredentialStorage, createMachineCsr, foundCluster, openTrustManager } from './trust-directory.ts'
+import { resolveTrustDirectoryPaths } from './trust-paths.ts'
 import { checkTrustDirectory } from './trust-repair.ts'
 
 const nowMs = Date.parse('2030-01-01')

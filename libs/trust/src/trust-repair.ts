@@ -14,7 +14,7 @@ import { type IssueTime, issueForRequest } from './issue.ts'
 import { type Keyring, openKeyring } from './keyring.ts'
 import { parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentials } from './storage.ts'
-import type { TrustDirectoryPaths } from './trust-directory.ts'
+import type { TrustDirectoryPaths } from './trust-paths.ts'
 
 /** A file of a trust directory that cannot be used. `message` names it. */
 export type TrustFileProblem = { readonly path: string; readonly message: string; readonly hint: string }

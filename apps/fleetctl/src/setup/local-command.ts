@@ -6,7 +6,6 @@ import {
   confirmationFlags,
   defineCommand,
   type Flags,
-  type FlagValues,
   integerFlag,
   stringFlag,
 } from '@cluster/cli'
@@ -15,6 +14,7 @@ import type { SetupRequest } from '@cluster/machine-setup'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag } from '../flags.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
+import type { SetupFlags } from './run-setup.ts'
 
 /** Where a machine keeps its configuration and its data, and how it is known. */
 export const machineFlags = {
@@ -30,12 +30,6 @@ export const machineFlags = {
   }),
   timeout: timeoutFlag(120),
   dryRun: confirmationFlags.dryRun,
-}
-
-/** `join` does not wait, and only some commands ask. */
-export type SetupFlags = Omit<FlagValues<typeof machineFlags>, 'timeout'> & {
-  readonly timeout?: number
-  readonly yes?: boolean
 }
 
 /** Loads the procedures only when one runs. */

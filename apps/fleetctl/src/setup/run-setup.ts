@@ -16,7 +16,17 @@ import type { CommandContext } from '../context.ts'
 import { timeoutMsOf } from '../flags.ts'
 import { joinLine } from '../print/join-line.ts'
 import { printDone, printStderr } from '../print/messages.ts'
-import type { SetupFlags } from './local-command.ts'
+
+/** The flags of the set-up commands. `join` does not wait, and only some commands ask. */
+export type SetupFlags = {
+  readonly config: string
+  readonly dir: string
+  readonly machineId: string
+  readonly port: number
+  readonly dryRun: boolean
+  readonly timeout?: number
+  readonly yes?: boolean
+}
 
 export async function runSetup(context: CommandContext, flags: SetupFlags, request: SetupRequest): Promise<number> {
   const { dryRun, yes = false } = flags
