@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type DaemonLifecycle, readConfig } from '@cluster/daemon'
-import { isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
+import { isSystemdRestartingService } from '@cluster/daemon/system'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { silentLogger } from '@cluster/prelude'
 import { createFakeSystemd, testMachineId } from '@cluster/testing'
@@ -60,10 +60,22 @@ it('fleet can tell a restart of fleetd from a shutdown and from a reboot', async
   writeFileSync(join(folder, 'boot-id'), '01234567-89ab-cdef-0123-456789abcdef\n')
   const { isRestarting, shutdown, machine, records } = await fleetOptions({})
   expect(isRestarting).toBe(isSystemdRestartingService)
-  expect(shutdown?.isUnderWay).toBe(isSystemdShuttingDown)
+  using isShuttingDown = vi.spyOn(await import('@cluster/daemon/system'), 'isSystemdShuttingDown')
+  for (const answer of [true, false]) {
+    isShuttingDown.mockResolvedValue(answer)
+    expect(await shutdown?.isUnderWay()).toBe(answer)
+  }
   expect(machine.bootId).toBe('0123456789abcdef0123456789abcdef')
   await records?.write('checkpoint')
   expect(readFileSync(join(folder, 'fleetd.json'), 'utf8')).toBe('checkpoint')
+})
+
+it('the removal of the package counts as a shutdown', async () => {
+  using _system = vi.spyOn(await import('@cluster/daemon/system'), 'isSystemdShuttingDown').mockResolvedValue(false)
+  const { shutdown } = await fleetOptions({})
+  writeFileSync(join(folder, 'removing'), '')
+  expect(await shutdown?.isUnderWay()).toBe(true)
+  rmSync(join(folder, 'removing'))
 })
 
 it('the values of secrets go to the ramfs', async () => {

@@ -45,7 +45,7 @@ const retry = { initialMs: 500, maxMs: 10_000 }
 export async function runOverlay(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
   const { kv, address, external, log } = options
   if (address().overlayNeedsIpv4) {
-    const hint = 'units and names work without it; remove overlay, or name an interface with IPv4 in overlay_iface'
+    const hint = 'units and names work without it; unset overlay, or name an interface with IPv4 in overlay_iface'
     log.error('the overlay network needs IPv4, and this machine uses IPv6', { hint })
     while (address().overlayNeedsIpv4 && !signal.aborted) await systemClock.sleep(retry.maxMs, signal)
   }

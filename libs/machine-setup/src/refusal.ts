@@ -26,7 +26,7 @@ export type Refusal =
   | { readonly kind: 'member-behind-nat'; readonly address: string; readonly outer: string }
   | { readonly kind: 'no-member-up' }
   | { readonly kind: 'not-admitted'; readonly failures: readonly string[] }
-  | { readonly kind: 'members-not-ready'; readonly failures: readonly string[] }
+  | { readonly kind: 'members-not-ready'; readonly failures: readonly string[]; readonly isMember: boolean }
   | { readonly kind: 'has-cluster' }
   | { readonly kind: 'unreadable-file'; readonly path: string; readonly code: string }
   | { readonly kind: 'backup-without-members' }
@@ -146,10 +146,13 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
         'if the members have new addresses, paste a line of "fleetctl token create" here. If most are lost: fleetctl cluster recover, on one that has its data',
       ),
     )
-    .with({ kind: 'members-not-ready' }, ({ failures }) =>
+    .with({ kind: 'members-not-ready' }, ({ failures, isMember }) =>
       say(
         ['the members are still not ready', ...failures].join('\n'),
-        'if they have new addresses too, run this command on each of them first. When "fleetctl status" works there, run it here again. If this is one of two members and has lost its data, first run on the other: fleetctl cluster recover',
+        'if they have new addresses too, run this command on each of them first. When "fleetctl status" works there, run it here again' +
+          (isMember
+            ? '. If this is one of two members and has lost its data, first run on the other: fleetctl cluster recover'
+            : ''),
       ),
     )
     .with({ kind: 'has-cluster' }, () =>

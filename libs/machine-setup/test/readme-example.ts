@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os'
-import { describeRefusal, describeStep, type Host, prepareSetup } from '@cluster/machine-setup'
+import { describeRefusal, describeStep, prepareSetup } from '@cluster/machine-setup'
 import { systemClock } from '@cluster/prelude/system'
 
 const home = `${tmpdir()}/machine-setup-example`
-const host: Host = {
+const host = {
   configFile: `${home}/fleet.conf`,
   stateDirectory: home,
   machineId: { own: '1a000000000000000000000000000001' },
@@ -14,10 +14,12 @@ const host: Host = {
   notify: console.warn,
 }
 
-for (const request of [{ kind: 'init', address: '127.0.0.1' }, { kind: 'recover' }] as const) {
-  // This changes nothing. `executeSetup(host, plan)` would.
-  const plan = await prepareSetup(host, request)
+// These change nothing. `executeSetup(host, plan)` would.
+const init = await prepareSetup(host, { kind: 'init', address: '127.0.0.1' })
+const recover = await prepareSetup(host, { kind: 'recover' })
+
+for (const [name, plan] of Object.entries({ init, recover })) {
   const lines =
     plan.kind === 'refused' ? [describeRefusal(plan.refusal).message] : plan.steps.map((step) => describeStep(step)[0])
-  for (const line of lines) console.log(`${request.kind}: ${line}`)
+  for (const line of lines) console.log(`${name}: ${line}`)
 }

@@ -199,13 +199,15 @@ describe('clients', () => {
   })
 
   it('a machine that joins keeps its token from whoever only shows the right authority', async () => {
-    const [, reason, make] = refusedByClients.find(([what]) => what === 'for another address') ?? expect.unreachable()
+    const [, , make] = refusedByClients.find(([what]) => what === 'for another address') ?? expect.unreachable()
     const { cert, key } = pair(make())
     const { url, requests } = await startHostile({ cert: cert + trusted.ca, key })
     const token = `${url}#${readCertificate(trusted.ca).fingerprint}.00000001.${'A'.repeat(43)}`
     const { ended, said } = programs.start(`fleetctl cluster join --config=new.conf --dir=new ${machine}`, {
       input: token,
     })
-    expect([await ended, said(), requests()]).toEqual([1, expect.stringMatching(reason), 0])
+    expect(await ended).toBe(1)
+    expect(said()).toContain('whose certificate is only for that address')
+    expect(requests()).toBe(0)
   })
 })

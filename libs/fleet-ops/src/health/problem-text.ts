@@ -160,7 +160,7 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
     }
     case 'overlay-needs-ipv4': {
       const advice =
-        'in its fleet.conf, remove overlay, or name an interface with IPv4 in overlay_iface; restart its fleetd; see'
+        'in its fleet.conf, unset overlay, or name an interface with IPv4 in overlay_iface; restart its fleetd; see'
       const message = `the overlay network needs IPv4, and ${id} uses IPv6`
       return problemText('address', message, { ...readLog(id), text: advice }, 'units and names work without it')
     }

@@ -40,8 +40,11 @@ export function planAdmission(
   const needsNewKey = hasJoined(machine) && machine.certificate?.holder !== undefined && !holdsOwnCertificate(machine)
   const application = { ...rest, needsNewKey }
   if (admission === undefined) return ask({ kind: 'admission', application })
-  if (admission.kind === 'failed')
-    return refuse({ kind: admission.isUnready ? 'members-not-ready' : 'not-admitted', failures: admission.failures })
+  if (admission.kind === 'failed') {
+    const { failures, isUnready } = admission
+    const isMember = role !== 'agent'
+    return refuse(isUnready ? { kind: 'members-not-ready', failures, isMember } : { kind: 'not-admitted', failures })
+  }
   const obtain: readonly Step[] = admission.kind === 'granted' ? [] : [{ kind: 'obtain-certificate', application }]
   if (admission.kind === 'unknown') return { kind: 'steps', steps: obtain }
   const entering = role === 'agent' ? ok([]) : enterStore(machine, admission, role === 'new-member')
