@@ -370,8 +370,8 @@ async function readMachineDetails(config: FleetdConfig) {
   return { hostName: config.hostName || hostname(), metadata, capacity }
 }
 
-const publishedAddress = ({ publicIp, localIp, overlayNeedsIpv4 }: MachineAddress) => ({
-  publicIp,
+const publishedAddress = ({ reportedIp, localIp, overlayNeedsIpv4 }: MachineAddress) => ({
+  publicIp: reportedIp,
   localIp,
   overlayNeedsIpv4,
 })

@@ -20,6 +20,11 @@ export type AddressFacts = {
 export type MachineAddress = {
   /** The address that the machine publishes; `''` if it has none. */
   readonly publicIp: string
+  /**
+   * The address in its heartbeat. An agent that lacks its own reports where it is, which tells a clone from its original.
+   * The cluster does not take an agent's word, so names keep the address of its certificate.
+   */
+  readonly reportedIp: string
   /** The address on its interface. It differs from `publicIp` behind NAT. */
   readonly localIp: string
   /** The source of its connections to the store: the joined address, unless that is the outer one of NAT. */
@@ -45,6 +50,7 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
   const fixed = held.includes(configured) ? configured : own
   const localIp = fixed ?? routed
   const wanted = configured || joined?.address
+  const isAgentElsewhere = config.peers.length === 0 && own !== undefined && !held.includes(own)
 
   const named = config.overlayIface || undefined
   const onNamed = interfaces.flatMap(({ device, address }) => (device === named || address === named ? address : []))
@@ -52,6 +58,7 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
   const hasOnlyIpv6 = named === undefined ? isIpv6(localIp) : isIpv6(localIp) && onNamed.every(isIpv6)
   return {
     publicIp: configured || localIp,
+    reportedIp: configured || (isAgentElsewhere && routed) || localIp,
     localIp,
     sourceIp: own,
     // The first address of a named interface may be a floating one.
@@ -59,7 +66,7 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
     overlayIp: configured === '' || isIpv6(configured) ? undefined : configured,
     overlayNeedsIpv4: (config.overlay !== 'none' && hasOnlyIpv6) || undefined,
     // Router advertisements are often faster than DHCP.
-    isProvisional: wanted === undefined ? routed === '' || isIpv6(routed) : wanted !== fixed,
+    isProvisional: wanted === undefined ? routed === '' || isIpv6(routed) : wanted !== fixed || isAgentElsewhere,
   }
 }
 
