@@ -104,7 +104,13 @@ const processCases: readonly ContractCase[] = [
     'contract-long.service',
     ['Type=oneshot', 'ExecStart=/bin/sleep infinity'],
     async (units, unit) => {
-      const working = await waitForUnitState(units, unit, 'at work', ({ mainPid }) => mainPid !== undefined)
+      // systemd announces the main PID and the unit's new state in two signals, in that order.
+      const working = await waitForUnitState(
+        units,
+        unit,
+        'at work',
+        ({ mainPid, activeState }) => mainPid !== undefined && activeState !== 'inactive',
+      )
       deepStrictEqual([working.activeState, working.subState, working.job?.result], ['activating', 'start', 'running'])
       await units.stop(unit)
       const { activeState, result, exit } = await untilDone(units, unit, 'stop')
