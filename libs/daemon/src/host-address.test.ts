@@ -1,6 +1,6 @@
 import { canonicalIpAddress } from '@cluster/prelude/internal'
 import { expect, it } from 'vitest'
-import { chooseHostAddress, findHostAddress, type HostAddressWish } from './host-address.ts'
+import { chooseHostAddress, findHostAddress, type HostAddressOptions } from './host-address.ts'
 import { hasHostAddress, parseDefaultRoutes, parseTransientAddresses } from './host-network.ts'
 
 const names = new Map([
@@ -9,13 +9,13 @@ const names = new Map([
 ])
 
 /** @param listed `DEVICE ADDRESS/LENGTH [transient]`. The default routes are on eth0, with the gateway 10.0.0.254. */
-function choose(listed: string, { source, ...wish }: HostAddressWish & { readonly source?: string }): string {
+function choose(listed: string, { source, ...options }: HostAddressOptions & { readonly source?: string }): string {
   const addresses = listed.split(', ').map((line) => {
     const [device = '', address = '', length, flag] = line.split(/[ /]/)
     return { device, address, prefixLength: Number(length), isTransient: flag !== undefined }
   })
-  const texts = [wish.given, wish.toward, wish.near, ...(wish.current ?? [])].flatMap((text) => text ?? [])
-  const chosen = chooseHostAddress(wish, {
+  const texts = [options.given, options.toward, options.near, ...(options.current ?? [])].flatMap((text) => text ?? [])
+  const chosen = chooseHostAddress(options, {
     addresses,
     defaultRoutes: [
       { device: 'eth0', family: 'ipv4', gateway: '10.0.0.254' },
@@ -61,7 +61,7 @@ it.each<[string, string, Parameters<typeof choose>[1], string]>([
   ['no host name for 127.0.1.1', dual, { given: 'node1' }, 'unreachable-scope'],
   ['no link-local IPv6 address', dual, { given: 'fe80::1' }, 'unreachable-scope'],
   ['no outer address of NAT', dual, { given: '203.0.113.1' }, 'not-own'],
-])('chooses %s', (_, listed, wish, expected) => expect(choose(listed, wish)).toBe(expected))
+])('chooses %s', (_, listed, options, expected) => expect(choose(listed, options)).toBe(expected))
 
 it('reads the best default route of each family, and none that is down or rejects', () => {
   const route4 = (name: string, destination: string, flags: string, metric: number): string =>

@@ -13,7 +13,7 @@ import {
 } from './host-network.ts'
 
 /** What decides the address, strongest first. Each is an IP address in any spelling, or a host name. */
-export type HostAddressWish = {
+export type HostAddressOptions = {
   /** The operator's choice. */
   readonly given?: string | undefined
   /** Addresses that are in use. The first one that the machine still has is kept. */
@@ -41,15 +41,16 @@ export type HostAddressRefusal = { readonly candidates: readonly string[] } & (
 export type HostNetwork = {
   readonly addresses: readonly InterfaceAddress[]
   readonly defaultRoutes: readonly DefaultRoute[]
-  /** The IP address of each text in the wish. A host name without one is absent. */
+  /** The IP address of each text in the options. A host name without one is absent. */
   readonly resolved: ReadonlyMap<string, string>
   /** The kernel's source address for `toward`. */
   readonly source?: string | undefined
 }
 
 /** Observes this machine, and chooses its address. It refuses to guess between addresses that are equally likely. */
-export const findHostAddress = async (wish: HostAddressWish = {}): Promise<Result<HostAddress, HostAddressRefusal>> =>
-  chooseHostAddress(wish, await observe(wish))
+export const findHostAddress = async (
+  options: HostAddressOptions = {},
+): Promise<Result<HostAddress, HostAddressRefusal>> => chooseHostAddress(options, await observe(options))
 
 /**
  * The address of a machine for which none is configured: that of its default route's interface, and of several the
@@ -60,7 +61,7 @@ export async function findPublicIp(): Promise<string> {
   return found.ok ? found.value.address : found.error.kind === 'ambiguous' ? (found.error.candidates[0] ?? '') : ''
 }
 
-async function observe({ given, current = [], near, toward = near }: HostAddressWish): Promise<HostNetwork> {
+async function observe({ given, current = [], near, toward = near }: HostAddressOptions): Promise<HostNetwork> {
   const resolved = new Map<string, string>()
   for (const text of [given, toward, ...current]) {
     const address = text && (canonicalIpAddress(text) ?? (await lookup(text).catch(() => undefined))?.address)
@@ -73,7 +74,7 @@ async function observe({ given, current = [], near, toward = near }: HostAddress
 
 /** The decision of `findHostAddress`. Pure. */
 export function chooseHostAddress(
-  { given, current = [], toward, near }: HostAddressWish,
+  { given, current = [], toward, near }: HostAddressOptions,
   network: HostNetwork,
 ): Result<HostAddress, HostAddressRefusal> {
   const { addresses, defaultRoutes, resolved, source } = network

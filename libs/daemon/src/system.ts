@@ -8,8 +8,8 @@ export {
   findHostAddress,
   findPublicIp,
   type HostAddress,
+  type HostAddressOptions,
   type HostAddressRefusal,
-  type HostAddressWish,
 } from './host-address.ts'
 export {
   findInterfaceToward,

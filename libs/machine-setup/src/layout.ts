@@ -3,6 +3,7 @@
  * in `trust_dir`, and the order of a member's ports, belong to `@cluster/trust`.
  * @packageDocumentation
  */
+import { joinHostPort } from '@cluster/prelude/internal'
 import { type MemberPort, memberPorts } from '@cluster/trust/internal/ports'
 
 /**
@@ -50,7 +51,7 @@ export const defaultFirstPort = 2379
 export const portsFrom = (firstPort: number): readonly number[] => memberPorts.map((_, offset) => firstPort + offset)
 
 /** The start of every URL of a machine, up to the port. */
-export const urlPrefixAt = (address: string): string => `https://${address.includes(':') ? `[${address}]` : address}:`
+export const urlPrefixAt = (address: string): string => `https://${joinHostPort(address, '')}`
 
 /** The URLs of a member's listeners. */
 export function memberUrls(address: string, firstPort: number): Readonly<Record<MemberPort, string>> {

@@ -43,7 +43,7 @@ export type Refusal =
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
-/** What is wrong, and what to do about it. */
+/** The message of a refusal, and the remedy for the operator. */
 export function describeRefusal(refusal: Refusal): { readonly message: string; readonly remedy: string } {
   const say = (message: string, remedy: string) => ({ message, remedy })
   return match(refusal)

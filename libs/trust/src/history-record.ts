@@ -1,6 +1,7 @@
 /** Reads the history from a member's open store, and begins its timelines. */
 import { randomBytes } from 'node:crypto'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
+import { joinHostPort } from '@cluster/prelude/internal'
 import type { MemberHistoryFiles, SavedHistory } from './history-files.ts'
 import { createTrustTables, linksRecordName, parseRecord, type TrustTables } from './records.ts'
 import type { MachineCredentialStorage } from './storage.ts'
@@ -111,7 +112,6 @@ export function createHistoryRecorder(store: LocalStore, options: HistoryRecorde
 async function listCertifiedMembers(tables: TrustTables, ownPeerUrl: string): Promise<StoreHistory['former']> {
   return [...(await tables.machines.list())].flatMap(([machine, { current }]) => {
     if (current?.role !== 'member') return []
-    const host = current.address.includes(':') ? `[${current.address}]` : current.address
-    return { machine, peerUrl: `https://${host}:${new URL(ownPeerUrl).port}` }
+    return { machine, peerUrl: `https://${joinHostPort(current.address, new URL(ownPeerUrl).port)}` }
   })
 }

@@ -203,7 +203,7 @@ function chooseRemedy(own: MemberState, other: MemberState): Staleness['remedy']
   return listed === undefined || listed.peerUrl === own.peerUrl ? 'replace' : 'new-id'
 }
 
-/** What has separated two stores that have diverged. */
+/** The cause of the divergence of two stores: a restore, a recovery or an old disk image. */
 export function findForkCause(one: StoreHistory, other: StoreHistory): 'restore' | 'recover' | 'image' {
   if (isSameBranch(one, other)) return 'image'
   return one.branch.split('+')[0] === other.branch.split('+')[0] ? 'recover' : 'restore'

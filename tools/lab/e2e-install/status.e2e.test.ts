@@ -117,7 +117,7 @@ const statusOn = (machine: string) => cluster.sh(machine, 'fleetctl status 2>&1 
 
 it('an agent that reaches one member has the status of the members, which name its missing links', async () => {
   await block('m4', '172.30.0.12, 172.30.0.13', 'drop')
-  // Nobody asks the agent, so it must notice this by itself.
+  // The test runs no command on the agent, so the agent's own health checks must find the missing links.
   const { message, output } = await typeFirstStep(cluster, 'unreachable', 'm2', 'm4')
   expect(message).toContain('at port 2379')
   expect(output).toContain('open TCP port 2379')

@@ -128,8 +128,8 @@ function observe(host: Host, facts: Facts, question: Question): Promise<Partial<
   const files = resolveTrustDirectoryPaths(machine.paths.trust)
   return match(question)
     .returnType<Promise<Partial<Answers>>>()
-    .with({ kind: 'address' }, async (wish) => {
-      const found = await findHostAddress(wish)
+    .with({ kind: 'address' }, async (options) => {
+      const found = await findHostAddress(options)
       if (!found.ok) return { address: err({ kind: 'address', problem: found.error }) }
       return { address: ok(found.value.address), passedOver: found.value.passedOver }
     })
