@@ -2,6 +2,7 @@
  * The first lines of every program, which turn off Node's debugging features (docs/security.md#the-runtime). Node reads
  * its environment and handles SIGUSR1 before it runs any JavaScript, so a program is also a shell script that starts Node.
  */
+import { nodeSettingsOf } from './node-settings.ts'
 
 /** These only select certificate authorities or a proxy. Every other `NODE_…` variable is removed. */
 const keptVariables = ['NODE_EXTRA_CA_CERTS', 'NODE_USE_SYSTEM_CA', 'NODE_USE_ENV_PROXY']
@@ -9,25 +10,29 @@ const keptVariables = ['NODE_EXTRA_CA_CERTS', 'NODE_USE_SYSTEM_CA', 'NODE_USE_EN
 /** Node 20 has no `--disable-sigusr1`. TCP cannot bind a multicast address, so the inspector fails to start. */
 const noInspector = '--inspect-port=[ff00::]:0'
 
-/** One line of shell that replaces the shell by Node. Both arguments are shell words. */
-export const execNode = (node: string, script: string): string =>
-  [
+/** One line of shell that replaces the shell by Node. `node` and `script` are shell words. */
+export function execNode(node: string, script: string, program: string): string {
+  const { flags, variables } = nodeSettingsOf(program)
+  return [
     "trap '' USR1",
     'ulimit -S -c 0',
     'set -f',
     `for _word in $(export -p); do _word=\${_word%%=*}`,
     `case $_word in ${keptVariables.join('|')}|*[!A-Z0-9_]*) ;; NODE_*|OPENSSL_*) unset "$_word"; esac; done`,
-    `exec ${node} '${noInspector}' --no-global-search-paths ${script} "$@"`,
+    ...Object.entries(variables).map(([name, value]) => `export ${name}=${value}`),
+    ['exec', node, `'${noInspector}'`, '--no-global-search-paths', ...flags, script, '"$@"'].join(' '),
   ].join('; ')
+}
 
 /** To JavaScript, the second line is a string and a comment. */
-export const shellHeader = (node: string): string => `#!/bin/sh\n':' //; ${execNode(node, '"$0"')}\n`
+export const shellHeader = (node: string, program: string): string =>
+  `#!/bin/sh\n':' //; ${execNode(node, '"$0"', program)}\n`
 
 /**
  * The header of a program. Its JavaScript also covers `node FILE`. An empty `coredump_filter` keeps the memory out of a
  * dump that the kernel pipes to a handler, to which the size limit does not apply.
  */
-export const programHeader = (node: string): string => `${shellHeader(node)}'use strict';
+export const programHeader = (node: string, program: string): string => `${shellHeader(node, program)}'use strict';
 if (require.main === module) {
   process.on('SIGUSR1', () => {});
   try { require('node:fs').writeFileSync('/proc/self/coredump_filter', '0') } catch {}

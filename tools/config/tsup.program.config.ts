@@ -45,6 +45,15 @@ const program = {
   },
 } satisfies Options
 
+/** Unlike a banner, the header can differ between the bundles of one build. */
+const header: NonNullable<Options['plugins']>[number] = {
+  name: 'program-header',
+  renderChunk(code, chunk) {
+    chunk.mode = 0o755
+    return { code: programHeader('node', basename(chunk.path, '.cjs')) + code }
+  },
+}
+
 type Entries = Readonly<Record<string, string>>
 
 /** The files of libraries that are imported dynamically and bring large dependencies. */
@@ -83,7 +92,7 @@ export function appFiles(entry: Entries, lazy: readonly string[] = []): Options 
     ...program,
     entry: { ...entry, ...Object.fromEntries(lazy.map((file) => [chunkOf(file), file])) },
     format: 'cjs',
-    banner: { js: programHeader('node') },
+    plugins: [header],
     esbuildPlugins: [...program.esbuildPlugins, licences, lazyChunks],
     esbuildOptions(options) {
       program.esbuildOptions(options)

@@ -1,6 +1,6 @@
 /** The files of the package, by installation path without the leading slash. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { programHeader, shellHeader } from '../../config/program-header.ts'
@@ -53,13 +53,14 @@ export function collectPackageFiles(
       throw new PackageError('package/not-built', `${dist} has no ${program}.cjs`, { hint: 'build it: npm run build' })
     }
     for (const [path, built] of programFiles(dist)) {
-      const content = withVersion(built, release.version)
+      const name = basename(path, '.cjs')
+      const content = withVersion(built, name, release.version)
       if (path === 'LICENSES.txt') licences.add(content.toString())
       else if (path.endsWith('koffi.node')) add(`${home}/${program}/${native.path}`, native.content)
       else if (commands.test(path)) {
         add(`${home}/${program}/${path}`, starterOf(path), true)
         add(`${home}/${program}/main-${path}`, content)
-      } else add(`${home}/${program}/${path}`, withOwnNode(content), path.endsWith('.cjs'))
+      } else add(`${home}/${program}/${path}`, withOwnNode(content, name), path.endsWith('.cjs'))
     }
     contents.set(`usr/bin/${program}`, { kind: 'link', to: `../lib/cluster/${program}/${program}.cjs` })
   }
@@ -119,7 +120,9 @@ const ownNode = `/${nodeFolder}/bin/node`
  * A launcher that enables V8's compile cache, which saves 10 to 25 ms per start. Write access to the cache allows code
  * injection, so it is used only if it is private, and no other user can replace a directory above it.
  */
-export const starterOf = (file: string): string => `${programHeader(ownNode)}const fs = require('node:fs')
+export const starterOf = (
+  file: string,
+): string => `${programHeader(ownNode, basename(file, '.cjs'))}const fs = require('node:fs')
 const { dirname, join } = require('node:path')
 const user = process.geteuid()
 const isSafe = (path) => {
@@ -136,24 +139,21 @@ try {
 require('./main-${file}')
 `
 
-const builtHeader = programHeader('node')
-
-/** Defines the constant that `programVersion` reads, in a file of a program. Other files stay as they are. */
-export const withVersion = (content: Buffer, version: string): Buffer =>
-  content.toString('latin1', 0, builtHeader.length) === builtHeader
-    ? Buffer.concat([
-        Buffer.from(`${builtHeader}const PACKAGE_VERSION = ${JSON.stringify(version)};\n`),
-        content.subarray(builtHeader.length),
-      ])
+/** Replaces the beginning of a file, if it has that beginning. */
+const replaceStart = (content: Buffer, start: string, replacement: string): Buffer =>
+  content.toString('latin1', 0, start.length) === start
+    ? Buffer.concat([Buffer.from(replacement), content.subarray(start.length)])
     : content
 
-const anyNode = shellHeader('node')
+/** Defines the constant that `programVersion` reads, in a bundle. Other files stay as they are. */
+export function withVersion(content: Buffer, bundle: string, version: string): Buffer {
+  const header = programHeader('node', bundle)
+  return replaceStart(content, header, `${header}const PACKAGE_VERSION = ${JSON.stringify(version)};\n`)
+}
 
 /** Rewrites the header, so that programs use the bundled Node. */
-const withOwnNode = (content: Buffer): Buffer =>
-  content.toString('latin1', 0, anyNode.length) === anyNode
-    ? Buffer.concat([Buffer.from(shellHeader(ownNode)), content.subarray(anyNode.length)])
-    : content
+const withOwnNode = (content: Buffer, bundle: string): Buffer =>
+  replaceStart(content, shellHeader('node', bundle), shellHeader(ownNode, bundle))
 
 const gzip = (text: Buffer | string): Buffer => gzipSync(text, { level: 9 })
 

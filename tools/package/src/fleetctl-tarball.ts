@@ -26,7 +26,7 @@ if [ "$(uname -sm)" != 'Linux ${kernelNames[architecture]}' ] && ! node=$(comman
   echo "fleetctl: the Node in $here is for Linux on ${architecture}; install Node 20.19 or newer" >&2
   exit 1
 fi
-${execNode('"$node"', '"$here/lib/fleetctl.cjs"')}
+${execNode('"$node"', '"$here/lib/fleetctl.cjs"', 'fleetctl')}
 `
 
 /** Writes the tarball into `folder`, which must exist, and returns its path. */

@@ -81,7 +81,7 @@ it.each(['cactl', 'cloudinit', 'flanneld', 'fleetctl', 'fleetd', 'kvctl', 'kvd']
   '%s reports the version of its package',
   (name) => {
     const built = readFileSync(join(import.meta.dirname, `../../../apps/${name}/dist/${name}.cjs`))
-    writeFileSync(join(folder, `${name}.cjs`), withVersion(built, '7.1~rc1'))
+    writeFileSync(join(folder, `${name}.cjs`), withVersion(built, name, '7.1~rc1'))
     expect(execFileSync(process.execPath, [join(folder, `${name}.cjs`), '--version']).toString()).toContain(' 7.1~rc1')
   },
 )

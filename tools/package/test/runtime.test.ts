@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { afterAll, expect, it } from 'vitest'
 import { programHeader } from '../../config/program-header.ts'
@@ -19,12 +19,13 @@ function run(text: string, variables = {}, command = './program.cjs') {
   const env = { PATH: dirname(process.execPath), ...variables }
   return spawnSync('/bin/sh', ['-c', command], { cwd: folder, env, encoding: 'utf8', timeout: 60_000 })
 }
-const header = programHeader('node')
+const header = programHeader('node', 'program')
 
 it('every bundle of every app starts with the header', () => {
   const bundles = filesIn(join(repository, 'apps')).flatMap((app) => filesIn(join(app, 'dist'), '.cjs'))
   expect(bundles).not.toEqual([])
-  expect(bundles.filter((path) => !fs.readFileSync(path, 'latin1').startsWith(header))).toEqual([])
+  const headerOf = (path: string): string => programHeader('node', basename(path, '.cjs'))
+  expect(bundles.filter((path) => !fs.readFileSync(path, 'latin1').startsWith(headerOf(path)))).toEqual([])
 })
 
 it('SIGUSR1 opens no inspector, even before the first line of JavaScript', () => {
