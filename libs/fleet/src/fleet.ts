@@ -248,6 +248,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     needsExpiry: needsExpiryOn(id, keyspace),
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
+  const names = createNameMirror({ ...shared, observed })
   const here = { machine: id, bootId, hostId }
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const { rebooter = { refusal: 'it has no means to' } } = options
@@ -278,6 +279,10 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,
     observed,
+    seenRevision() {
+      const revision = observed.view()?.revision
+      return revision && Math.max(revision, names.revision() ?? 0)
+    },
   })
   const readBackupKeys = async () => parseIdentities((await options.authority?.backupKey()) ?? '')
   const openGrant = createGrantOpener(registry, id, age)
@@ -289,7 +294,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         ? createVault({ ...age, machine: id, store: registry.secrets, readBackupKeys })
         : undefined,
     eventWriter: createEventWriter(shared),
-    names: createNameMirror({ ...shared, observed }),
+    names,
+    areRefreshesLogged: registration.areRefreshesLogged,
     zoneFile: options.zoneFile,
     // A slice of the registry does not have the version.
     versionFile: seesSlice ? undefined : options.versionFile,

@@ -18,6 +18,7 @@ import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
 import { registryRangeOptions } from './registry/stored-value.ts'
 import { type ChangedUnitsAndMachines, createClusterViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
+import { createWatchCheck } from './watch-check.ts'
 import { runYielding } from './yielding.ts'
 
 export type RegistryChange = ChangedUnitsAndMachines & {
@@ -42,7 +43,7 @@ export type ObservedClusterOptions = {
   readonly random: Random
   readonly log: Logger
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
-  /** How long a write by this process may be missing from the view before the watch is restarted. */
+  /** How long a known write may be missing from the view before the watch is restarted, and how often a silent one is checked. */
   readonly stallTimeoutMs: number
   /** Whether the watch must find out if this key expired or was deleted. */
   readonly needsExpiry: (key: Key, view: ClusterView | undefined) => boolean
@@ -62,7 +63,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
   /** The revision that the watch has reached; `undefined` during an outage or a resync. */
   let followedTo: Revision | undefined
   let heardAtMs = Number.NEGATIVE_INFINITY
-  /** The oldest write by this process that the watch has not delivered yet. */
+  /** The oldest known write that the watch has not delivered yet. */
   let unseen: { readonly revision: Revision; readonly sinceMs: number } | undefined
   let reported = new Set<string>()
   let known: ClusterView['problems'] = []
@@ -130,24 +131,44 @@ export function createObservedCluster(options: ObservedClusterOptions) {
 
   const needsExpiry = (key: Key): boolean => options.needsExpiry(key, view)
 
+  const expectRevision = (revision: Revision): void => {
+    if (followedTo !== undefined && followedTo >= revision) return
+    // Track the oldest write that the watch has not delivered: in a burst the newest is always in flight.
+    unseen ??= { revision, sinceMs: clock.monotonicMs() }
+  }
+
+  /** Resolves when the signal fires, or when the registry must be read again. A slice checks its own watch. */
+  const watchForStall = async (signal: AbortSignal): Promise<void> => {
+    const check = createWatchCheck({ kv, prefix: keyspace.prefix, clock, waitMs: stallTimeoutMs / 2 })
+    let checkedAtMs = Number.NEGATIVE_INFINITY
+    for (;;) {
+      await clock.sleep(stallTimeoutMs / 2, signal)
+      if (signal.aborted) return
+      if (followedTo === undefined) continue
+      const nowMs = clock.monotonicMs()
+      const isSilent = nowMs - heardAtMs >= stallTimeoutMs
+      if (unseen !== undefined) {
+        const behindMs = nowMs - unseen.sinceMs
+        if (behindMs < (isSilent ? stallTimeoutMs / 2 : stallTimeoutMs)) continue
+        log.warn('the watch of the store is behind, reading again', { behindMs })
+        break
+      }
+      // A timer may fire a moment early, which must not skip a turn.
+      if (!isSilent || nowMs - checkedAtMs < stallTimeoutMs * 0.75) continue
+      checkedAtMs = nowMs
+      const verdict = await check(followedTo, signal)
+      if (verdict.kind === 'unknown') break
+      if (verdict.kind === 'behind') expectRevision(verdict.revision)
+    }
+    // Suspend stall detection until the resync is complete, however long it takes.
+    followedTo = undefined
+  }
+
   /** Runs one watch session. Returns when the signal fires or the watch has stalled. */
   const followOnce = async (signal: AbortSignal): Promise<void> => {
     const session = new AbortController()
     const both = AbortSignal.any([signal, session.signal])
-    const watchDog = async (): Promise<void> => {
-      while (!both.aborted) {
-        await clock.sleep(stallTimeoutMs / 2, both)
-        if (unseen === undefined || followedTo === undefined) continue
-        const behindMs = clock.monotonicMs() - unseen.sinceMs
-        const isSilent = clock.monotonicMs() - heardAtMs >= stallTimeoutMs
-        if (behindMs < (isSilent ? stallTimeoutMs / 2 : stallTimeoutMs)) continue
-        log.warn('the watch of the store is behind, reading again', { behindMs })
-        // Suspend stall detection until the resync is complete, however long it takes.
-        followedTo = undefined
-        session.abort()
-      }
-    }
-    const dog = watchDog()
+    const dog = loadedUnits === undefined ? watchForStall(both).finally(() => session.abort()) : undefined
     try {
       const following = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
       const updates =
@@ -181,15 +202,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
      * Reports the revision of a write by this process. If the watch does not reach it in time, the watch has stalled and
      * is restarted.
      */
-    wrote(revision: Revision): void {
-      if (loadedUnits !== undefined || (followedTo !== undefined && followedTo >= revision)) return
-      // Track the oldest write that the watch has not delivered: in a burst the newest is always in flight.
-      unseen ??= { revision, sinceMs: clock.monotonicMs() }
-    },
-    /** Monotonic time of the last update from the watch. */
-    // With `agent_view = slice` the watch is silent while nothing changes, and does not see this machine's
-    // writes. `followMachineKeys` has its own periodic resync.
-    heardAtMs: (): number => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
+    wrote: expectRevision,
     /** Watches the registry until the signal fires. */
     async run(signal: AbortSignal): Promise<void> {
       while (!signal.aborted) await followOnce(signal)

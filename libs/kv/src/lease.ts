@@ -47,9 +47,10 @@ export type Lease = {
   readonly remainingMs: () => number
   /**
    * Moves the deadline, unless it has passed. Resolves to false if the key is gone or has another holder.
+   * `wakesWatchers` makes this renewal an ordinary write also if the value is unique.
    * @throws KvError of the store; the old deadline then still applies
    */
-  readonly renew: (signal?: AbortSignal) => Promise<boolean>
+  readonly renew: (signal?: AbortSignal, options?: { readonly wakesWatchers?: boolean }) => Promise<boolean>
   /** Fires the signal, then deletes the key unless it has another holder. @throws KvError of the store */
   readonly release: (signal?: AbortSignal) => Promise<void>
 }
@@ -93,10 +94,10 @@ export async function tryAcquireLease(
     revision: () => revision,
     ageMs,
     remainingMs: () => (held.signal.aborted ? 0 : Math.max(0, validMs - ageMs())),
-    async renew(signal) {
+    async renew(signal, { wakesWatchers = false } = {}) {
       const askedMs = clock.monotonicMs()
       const outcome = await kv
-        .put(key, value, { onlyIf: isOurs(), ttlSeconds, isRefresh: isValueUnique, signal })
+        .put(key, value, { onlyIf: isOurs(), ttlSeconds, isRefresh: isValueUnique && !wakesWatchers, signal })
         .catch((error: unknown) => {
           lastFailure = error
           throw error

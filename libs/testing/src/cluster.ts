@@ -18,6 +18,8 @@ export type TestClusterOptions = {
   readonly machines?: number | readonly Omit<TestMachineOptions, 'clock' | 'kv' | 'index' | 'systemd'>[] | undefined
   /** fleetd's settings on every machine. */
   readonly config?: FleetConfig | undefined
+  /** Every refresh of a TTL takes a revision, as in etcd's v2 API. Default `false`, as in the store inside fleetd. */
+  readonly logsRefreshes?: boolean | undefined
   /** Decides the health checks on every machine. Default: all pass. */
   readonly health?: HealthScript | undefined
 }
@@ -62,11 +64,12 @@ const settleStepMs = 1000
 export async function createTestCluster({
   machines: wanted = 3,
   config,
+  logsRefreshes,
   health,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   // fleetd yields to the event loop during long work. A loop of `advance` calls alone would never let it continue.
   const clock = createManualClock(undefined, waitForPendingYields)
-  const store = createModelKv({ clock })
+  const store = createModelKv({ clock, logsRefreshes })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
   const repository: FakeSnapshot[] = []
   const machines = settings.map((own, index) =>

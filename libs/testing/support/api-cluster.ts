@@ -41,6 +41,7 @@ export type TestClusterOptions = {
   readonly size?: number
   readonly metadata?: readonly Readonly<Record<string, string>>[]
   readonly config?: FleetConfig
+  readonly logsRefreshes?: boolean
   readonly health?: testing.HealthScript
 }
 
@@ -49,10 +50,11 @@ export async function startCluster({
   size = 3,
   metadata = [],
   config = {},
+  logsRefreshes,
   health,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   const settings = Array.from({ length: size }, (_, index) => ({ metadata: metadata[index], ...fakePorts(index) }))
-  const base = await testing.createTestCluster({ machines: settings, config, health })
+  const base = await testing.createTestCluster({ machines: settings, config, logsRefreshes, health })
   const machines = settings.map(({ recorded }, index) => Object.assign(base.machine(index), recorded))
   const cluster: TestCluster = {
     ...base,

@@ -68,8 +68,6 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const observed: AgentContext['observed'] = {
     view: () => viewOf(wanted, revision, elsewhere),
     onChange: (listener) => void listeners.push(listener),
-    heardAtMs: () => 0,
-    wrote: () => undefined,
   }
   const retries: number[] = []
   const units = { ...real, ...change(real) }

@@ -23,6 +23,8 @@ const checkpointSchema = v.object({
   bootId: v.string(),
   /** Revision of the last write of the machine key. */
   presenceRevision: v.optional(v.number()),
+  /** The latest revision that the machine had read at its last heartbeat. */
+  seenRevision: v.optional(v.number()),
   /** How many restores and recoveries preceded the store that was last read. Absent for 0. */
   storeGeneration: v.optional(v.number()),
   /** The units that the agent has started, each with the hash of its unit file at that time. */
@@ -65,6 +67,10 @@ const storedCheckpointSchema = v.pipe(v.string(), v.parseJson(), checkpointSchem
 export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 
 export type Checkpointer = Awaited<ReturnType<typeof openCheckpointer>>
+
+/** A revision that the store had reached. A store below it has lost data. */
+export const lastKnownRevision = ({ presenceRevision = 0, seenRevision = 0 }: Checkpoint): number =>
+  Math.max(presenceRevision, seenRevision)
 
 /** A checkpoint store in memory, which does not survive the process. */
 export function createMemoryCheckpointStorage(): CheckpointStorage {

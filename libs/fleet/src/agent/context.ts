@@ -18,7 +18,7 @@ export type AgentContext = DaemonContext & {
     readonly localIp?: string | undefined
   }
   readonly here: MachineAndBootId
-  readonly observed: Pick<ObservedCluster, 'view' | 'onChange' | 'wrote' | 'heardAtMs'>
+  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
   readonly zoneFile?: CheckpointStorage | undefined
   readonly versionFile?: CheckpointStorage | undefined
   readonly registration: Registration

@@ -8,7 +8,7 @@
 import { excerpt } from '@cluster/prelude/internal'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
-import type { Checkpointer } from './checkpoint.ts'
+import { type Checkpointer, lastKnownRevision } from './checkpoint.ts'
 
 /** @param generation changes with a restore, after which the revision may be higher by the time this machine returns */
 export function createDataLossGuard(
@@ -17,7 +17,7 @@ export function createDataLossGuard(
   generation?: () => number | undefined,
 ) {
   /** The last revision that this machine has seen, including before a restart of fleetd. */
-  let latest = checkpointer.record().presenceRevision ?? 0
+  let latest = lastKnownRevision(checkpointer.record())
 
   return {
     /** Call this after every registry update. @param resync whether the whole registry was read again */

@@ -115,8 +115,12 @@ export function createUnitStatePublisher(
         return { heartbeatAtMs: nowMs }
       }
       case 'refresh-heartbeat': {
+        const key = registry.keys.heartbeat(unit)
+        // All machines of a global unit share this key. It is left to its last writer, or they would take turns for ever.
+        const holder = observed.view()?.units.get(unit)?.requirements.global ? await key.get(signal) : undefined
+        if (holder !== undefined && holder !== machine) return { heartbeatAtMs: nowMs, stoppedAtMs: undefined }
         // A refresh fails if the key is gone, so it never recreates the keys of a destroyed unit.
-        const refreshed = await registry.keys.heartbeat(unit).refresh(machine, stateTtlSeconds, signal)
+        const refreshed = await key.refresh(machine, stateTtlSeconds, signal)
         if (!refreshed.ok) trigger.notify()
         return { heartbeatAtMs: refreshed.ok ? nowMs : undefined, stoppedAtMs: undefined }
       }

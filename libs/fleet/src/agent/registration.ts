@@ -5,7 +5,7 @@
 
 import { newMachineIdCommand } from '@cluster/fleet-api/internal'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
-import { isClusterError, jitteredBackoffMs } from '@cluster/prelude'
+import { jitteredBackoffMs } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
@@ -41,6 +41,8 @@ export type RegistrationOptions = Pick<DaemonContext, 'events' | 'clock' | 'rand
   readonly ttlSeconds: number
   readonly checkpointer: Checkpointer
   readonly observed: ObservedCluster
+  /** The latest revision that this machine has read; `undefined` during an outage. */
+  readonly seenRevision: () => number | undefined
   readonly health: StoreHealth
 }
 
@@ -64,6 +66,8 @@ export function createRegistration(options: RegistrationOptions) {
   let expiredMs = 0
   let isDisplaced = false
   let lastError: unknown
+  /** How many refreshes in a row have given the key a new revision. */
+  let loggedRefreshes = 0
   const onRegistered: (() => void)[] = []
 
   const machine = (): MachineObject => {
@@ -87,7 +91,11 @@ export function createRegistration(options: RegistrationOptions) {
     refusedSinceMs = undefined
     isDisplaced = false
     currentUntilMs = askedMs + ttlMs
-    checkpointer.update({ presenceRevision: revision })
+    const before = checkpointer.record()
+    if (how === 'refresh') loggedRefreshes = revision === before.presenceRevision ? 0 : loggedRefreshes + 1
+    const seenRevision = options.seenRevision() ?? before.seenRevision
+    if (revision !== before.presenceRevision || seenRevision !== before.seenRevision)
+      checkpointer.update({ presenceRevision: revision, seenRevision })
     // A TTL refresh causes no watch event, so the registry cache would wait for its revision for ever.
     if (how !== 'refresh') observed.wrote(revision)
     if (how !== 'refresh' && how !== 'beat') events.registered({ machine: ownId, how })
@@ -114,18 +122,10 @@ export function createRegistration(options: RegistrationOptions) {
     const write = (onlyIf: Precondition) => agent.writeMachine(self, ttlSeconds, onlyIf, signal)
     try {
       if (held !== undefined) {
-        // If the watch has been silent for a while, send a normal write instead of a refresh. Its event shows whether
-        // the watch still works.
-        const hearsOthers = askedMs - observed.heardAtMs() < ttlMs / 2
-        const refreshed = hearsOthers ? await agent.refreshMachine(self, ttlSeconds, signal) : undefined
-        if (refreshed?.ok === true) return hold(refreshed.value, beat, 'refresh')
+        const refreshed = await agent.refreshMachine(self, ttlSeconds, signal)
+        if (refreshed.ok) return hold(refreshed.value, beat, 'refresh')
         // A clone may have taken the ID while this machine was cut off, so only this machine's own value is replaced.
-        const written = await write(agent.keys.machine(ownId).holds(held)).catch((error: unknown) => {
-          if (!isClusterError(error, 'kv/refused')) throw error
-          // A store over its quota refuses writes, but still accepts a TTL refresh.
-          events.heartbeatFailed(error)
-          return agent.refreshMachine(self, ttlSeconds, signal)
-        })
+        const written = await write(agent.keys.machine(ownId).holds(held))
         if (written.ok) return hold(written.value, beat, 'beat')
       }
       // The machine is not registered yet, or its key has expired, was deleted or has another value.
@@ -205,6 +205,8 @@ export function createRegistration(options: RegistrationOptions) {
       isDisplaced ? 'displaced' : isRegistered && refusedSinceMs === undefined ? 'registered' : 'joining',
     /** Whether the machine is certainly registered now: the last successful heartbeat is younger than the TTL. */
     isCurrent,
+    /** Whether every refresh is a write to the store's log, as in etcd's v2 API. In other stores, a single one may be. */
+    areRefreshesLogged: (): boolean => loggedRefreshes > 1,
     /** The error of the last heartbeat; `undefined` if it succeeded. */
     lastError: (): unknown => lastError,
     /** The publisher begins a round. Unless `published` follows soon, the machine key says that its states are stale. */

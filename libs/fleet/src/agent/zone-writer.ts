@@ -9,7 +9,7 @@ import * as v from 'valibot'
 import type { NameMirror } from '../name-mirror.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { objectAsMapSchema, parseStoredJson } from '../registry/stored-value.ts'
-import type { CheckpointStorage } from './checkpoint.ts'
+import { type CheckpointStorage, lastKnownRevision } from './checkpoint.ts'
 import type { AgentContext } from './context.ts'
 
 /** The file is compared with the names this often, in case it was changed or removed. */
@@ -24,7 +24,7 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
   const { checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
   const rendered = new WeakMap<NameRecord, string>()
-  let latest = checkpointer.record().presenceRevision ?? 0
+  let latest = lastKnownRevision(checkpointer.record())
   let hasRead = false
   let hasStoreLostData = false
   /** The names that a wiped or restored store lacks. Their units keep running: see `data-loss-guard.ts`. */

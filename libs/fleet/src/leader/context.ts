@@ -15,6 +15,8 @@ export type CandidateContext = DaemonContext & {
   readonly keyspace: Keyspace
   readonly observed: ObservedCluster
   readonly health: StoreHealth
+  /** Whether a refresh of a TTL costs the store as much as a write. */
+  readonly areRefreshesLogged: () => boolean
   /** Absent on a machine without a key of its own. */
   readonly vault?: Vault | undefined
   readonly audit?: ((entry: AuditEntry) => void) | undefined

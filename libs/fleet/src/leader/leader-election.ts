@@ -7,14 +7,19 @@
  */
 
 import type { Lease, Revision } from '@cluster/kv'
+import { lacksVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { baseEngineVersion } from '../registry/codec.ts'
+import { baseEngineVersion, unpublishedClusterVersion } from '../registry/codec.ts'
 import type { CandidateContext } from './context.ts'
 
 /** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
 const leaseSecondsMax = 3600
 const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined }): boolean =>
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
+
+/** Whether a fleetd of the previous release is registered. It checks its watch, and takes over, by the renewals that it hears. */
+const hasListeners = ({ machines }: ClusterView): boolean =>
+  [...machines.values()].some((machine) => lacksVersion(machine, unpublishedClusterVersion + 1))
 
 export type LeaderElection = ReturnType<typeof createLeaderElection>
 
@@ -27,7 +32,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   /** After taking the lease from a lower-version engine, do not act before this time: that engine may still act. */
   let actsFromMs = 0
 
-  const write = async (request: Promise<Lease | undefined>): Promise<void> => {
+  const write = async (request: Promise<Lease | undefined>, wakesWatchers = true): Promise<void> => {
     let next: Lease | undefined
     try {
       next = await request
@@ -35,7 +40,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
       // The old lease holds while its renewal is in flight, so that the leader's loops need not pause.
       held = next
     }
-    if (next !== undefined) observed.wrote(next.revision())
+    if (next !== undefined && wakesWatchers) observed.wrote(next.revision())
   }
 
   const replace = (replacing: Revision | undefined, initialTtlSeconds: number, signal: AbortSignal): Promise<void> =>
@@ -44,11 +49,14 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const isLost = (view: ClusterView, id: string): boolean =>
     !view.machines.has(id) && observed.losses.wasWatched(id, clock.monotonicMs())
 
-  const renew = async (lease: Lease, signal: AbortSignal): Promise<void> => {
+  const renew = async (lease: Lease, view: ClusterView, signal: AbortSignal): Promise<void> => {
     if (lease.ageMs() < renewEveryMs) return
     // A lease that has passed its deadline stays lost, but its key may still be this machine's.
-    if (lease.signal.aborted) await replace(lease.revision(), ttlSeconds, signal)
-    else await write(lease.renew(signal).then((isRenewed) => (isRenewed ? lease : undefined)))
+    if (lease.signal.aborted) return await replace(lease.revision(), ttlSeconds, signal)
+    // Where a refresh is logged anyway, an ordinary write spares every machine the check of its silent watch.
+    const wakesWatchers = context.areRefreshesLogged() || hasListeners(view)
+    const renewal = lease.renew(signal, { wakesWatchers }).then((isRenewed) => (isRenewed ? lease : undefined))
+    await write(renewal, wakesWatchers)
   }
 
   return {
@@ -62,9 +70,10 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
     async campaign(view: ClusterView, { isOwn }: { readonly isOwn: boolean }, signal: AbortSignal): Promise<void> {
       const { lease } = view
       // Another writer has taken or deleted the lease since this machine last wrote it.
-      if (held !== undefined && view.revision >= held.revision() && !isOwn) held = undefined
+      if (held !== undefined && view.revision >= held.token && (!isOwn || (lease?.revision ?? 0) > held.revision()))
+        held = undefined
       if (held !== undefined) {
-        await renew(held, signal)
+        await renew(held, view, signal)
       } else if (lease === undefined) {
         await replace(undefined, ttlSeconds, signal)
       } else if (!isOfAnEngine(lease)) {
@@ -79,8 +88,10 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
         }
       } else if (lease.version === baseEngineVersion && (isOwn || isLost(view, lease.machine))) {
         // The lease is this machine's own, from before a restart or from a write with an unknown outcome, or its holder
-        // is lost.
-        await replace(lease.revision, ttlSeconds, signal)
+        // is lost. A refresh may have changed its revision without an event.
+        const current = await registry.readLease(signal)
+        if (current === undefined || current.machine === lease.machine)
+          await replace(current?.revision, ttlSeconds, signal)
       }
     },
     /** Releases the lease if this machine holds it. */

@@ -62,6 +62,7 @@ async function startLeader(loop = idle) {
     config: withDefaults(),
     here: { machine: 'self' },
     policy: defaultPolicy,
+    areRefreshesLogged: () => false,
     eventWriter: createEventWriter(shared),
   }
   const runs: LeaderContext[] = []
@@ -112,6 +113,13 @@ it.each<Ending>([
     cause: ({ store }) =>
       store.put(keyspace.engineLease, encodeLease({ machine: 'other', version: 1 }), { ttlSeconds: 3 }),
     tenuresEnded: [true, false],
+  },
+  {
+    how: 'another process with this ID takes the lease',
+    async cause({ store, clock }) {
+      await store.put(keyspace.engineLease, encodeLease({ machine: 'self', version: 1 }), { ttlSeconds: 10 })
+      await clock.advance(2000)
+    },
   },
   { how: 'the lease is deleted', cause: ({ store }) => store.delete(keyspace.engineLease) },
   {

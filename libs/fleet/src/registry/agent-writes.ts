@@ -46,8 +46,10 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     async refreshState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
       const legacy = keys.legacyUnitState(unit)
       const own = keys.unitState(unit, state.machine)
-      // If another machine has overwritten the legacy `state/N` key, its value stays until it expires.
-      if (hasLegacyStates && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
+      // If another machine has overwritten the legacy `state/N` key, its value stays until it expires. A refresh that
+      // fails may be logged like a write, so the key is read first.
+      const holder = hasLegacyStates ? ((await legacy.get(signal))?.machine ?? state.machine) : undefined
+      if (holder === state.machine && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
         await legacy.put(withoutReport(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }
       if (!(await own.refresh(state, ttlSeconds, signal)).ok) await putState(unit, state, ttlSeconds, signal)

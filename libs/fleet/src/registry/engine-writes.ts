@@ -27,9 +27,12 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     },
 
     readLease: async (signal?: AbortSignal) => decodeEngineLeaseEntry(await kv.get(keyspace.engineLease, signal)),
-    /** Tries to acquire the engine's lease, with the value that fleet writes. */
+    /** Tries to acquire the engine's lease, with the value that fleet writes. No other machine writes that value. */
     takeLease: (machine: string, options: LeaseOptions) =>
-      tryAcquireLease(kv, keyspace.engineLease, encodeLease({ machine, version: baseEngineVersion }), options),
+      tryAcquireLease(kv, keyspace.engineLease, encodeLease({ machine, version: baseEngineVersion }), {
+        ...options,
+        isValueUnique: true,
+      }),
     /** Raises the stored engine version from `present` (0 if the key is absent) to `needed`. */
     async raiseEngineVersion(present: number, needed: number, signal?: AbortSignal): Promise<void> {
       if (needed > baseEngineVersion)

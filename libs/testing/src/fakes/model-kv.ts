@@ -27,6 +27,8 @@ export type ModelKvOptions = {
   readonly clock?: Clock | undefined
   /** Events kept for watches that start in the past. Default 1000. */
   readonly historyMax?: number
+  /** Every refresh takes a revision, as in etcd's v2 API. Default: only one that changes the TTL. */
+  readonly logsRefreshes?: boolean | undefined
   /** How long a request on a slow or frozen store waits before it ends with `kv/timeout`. Default 1000. */
   readonly requestTimeoutMs?: number
   /** The hint of that error. Default: one for the author of a test. */
@@ -69,7 +71,11 @@ export type ModelKv = Kv &
  */
 export const createModelKv = (options: ModelKvOptions = {}): ModelKv => new Connection(new Store(options))
 
-type Stored = { readonly entry: KvEntry; readonly deadlineMs: number | undefined }
+type Stored = {
+  readonly entry: KvEntry
+  readonly ttlSeconds: number | undefined
+  readonly deadlineMs: number | undefined
+}
 type Watcher = { readonly prefix: Key; readonly pending: KvEvent[]; wake: () => void }
 type WithoutRevision<T> = T extends KvEvent ? Omit<T, 'revision'> : never
 
@@ -81,6 +87,7 @@ class Store {
   frozen = false
   revision = toRevision(0)
   readonly #historyMax: number
+  readonly #logsRefreshes: boolean
   readonly #entries = new Map<Key, Stored>()
   /** Each directory, with all keys below it at any depth. */
   readonly #directories = new Map<Key, Set<Key>>()
@@ -97,11 +104,13 @@ class Store {
   constructor({
     clock = systemClock,
     historyMax = 1000,
+    logsRefreshes = false,
     requestTimeoutMs = 1000,
     timeoutHint = 'a test asked for this: setSlow(0) or thaw()',
   }: ModelKvOptions) {
     this.clock = clock
     this.#historyMax = historyMax
+    this.#logsRefreshes = logsRefreshes
     this.requestTimeoutMs = requestTimeoutMs
     this.timeoutHint = timeoutHint
   }
@@ -134,11 +143,12 @@ class Store {
     if (!preconditionHolds(onlyIf, found)) return conflict(key, found)
     if (found === undefined) this.#add(key)
     const put: WithoutRevision<KvEvent> = { type: 'put', key, value: toWellFormed(value), ...onlyTtl(ttlSeconds) }
-    const revision = isRefresh === true ? this.#next() : this.#record(put)
+    const kept = !this.#logsRefreshes && this.#entries.get(key)?.ttlSeconds === ttlSeconds ? found?.revision : undefined
+    const revision = isRefresh === true ? (kept ?? this.#next()) : this.#record(put)
     const deadlineMs = ttlSeconds === undefined ? undefined : this.clock.monotonicMs() + ttlSeconds * 1000
     const createdRevision = onlyIf === undefined ? undefined : (found?.createdRevision ?? found?.revision)
-    const created = createdRevision === undefined ? {} : { createdRevision }
-    this.#entries.set(key, { entry: { key, value: put.value, revision, ...created }, deadlineMs })
+    const created = createdRevision === undefined || createdRevision === revision ? {} : { createdRevision }
+    this.#entries.set(key, { entry: { key, value: put.value, revision, ...created }, ttlSeconds, deadlineMs })
     if (deadlineMs !== undefined && deadlineMs < this.#nextExpiryMs) this.#setAlarm(deadlineMs)
     return ok(revision)
   }
