@@ -26,6 +26,7 @@ import {
   removeNspawnTraces,
   requireInitPid,
 } from './machine.ts'
+import { unmountBelow } from './mounts.ts'
 import { type LabNames, type MachineIdentity, nspawnName } from './names.ts'
 import {
   createNetwork,
@@ -281,6 +282,7 @@ export async function takeDown(names: LabNames, progress: Progress): Promise<boo
   for (const machine of new Set(machines)) removeNspawnTraces(nspawnName(names, machine))
   await removeNetwork(names)
   await removeStoreDisk(names)
+  await unmountBelow(names.runtimeFolder)
   removeRuntimeFolder(names)
   removeIfEmpty(dirname(names.runtimeFolder))
   progress.done(`lab "${names.lab}" removed (${left} processes stopped)`)

@@ -1,16 +1,16 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
 import { assert } from '@cluster/prelude/internal'
 import { networkUnit } from './cluster.ts'
-import { stockEngineBinds } from './containers/engine.ts'
+import { type BindFileWriter, stockEngineBinds } from './containers/engine.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
 import { writeBindFile } from './machine.ts'
-import { type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
+import { type LabEnvironment, type LabNames, type MachineIdentity, machineIdentities } from './names.ts'
 import type { Progress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
 import { ensureRootfs, type RootfsKind } from './root.ts'
-import { describeNetwork, type NetworkShape, routerFile } from './shapes.ts'
-import type { ContainerEngine } from './state.ts'
+import { describeNetwork, type Network, type NetworkShape, routerFile } from './shapes.ts'
+import type { ContainerEngine, MachineState } from './state.ts'
 
 export type PlainOptions = {
   readonly machines: number
@@ -45,28 +45,17 @@ export async function bringUpPlain(
   const states = machineIdentities(machines).map((identity, index) => {
     const own = network.machines[index]
     assert(own !== undefined, 'a shape describes every machine')
-    const write = (name: string, text: string, mode?: number): string =>
-      writeBindFile(names, identity.name, name, text, mode)
+    const machine = stockMachine(names, identity, own, downloads)
+    const write: BindFileWriter = (name, text, mode) => writeBindFile(names, identity.name, name, text, mode)
     return {
-      ...identity,
-      address: own.address,
+      ...machine,
       engine,
-      wants: ['lab-network.service'],
       binds: [
-        { from: write('machine-id', `${identity.machineId}\n`), to: '/etc/machine-id' },
-        { from: write('hostname', `${identity.hostname}\n`), to: '/etc/hostname' },
-        {
-          from: write('lab-network.service', networkUnit(own.commands)),
-          to: '/usr/local/lib/systemd/system/lab-network.service',
-        },
-        // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
-        { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
-        { from: downloads, to: '/root/download' },
+        ...machine.binds,
         ...(shape === 'flat' ? [] : [{ from: names.networkFile, to: routerFile, writable: true }]),
         ...(network.binds ?? []),
         ...(engine === undefined ? [] : stockEngineBinds(engine, names, identity.name, write)),
       ],
-      diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
     }
   })
   // `bringUp` always starts a store, but these machines do not use it.
@@ -82,4 +71,31 @@ export async function bringUpPlain(
     },
     progress,
   )
+}
+
+/** A machine with its identity, its address, a disk, and `downloads` as /root/download. This writes its bound files. */
+export function stockMachine(
+  names: LabNames,
+  identity: MachineIdentity,
+  { address, commands }: Network['machines'][number],
+  downloads: string,
+): MachineState & { readonly diskFolder: string } {
+  const write = (name: string, text: string): string => writeBindFile(names, identity.name, name, text)
+  return {
+    ...identity,
+    address,
+    wants: ['lab-network.service'],
+    binds: [
+      { from: write('machine-id', `${identity.machineId}\n`), to: '/etc/machine-id' },
+      { from: write('hostname', `${identity.hostname}\n`), to: '/etc/hostname' },
+      {
+        from: write('lab-network.service', networkUnit(commands)),
+        to: '/usr/local/lib/systemd/system/lab-network.service',
+      },
+      // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
+      { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
+      { from: downloads, to: '/root/download' },
+    ],
+    diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
+  }
 }

@@ -8,9 +8,10 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync,
 import { homedir } from 'node:os'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import { runCommand, runOrThrow } from './command.ts'
+import { runCommand } from './command.ts'
 import { containerMaskedUnits, containerPackages } from './containers/engine.ts'
 import { LabError } from './errors.ts'
+import { unmountBelow } from './mounts.ts'
 import type { LabEnvironment } from './names.ts'
 import type { Progress } from './progress.ts'
 
@@ -160,20 +161,12 @@ export async function ensureRootfs(
     furnish(partial, recipe)
     rename(partial, root)
   } finally {
+    // A killed debootstrap leaves its mounts behind.
     await unmountBelow(partial)
     for (const path of [partial, script]) rmSync(path, { recursive: true, force: true })
   }
   progress.done(`root file system made in ${seconds()}: ${root}`)
   return root
-}
-
-/** Unmounts everything below the folder, because a killed debootstrap leaves its mounts behind. */
-async function unmountBelow(folder: string): Promise<void> {
-  const mounted = readFileSync('/proc/self/mountinfo', 'utf8')
-    .split('\n')
-    .flatMap((line) => line.split(' ')[4] ?? [])
-    .filter((place) => place.startsWith(`${folder}/`))
-  for (const place of mounted.reverse()) await runOrThrow('umount', [place])
 }
 
 function furnish(root: string, { maskedUnits }: RootfsRecipe): void {

@@ -103,7 +103,7 @@ const fileBinder =
   })
 
 /** Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one. */
-function storageBind(names: LabNames, machine: string, to: string): BindMount {
+export function storageBind(names: LabNames, machine: string, to: string): BindMount {
   const from = `${names.runtimeFolder}/${machine}/containers`
   ensureDirectory(from)
   return { from, to, writable: true }
