@@ -1,5 +1,5 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
-import { requireNeed } from './needs.mjs'
+import { pathWith, requireNeed } from './needs.mjs'
 import {
   asksForEtcd,
   build,
@@ -22,8 +22,16 @@ await runMain(async () => {
     throw new Refusal('dnsmasq is missing: apt-get install -y --no-install-recommends dnsmasq-base')
   }
   if (args.includes('console')) await requireNeed('chromium')
-  if (args.includes('data')) {
-    await requireNeed('restic')
+  if (args.includes('data')) await requireNeed('restic')
+  // The benchmark "overlay" has a part of the same name.
+  const isPeers = args.some((word, at) => word === 'peers' && args[at - 1] !== '--only')
+  if (isPeers) {
+    await requireNeed('ext4')
+    const isSystemChosen = args.some((word) => word.startsWith('--system'))
+    if (!isSystemChosen || args.some((word) => /^(--system=)?nomad$/.test(word))) await requireNeed('nomad')
+    process.env.PATH = pathWith(['nomad'])
+  }
+  if (args.includes('data') || isPeers) {
     await prepareLab()
     await build(['@cluster/package', 'tag:layer:app'])
   }

@@ -85,6 +85,8 @@ export const needs = {
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),
   postgresql17: fromCondaForge(20, 'pg_upgrade', 'postgresql=17'),
   traefik: fromCondaForge(15, 'traefik', 'traefik'),
+  nomad: fromCondaForge(15, 'nomad', 'nomad'),
+  ext4: fromDebian(5, ['mkfs.ext4'], ['e2fsprogs']),
   actionlint: fromCondaForge(15, 'actionlint', 'actionlint'),
   // The suite installs Verdaccio and its packages from npm by itself.
   registry: { seconds: 0 },

@@ -10,6 +10,9 @@ export type BenchContext = {
   readonly say: (line: string) => void
 }
 
+/** The text of a report in Markdown. A benchmark that goes on after a failure also gives an exit code. */
+export type Report = string | { readonly text: string; readonly exitCode: number }
+
 /** The heading of a report: title, date, commit and hardware. */
 export function reportHeading(title: string, nowMs: number, commit: string): string {
   const [first] = cpus()

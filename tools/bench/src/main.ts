@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { agentBenchCases, benchAgents } from './agents/agents.ts'
-import { type BenchContext, reportHeading } from './bench.ts'
+import { type BenchContext, type Report, reportHeading } from './bench.ts'
 import { benchConsole, consoleBenchCases } from './console/console.ts'
 import { benchData, dataBenchCases } from './data/data.ts'
 import { benchDns } from './dns/dns.ts'
@@ -14,6 +14,8 @@ import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
 import { benchSteady } from './kv/steady.ts'
 import { benchKv3, kv3BenchCases } from './kv3/kv3.ts'
 import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
+import { peersBenchCases } from './peers/measure.ts'
+import { benchPeers, isSystemName } from './peers/peers.ts'
 import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
 import { benchRollout, rolloutBenchCases } from './rollout/rollout.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
@@ -26,6 +28,13 @@ const usage = `usage: bench NAME [options]
 
 Measures one thing and prints a report in Markdown. docs/benchmarks.md has the current figures.
 
+peers      our package, Nomad and Swarm in turns on four systemd machines; needs root, 8 GiB and about 22 minutes
+  --only PART     ${peersBenchCases.join(', ')}
+  --system NAME   ours, nomad, swarm, or the path of another .deb of ours (repeatable; default the first three)
+  --instances N   instances in the part "hundred" (100)
+  --defaults-only leave out the tuned settings of Nomad and Swarm
+  --json FILE     also write the figures to this file, after each system
+  --run COMMAND   run this on the host after a system's parts, while its machines are up; it gets CLUSTER_LAB_NAME
 kv         kvd and etcd 3.4 in turns: durable writes and reads through the v2 API
   --only PART     ${kvBenchCases.join(', ')} (repeatable; default all)
   --rounds N      rounds for each server (5)
@@ -100,20 +109,26 @@ type Numbers = Readonly<
     | 'members'
     | 'ttl'
     | 'minutes'
-    | 'changes',
+    | 'changes'
+    | 'instances',
     number
   >
 >
+
+type Options = Numbers & {
+  readonly isSecure: boolean
+  readonly baseline: string | undefined
+  readonly systems: readonly string[]
+  readonly isDefaultsOnly: boolean
+  readonly jsonFile: string | undefined
+  readonly hostCommand: string | undefined
+}
 
 type Bench = {
   readonly title: string
   /** What `--only` may name. */
   readonly parts: readonly string[]
-  readonly run: (
-    only: readonly string[],
-    numbers: Numbers & { readonly isSecure: boolean; readonly baseline: string | undefined },
-    context: BenchContext,
-  ) => string | Promise<string>
+  readonly run: (only: readonly string[], options: Options, context: BenchContext) => Report | Promise<Report>
 }
 
 /** The parts that `--only` names, or all. */
@@ -121,6 +136,11 @@ const chosen = <Part extends string>(parts: readonly Part[], only: readonly stri
   parts.filter((part) => only.length === 0 || only.includes(part))
 
 const benches: Readonly<Record<string, Bench>> = {
+  peers: {
+    title: 'peers: our package, Nomad and Swarm',
+    parts: peersBenchCases,
+    run: (only, options, context) => benchPeers({ ...options, parts: chosen(peersBenchCases, only) }, context),
+  },
   kv: {
     title: 'kv: kvd and etcd 3.4',
     parts: kvBenchCases,
@@ -227,7 +247,12 @@ async function main(): Promise<number> {
       members: { type: 'string', default: '1' },
       minutes: { type: 'string', default: '10' },
       changes: { type: 'string', default: '1800000' },
+      instances: { type: 'string', default: '100' },
       baseline: { type: 'string' },
+      system: { type: 'string', multiple: true, default: ['ours', 'nomad', 'swarm'] },
+      'defaults-only': { type: 'boolean', default: false },
+      json: { type: 'string' },
+      run: { type: 'string' },
       folder: { type: 'string' },
       tls: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
@@ -253,6 +278,7 @@ async function main(): Promise<number> {
     members: Number(values.members),
     minutes: Number(values.minutes),
     changes: Number(values.changes),
+    instances: Number(values.instances),
   }
   const unknown = values.only.find((part) => !bench?.parts.includes(part))
   if (
@@ -261,6 +287,7 @@ async function main(): Promise<number> {
     unknown !== undefined ||
     (name === 'kv' && chosen(kvBenchCasesFor(numbers.members), values.only).length < new Set(values.only).size) ||
     (name === 'console' && numbers.machines < 3) ||
+    !values.system.every(isSystemName) ||
     (values.tls && numbers.members > 1) ||
     Object.values(numbers).some((one) => !(one >= 1))
   ) {
@@ -269,9 +296,17 @@ async function main(): Promise<number> {
     return 2
   }
   const root = fileURLToPath(new URL('../../../', import.meta.url))
-  const body = await bench.run(
+  const report = await bench.run(
     values.only,
-    { ...numbers, isSecure: values.tls, baseline: values.baseline },
+    {
+      ...numbers,
+      isSecure: values.tls,
+      baseline: values.baseline,
+      systems: values.system,
+      isDefaultsOnly: values['defaults-only'],
+      jsonFile: values.json,
+      hostCommand: values.run,
+    },
     {
       root,
       folder: values.folder ?? tmpdir(),
@@ -279,8 +314,9 @@ async function main(): Promise<number> {
     },
   )
   const commit = execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim()
-  process.stdout.write(`${reportHeading(bench.title, Date.now(), commit)}\n\n${body}\n`)
-  return 0
+  const { text, exitCode } = typeof report === 'string' ? { text: report, exitCode: 0 } : report
+  process.stdout.write(`${reportHeading(bench.title, Date.now(), commit)}\n\n${text}\n`)
+  return exitCode
 }
 
 process.exitCode = await main()
