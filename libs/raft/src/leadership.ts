@@ -7,7 +7,7 @@
 import { changeConfiguration, decodeChange, encodeChange, isJoint } from './configuration.ts'
 import { type Entry, emptyEntryData, type MemberId } from './entry.ts'
 import type { ProgressTracker } from './members.ts'
-import type { AppendAccepted, AppendRejected, HeartbeatReply } from './message.ts'
+import type { AppendAccepted, AppendRejected, Heartbeat, HeartbeatReply } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { Progress } from './progress.ts'
 import { type ProposalRefusalReason, type ProposalResult, refusedProposal } from './proposal.ts'
@@ -48,6 +48,11 @@ export class LeaderState {
   #ticksSinceRound = 0
   /** The number of the latest heartbeat round. */
   #round = 0
+  /** The latest round that the timer has begun, and whether an append has been sent since. */
+  #timedRound = 0
+  #hasReplicated = false
+  /** Whether the followers have been told that the next heartbeat comes only after `idleHeartbeatTicks`. */
+  #isPausing = false
   readonly #reads = new ReadQueue()
 
   constructor({ id, term, settings, log, members, outbox }: LeaderStateDependencies) {
@@ -69,7 +74,7 @@ export class LeaderState {
    * so the leader must step down (docs/rules/raft.md §2.6).
    */
   tick(): boolean {
-    const { electionTicks, heartbeatTicks, checkQuorum } = this.#settings
+    const { electionTicks, checkQuorum } = this.#settings
     this.#ticksSinceCheck += 1
     this.#ticksSinceRound += 1
     if (this.#ticksSinceCheck >= electionTicks) {
@@ -79,8 +84,18 @@ export class LeaderState {
       if (checkQuorum && !isHeard) return false
       this.autoLeaveJoint()
     }
-    if (this.#ticksSinceRound >= heartbeatTicks) this.#beginRound()
+    if (this.#ticksUntilRound <= 0) this.#beginTimedRound()
     return true
+  }
+
+  /** The number of ticks until the next heartbeat or CheckQuorum. */
+  get ticksUntilDue(): number {
+    return Math.min(this.#ticksUntilRound, this.#settings.electionTicks - this.#ticksSinceCheck)
+  }
+
+  get #ticksUntilRound(): number {
+    const { heartbeatTicks, idleHeartbeatTicks } = this.#settings
+    return (this.#isPausing ? idleHeartbeatTicks : heartbeatTicks) - this.#ticksSinceRound
   }
 
   /** Adds all appends and heartbeats that can be sent now to the outbox. */
@@ -104,6 +119,9 @@ export class LeaderState {
       const hasEntries = !isFull && peer.next <= log.lastIndex
       const hasCommit = !isFull && peer.commitSent < Math.min(log.committed, peer.next - 1)
       if (!hasEntries && !hasCommit && !peer.isDue) return
+      // An append puts the follower back on its usual election timeout, so it must get the usual heartbeats.
+      this.#isPausing = false
+      this.#hasReplicated = true
       const previousIndex = peer.next - 1
       const previousTerm = log.termAt(previousIndex)
       if (previousTerm === undefined) {
@@ -258,14 +276,41 @@ export class LeaderState {
 
   // Heartbeats and ReadIndex (docs/rules/raft.md §4)
 
+  #beginTimedRound(): void {
+    this.#isPausing = this.#isIdle
+    this.#hasReplicated = false
+    this.#timedRound = this.#round + 1
+    this.#ticksSinceRound = 0
+    if (this.#isPausing) {
+      // All followers have answered. CheckQuorum starts again, so that they have a whole election timeout for this round.
+      this.#ticksSinceCheck = 0
+      this.#members.takeQuorumActive()
+    }
+    this.#beginRound()
+  }
+
+  /** Whether nothing was replicated since the last timed round, nothing is pending, and every follower has answered it. */
+  get #isIdle(): boolean {
+    const { heartbeatTicks, idleHeartbeatTicks } = this.#settings
+    const { configuration, peers } = this.#members
+    if (idleHeartbeatTicks === heartbeatTicks || this.#hasReplicated) return false
+    if (this.#transferee !== undefined || isJoint(configuration)) return false
+    const { lastIndex } = this.#log
+    return peers.every(
+      ({ allowsPause, round, match }) => allowsPause && round >= this.#timedRound && match === lastIndex,
+    )
+  }
+
   #beginRound(): void {
     this.#replicate()
-    this.#ticksSinceRound = 0
+    // A read does not prolong a pause. The followers would otherwise notice a failure later under a stream of reads.
+    if (!this.#isPausing) this.#ticksSinceRound = 0
+    const pauseTicks = Math.max(0, this.#ticksUntilRound - this.#settings.heartbeatTicks)
     this.#round += 1
     const self = this.#members.get(this.#id)
     if (self !== undefined) self.round = this.#round
     for (const { member, match } of this.#members.peers) {
-      this.#outbox.sendNow.push({
+      const heartbeat: Heartbeat = {
         type: 'heartbeat',
         from: this.#id,
         to: member,
@@ -273,15 +318,17 @@ export class LeaderState {
         // Capped at the follower's match index, because it may not have the later entries (docs/rules/raft.md §3.8).
         commit: Math.min(match, this.#log.committed),
         round: this.#round,
-      })
+      }
+      this.#outbox.sendNow.push(this.#isPausing ? { ...heartbeat, pauseTicks } : heartbeat)
     }
     this.#answerReads()
   }
 
-  noteHeartbeatReply({ from, round }: HeartbeatReply): void {
+  noteHeartbeatReply({ from, round, allowsPause }: HeartbeatReply): void {
     const peer = this.#hear(from)
     if (peer === undefined) return
     peer.round = Math.max(peer.round, round)
+    peer.allowsPause = allowsPause === true
     if (peer.state !== 'snapshot') {
       peer.isPaused = false
       // An earlier append may have been lost, so send another even if there are no new entries.

@@ -47,8 +47,19 @@ export type AppendRejected = InTerm & {
 }
 
 /** `round` numbers the heartbeats. A reply proves that the follower still accepted the leader after the round began. */
-export type Heartbeat = InTerm & { readonly type: 'heartbeat'; readonly commit: number; readonly round: number }
-export type HeartbeatReply = InTerm & { readonly type: 'heartbeat-reply'; readonly round: number }
+export type Heartbeat = InTerm & {
+  readonly type: 'heartbeat'
+  readonly commit: number
+  readonly round: number
+  /** From an idle leader: the next heartbeat comes this many ticks later than usual. */
+  readonly pauseTicks?: number
+}
+export type HeartbeatReply = InTerm & {
+  readonly type: 'heartbeat-reply'
+  readonly round: number
+  /** The follower has `idleHeartbeatTicks`, and accepts `pauseTicks`. */
+  readonly allowsPause?: true
+}
 
 /** The InstallSnapshot RPC (dissertation §5.1). A streaming transport delivers it once all the data has arrived. */
 export type InstallSnapshot = InTerm & { readonly type: 'install-snapshot'; readonly snapshot: Snapshot }

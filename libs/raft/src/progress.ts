@@ -31,6 +31,8 @@ export class Progress {
   isActive = false
   /** The latest heartbeat round that the follower has answered. */
   round = 0
+  /** Whether the follower's latest reply has allowed pauses between heartbeats. */
+  allowsPause = false
   vote: boolean | undefined
 
   constructor(member: MemberId, { inflightAppendsMax, inflightBytesMax }: RaftSettings) {
@@ -44,6 +46,7 @@ export class Progress {
     this.commitSent = 0
     this.isActive = false
     this.round = 0
+    this.allowsPause = false
     this.probeFrom(next)
   }
 

@@ -90,6 +90,8 @@ export class Raft {
   #ticks = 0
   #ticksWithoutLeader = 0
   #electionTimeout = 0
+  /** The pause that the leader has announced, if its latest message was a heartbeat with one. */
+  #pauseTicks: number | undefined
   #misdirected = 0
   /** Local reads that were forwarded to the leader and await its answer. */
   readonly #forwardedReads = new ReadQueue()
@@ -139,8 +141,34 @@ export class Raft {
     // Time out forwarded reads whose request or answer was lost.
     this.#failReads(this.#forwardedReads.takeOlderThan(this.#ticks - this.#settings.electionTicks))
     this.#ticksWithoutLeader += 1
-    const isDue = this.#members.isSoleVoter ? !this.#awaitsOwnVote : this.#ticksWithoutLeader >= this.#electionTimeout
+    const isDue = this.#members.isSoleVoter ? !this.#awaitsOwnVote : this.#ticksWithoutLeader >= this.#campaignTicks
     if (isDue) this.campaign()
+  }
+
+  /**
+   * The number of ticks, at least 1, until one may have an effect. A caller may sleep through them, and must then make
+   * the `tick` calls for the time that has passed before any other input. After a stall of its process it makes no more
+   * than this many, so that the leader has time to be heard.
+   */
+  get ticksUntilDue(): number {
+    if (this.#leadership !== undefined) return Math.max(1, this.#leadership.ticksUntilDue)
+    if (this.#role.leader === undefined) return 1
+    const { electionTicks, heartbeatTicks } = this.#settings
+    const overdueTicks = (this.#pauseTicks ?? 0) + heartbeatTicks + Math.floor(electionTicks / 5)
+    const readTimeoutTick = this.#forwardedReads.oldestTick + electionTicks + 1
+    return Math.max(1, Math.min(overdueTicks - this.#ticksWithoutLeader, readTimeoutTick - this.#ticks))
+  }
+
+  /**
+   * The ticks without a leader after which this member campaigns. An announced pause is added, so a heartbeat may be as
+   * late as ever. The random part shrinks instead, so an election begins as soon after a failure as without pauses.
+   *
+   * @see docs/decisions/048-idle-members.md
+   */
+  get #campaignTicks(): number {
+    if (this.#pauseTicks === undefined) return this.#electionTimeout
+    const { electionTicks } = this.#settings
+    return electionTicks + this.#pauseTicks + Math.floor(0.4 * (this.#electionTimeout - electionTicks))
   }
 
   /** A sole voter waits for its own vote to become durable, because campaigning again would only queue more writes. */
@@ -351,7 +379,12 @@ export class Raft {
   #hearLeader(leader: MemberId): void {
     assert(this.#leadership === undefined, `one leader a term, not ${this.id} and ${leader}`)
     if (this.#role.leader !== leader) this.#becomeFollower(this.#term, leader)
+    this.#resetElectionTimer()
+  }
+
+  #resetElectionTimer(): void {
     this.#ticksWithoutLeader = 0
+    this.#pauseTicks = undefined
   }
 
   /** Becomes a follower, in this term or a later one. */
@@ -381,7 +414,7 @@ export class Raft {
   /** Draws a new random timeout each time, so that split votes do not repeat (docs/rules/raft.md §2.1). */
   #restartElectionTimer(): void {
     const { electionTicks } = this.#settings
-    this.#ticksWithoutLeader = 0
+    this.#resetElectionTimer()
     this.#electionTimeout = electionTicks + Math.floor(this.#random.next() * electionTicks)
   }
 
@@ -479,7 +512,7 @@ export class Raft {
     const isGranted = this.#mayVoteFor(from) && this.#log.isUpToDate(lastIndex, lastTerm)
     if (isGranted) {
       this.#votedFor = from
-      this.#ticksWithoutLeader = 0
+      this.#resetElectionTimer()
     }
     this.#answerCandidate('vote', from, this.#term, isGranted)
   }
@@ -525,9 +558,12 @@ export class Raft {
     this.#outbox.sendAfterSync.push({ type: 'append-rejected', from, to, term, previousIndex, hintIndex, hintTerm })
   }
 
-  #answerHeartbeat({ from: to, commit, round }: Heartbeat): void {
+  #answerHeartbeat({ from: to, commit, round, pauseTicks }: Heartbeat): void {
+    const { heartbeatTicks, idleHeartbeatTicks } = this.#settings
     this.#log.commitTo(commit)
-    this.#outbox.sendNow.push({ type: 'heartbeat-reply', from: this.id, to, term: this.#term, round })
+    this.#pauseTicks = pauseTicks
+    const reply = { type: 'heartbeat-reply', from: this.id, to, term: this.#term, round } as const
+    this.#outbox.sendNow.push(idleHeartbeatTicks > heartbeatTicks ? { ...reply, allowsPause: true } : reply)
   }
 
   /** Handles InstallSnapshot on a follower (docs/rules/raft.md §6.6). */

@@ -29,6 +29,11 @@ export class ReadQueue {
     return this.#waiting.length === 0
   }
 
+  /** The tick at which the oldest read was queued; `Infinity` for none. */
+  get oldestTick(): number {
+    return (this.isEmpty ? undefined : this.#waiting[0]?.tick) ?? Number.POSITIVE_INFINITY
+  }
+
   /** The round that the latest read waits for, 0 for none. */
   get lastRound(): number {
     // Called for every Ready; avoid the out-of-bounds array read, which is slow in V8.

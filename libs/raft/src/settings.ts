@@ -7,6 +7,11 @@ export type RaftSettings = {
   readonly electionTicks: number
   /** Ticks between heartbeats; at most a fifth of `electionTicks`. */
   readonly heartbeatTicks: number
+  /**
+   * Ticks between heartbeats while the leader has nothing to replicate and every follower answers; at most half of
+   * `electionTicks`. Default: `heartbeatTicks`. The leader announces each pause, and the followers wait that much longer.
+   */
+  readonly idleHeartbeatTicks: number
   /** Run a pre-vote before incrementing the term. Dissertation §9.6 */
   readonly preVote: boolean
   /**
@@ -38,6 +43,7 @@ const mebibyte = 1_048_576
 export function applyRaftDefaults({
   electionTicks = 10,
   heartbeatTicks = 1,
+  idleHeartbeatTicks = heartbeatTicks,
   preVote = true,
   checkQuorum = true,
   stepDownOnRemoval = true,
@@ -54,6 +60,13 @@ export function applyRaftDefaults({
       { hint: 'set electionTicks and heartbeatTicks to whole numbers such as 10 and 1' },
     )
   }
+  if (!isCount(idleHeartbeatTicks) || idleHeartbeatTicks < heartbeatTicks || electionTicks < 2 * idleHeartbeatTicks) {
+    throw new RaftError(
+      'raft/invalid-settings',
+      `idleHeartbeatTicks is ${idleHeartbeatTicks}, not a whole number from ${heartbeatTicks} to half of ${electionTicks}`,
+      { hint: 'the default is heartbeatTicks' },
+    )
+  }
   if (!isCount(inflightAppendsMax)) {
     throw new RaftError(
       'raft/invalid-settings',
@@ -64,5 +77,5 @@ export function applyRaftDefaults({
     )
   }
   const limits = { appendBytesMax, inflightAppendsMax, inflightBytesMax, uncommittedBytesMax }
-  return { electionTicks, heartbeatTicks, preVote, checkQuorum, stepDownOnRemoval, ...limits }
+  return { electionTicks, heartbeatTicks, idleHeartbeatTicks, preVote, checkQuorum, stepDownOnRemoval, ...limits }
 }

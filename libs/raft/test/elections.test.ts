@@ -44,6 +44,7 @@ describe('§2.1 timeouts', () => {
     { electionTicks: 4, heartbeatTicks: 1 },
     { electionTicks: 10.5, heartbeatTicks: 1 },
     { electionTicks: 10, heartbeatTicks: 0 },
+    { electionTicks: 10, idleHeartbeatTicks: 6 },
     { inflightAppendsMax: 0 },
   ])('%j is refused', (settings) =>
     expect(() => new Raft({ id: 'a', random: { next: () => 0 }, ...settings })).toThrow(
