@@ -18,3 +18,4 @@ export { coalesceCalls, createKeyedSerialQueue, createSerialQueue } from './seri
 export { SetMultimap } from './set-multimap.ts'
 export { createTrigger } from './trigger.ts'
 export { escapeControlCharacters, escapeInvisibleChars, excerpt, formatCodePoint } from './visible-text.ts'
+export { msUntilWholeSecond } from './whole-second.ts'

@@ -9,7 +9,7 @@ export type Trigger = {
 }
 
 /** Creates a trigger whose timeouts use the given clock. */
-export function createTrigger(clock: Clock): Trigger {
+export function createTrigger(clock: Pick<Clock, 'sleep'>): Trigger {
   let isNotified = false
   let isSleeping = false
   // An AbortController is costly to create, so it is kept until it has been used.

@@ -5,6 +5,7 @@ import { dataBugs } from './bugs/data.ts'
 import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
+import { idleBugs } from './bugs/idle.ts'
 import { invariantBugs } from './bugs/invariants.ts'
 import { oldImageBugs } from './bugs/old-images.ts'
 import { operatorBugs } from './bugs/operator.ts'
@@ -34,6 +35,7 @@ export const plantedBugs = Object.entries({
   'stolen-machine': stolenMachineBugs,
   'old-images': oldImageBugs,
   hosts: hostBugs,
+  idle: idleBugs,
   addresses: addressBugs,
   status: statusBugs,
   restic: resticBugs,

@@ -40,6 +40,8 @@ export class AppliedMembership {
   #silent: readonly MemberId[] = []
   /** The member list and cluster identity last sent to the consensus thread, so that only changes are sent. */
   #published: string | undefined
+  /** The applied index at which that list was last found to be current. */
+  #publishedIndex: number | undefined
 
   constructor(context: ApplyThreadDeps, store: MembershipStore) {
     this.#context = context
@@ -132,12 +134,21 @@ export class AppliedMembership {
     this.publish()
   }
 
-  /** Sends the member list to the consensus thread if it has changed. If the ring is full, the next call retries. */
-  publish(): void {
-    if (!this.#isRecovered) return
+  /**
+   * Sends the member list to the consensus thread if it has changed. If the ring is full, it returns false, and the next
+   * call retries.
+   */
+  publish(): boolean {
+    if (!this.#isRecovered) return false
     const { view } = this
     const key = `${view.incarnation} ${view.rendered}`
     if (key !== this.#published && this.#context.link.trySend({ type: 'membership', view })) this.#published = key
+    return key === this.#published
+  }
+
+  /** Like `publish`, but renders the list only if entries have been applied since. A command can rename a member. */
+  publishAt(appliedIndex: number): void {
+    if (appliedIndex !== this.#publishedIndex && this.publish()) this.#publishedIndex = appliedIndex
   }
 
   /**

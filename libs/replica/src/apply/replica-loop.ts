@@ -3,7 +3,7 @@
  * pipeline, and dispatches what the consensus thread sends, in slices of a few milliseconds.
  */
 import { describeError } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { MemberId, Role } from '@cluster/raft'
 import { NotCommitted, rejectedByPeersError } from '../errors.ts'
 import type { ForceNewClusterMarker } from '../force-marker.ts'
@@ -33,7 +33,6 @@ import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 const sliceMs = 4
 /** A turn with more proposals publishes them in batches, so that the log is flushed while further requests are read. */
 const proposalsPerPublish = 64
-const housekeepingMs = 1000
 /** A clock sync at start is accepted if its round trip is within this or half an election timeout, if longer. */
 const clockRoundTripMsMax = 500
 
@@ -473,7 +472,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   #scheduleHousekeeping(): void {
-    this.#cancelHousekeeping = this.#options.timers.after(housekeepingMs, () => this.#housekeeping())
+    const { timers, clock } = this.#options
+    this.#cancelHousekeeping = timers.after(msUntilWholeSecond(clock.monotonicMs()), () => this.#housekeeping())
   }
 
   #housekeeping(): void {
@@ -489,7 +489,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       loopDelaySeconds: loopDelaySeconds?.(),
     })
     if (this.#state === 'serving') {
-      membership.publish()
+      membership.publishAt(applier.index)
       proposals.tick()
       timeExchange.ask()
       this.#shareTime()

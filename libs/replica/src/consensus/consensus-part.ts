@@ -26,7 +26,7 @@ import { LogWriter } from './log-writer.ts'
 import { RaftDriver } from './raft-driver.ts'
 import { recentEntriesMax } from './recent-entries.ts'
 import { LogRecovery, type LogRecoveryOptions } from './recovery.ts'
-import { defaultTiming, type ElectionTiming } from './timing.ts'
+import { defaultTiming, type ElectionTiming, timingInTicks } from './timing.ts'
 
 export type ConsensusStageOptions = Pick<LogRecoveryOptions, 'founding'> & {
   readonly memory: PipelineMemory
@@ -74,8 +74,7 @@ export function createConsensusStage(
     const { view } = message
     const recovered = recovery.finish()
     const start = recovered.start(view.configuration)
-    const electionTicks = Math.ceil(timing.electionMs / timing.heartbeatMs)
-    const raft = createRaft({ id: recovered.self, random, electionTicks, ...start })
+    const raft = createRaft({ id: recovered.self, random, ...timingInTicks(timing), ...start })
     const applied = start.snapshot ?? { index: 0, term: 0 }
     const withdrawn = new CancelledProposalFlags(memory.withdrawn)
     const failedBefore = (): number => Atomics.load(control, sharedCounterIndex.failedBefore)

@@ -59,6 +59,11 @@ export class ProposalForwarder {
     return this.#appendedBytes
   }
 
+  /** Whether a local proposal waits for its commit. */
+  get hasPending(): boolean {
+    return this.#pending.count > 0
+  }
+
   /** Sets the shared clock by which proposals time out. If the update arrives late, they expire late, never early. */
   setClusterTime(nowMs: number, proposalTimeoutMs: number): void {
     this.#expiry = { offsetMs: nowMs - this.#context.monotonicMs(), ageMsMax: proposalTimeoutMs + expiryMarginMs }

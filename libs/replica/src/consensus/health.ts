@@ -118,14 +118,19 @@ export class ConsensusHealth {
   }
 
   report(): void {
-    const { raft, notify, monotonicMs } = this.#context
+    const { notify, monotonicMs } = this.#context
     this.#nextReportMs = monotonicMs() + reportEveryMs
-    if (raft.role.kind === 'leader') notify({ type: 'followers', followers: this.#heartbeats.all })
     const findings = this.#findings()
     if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })
     this.#reportSilent()
     // A member that has become the only one no longer ticks.
     this.#updateStall()
+  }
+
+  /** Gives the apply thread the heartbeat statistics, if this member has followers. */
+  reportFollowers(): void {
+    const followers = this.#heartbeats.all
+    if (Object.keys(followers).length > 0) this.#context.notify({ type: 'followers', followers })
   }
 
   #reportSilent(): void {

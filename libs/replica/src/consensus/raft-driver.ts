@@ -14,6 +14,7 @@ import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.t
 import { ConsensusHealth } from './health.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { ConsensusMembership } from './membership.ts'
+import { PeerReportExchange } from './peer-reports.ts'
 import { ElectionRetryTicker, pickTransferee } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
 import { CatchUpLogRetention } from './retained-entries.ts'
@@ -52,6 +53,7 @@ export class RaftDriver {
   readonly #snapshotReceiver: SnapshotReceiver
   readonly #snapshotSender: SnapshotSender
   readonly #health: ConsensusHealth
+  readonly #reports: PeerReportExchange
   /** Holds back clients until this member has everything that was committed before it started. */
   readonly #startup: ReadBarrier
   readonly #reads: ReadBarrier
@@ -92,6 +94,7 @@ export class RaftDriver {
       fetchingIndex: this.#snapshotReceiver.fetchingIndex,
       snapshotRecipients: this.#snapshotSender.recipients,
     }))
+    this.#reports = new PeerReportExchange(context)
     this.#startup = new ReadBarrier(context)
     this.#startup.request()
     this.#reads = new ReadBarrier(context)
@@ -111,13 +114,29 @@ export class RaftDriver {
 
   /** The time until `step` has work even without input. */
   get sleepMs(): number {
-    return Math.min(this.#msUntilTick, this.#commitBatching.msUntilDue)
+    const { timing, monotonicMs } = this.#options
+    const dueMs = this.#tickMs + (this.#ticksUntilDue - 1) * timing.heartbeatMs
+    return Math.min(Math.max(0, dueMs - monotonicMs()), this.#commitBatching.msUntilDue)
   }
 
-  /** Infinite for the leader of a one-member cluster, which has no timeouts. */
-  get #msUntilTick(): number {
-    if (this.#membership.isAlone && this.#raft.role.kind === 'leader') return Number.POSITIVE_INFINITY
-    return Math.max(0, this.#nextTickMs - this.#options.monotonicMs())
+  /** The time of the next tick. Infinite for the leader of a one-member cluster, which has no timeouts. */
+  get #tickMs(): number {
+    return this.#membership.isAlone && this.#raft.role.kind === 'leader' ? Number.POSITIVE_INFINITY : this.#nextTickMs
+  }
+
+  /** The thread sleeps through the ticks before this one, and makes up for them when it wakes. */
+  get #ticksUntilDue(): number {
+    return this.#isIdle ? this.#raft.ticksUntilDue : 1
+  }
+
+  /** Whether no component waits for a timeout that is counted in ticks. */
+  get #isIdle(): boolean {
+    return (
+      !this.#forwarding.hasPending &&
+      this.#options.log.oldestPending === undefined &&
+      this.#snapshotReceiver.fetchingIndex === undefined &&
+      this.#shutdown === undefined
+    )
   }
 
   /** Runs one iteration of the Raft loop: tick, input, then `Ready` batches. Returns false if there was no work. */
@@ -137,19 +156,27 @@ export class RaftDriver {
   }
 
   #tick(): boolean {
-    if (this.#msUntilTick > 0) return false
-    const { peers, timing, monotonicMs } = this.#options
+    const { timing, monotonicMs } = this.#options
+    const nowMs = monotonicMs()
+    if (nowMs < this.#tickMs) return false
+    for (let left = this.#ticksUntilDue; left > 0 && this.#nextTickMs <= nowMs; left -= 1) {
+      this.#nextTickMs += timing.heartbeatMs
+      this.#tickOnce()
+    }
+    // Skip the ticks that a process stall has missed: replaying them would trigger the election timeout at once.
+    this.#nextTickMs = Math.max(this.#nextTickMs, nowMs)
+    return true
+  }
+
+  #tickOnce(): void {
     const timeoutNow = this.#elections.tick(this.#raft)
-    if (timeoutNow !== undefined) peers.send(timeoutNow)
-    // Skip missed ticks: replaying them after a process stall would trigger the election timeout at once.
-    this.#nextTickMs = Math.max(this.#nextTickMs + timing.heartbeatMs, monotonicMs())
+    if (timeoutNow !== undefined) this.#options.peers.send(timeoutNow)
     this.#ticks += 1
     this.#forwarding.tick()
     this.#snapshotReceiver.tick()
     this.#snapshotSender.tick()
     this.#membership.promoteLearner(this.#commits.appliedIndex)
     this.#health.tick()
-    return true
   }
 
   #readPeers(): boolean {
@@ -186,8 +213,7 @@ export class RaftDriver {
         this.#snapshotReceiver.onPart(message)
         return
       case 'alive':
-        if (this.#membership.others.includes(from))
-          toApply.send({ type: 'peer-report', from, hash: message.hash, skewMs: message.skewMs })
+        if (this.#membership.others.includes(from)) this.#reports.hear(message)
         return
       case 'excluded':
         this.#onExclusion(from, message.why)
@@ -268,15 +294,17 @@ export class RaftDriver {
       case 'health':
         this.#health.problems = message.problems
         this.#health.peerProblems = message.peerProblems
-        for (const to of this.#membership.others)
-          peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
+        this.#reports.exchange({ applied: this.#commits.appliedIndex, ...message.report }, this.#membership.others)
+        this.#health.reportFollowers()
         // A single member does not tick, so its health report is triggered here.
         if (this.#membership.isAlone) this.#health.report()
         return
       case 'cluster-time':
         this.#forwarding.setClusterTime(message.nowMs, message.proposalTimeoutMs)
+        this.#reports.setClusterTime(message.nowMs)
         return
       case 'clock-request':
+        if (this.#reports.isClockConfirmed) return
         for (const to of this.#timeSources()) peers.send({ type: 'clock-request', from, to, ...message.request })
         return
       case 'clock-response':
@@ -357,6 +385,7 @@ export class RaftDriver {
       if (message.type === 'install-snapshot') this.#snapshotSender.noteOffered(message.to)
       if (message.type === 'append-entries') this.#commitBatching.sendAppend(message)
       else peers.send(message)
+      if (message.type === 'heartbeat' || message.type === 'heartbeat-reply') this.#reports.noteHeartbeatTo(message.to)
     }
     if (persist.snapshot !== undefined) {
       this.#commits.install(persist.snapshot)

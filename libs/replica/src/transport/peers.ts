@@ -15,9 +15,9 @@ export type PeerMessage =
   | (Envelope<'clock'> & ClockResponse)
   /**
    * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
-   * election. `applied` is the sender's last applied index.
+   * election. `applied` is the sender's last applied index, and `timeMs` a leader's cluster time.
    */
-  | (Envelope<'alive'> & { readonly applied?: number } & StateHashAndSkewReport)
+  | (Envelope<'alive'> & { readonly applied?: number; readonly timeMs?: number | undefined } & StateHashAndSkewReport)
   /** The transfer of a snapshot in chunks; see consensus/snapshot-transfer.ts. */
   | (Envelope<'snapshot-request'> & SnapshotRequest)
   | (Envelope<'snapshot-part'> & SnapshotPart)

@@ -116,6 +116,7 @@ export function createMember<Outcome, Instance>(options: MemberOptions<Outcome, 
     instance: (): Instance | undefined => current?.instance,
     /** Undefined while the member is down, starting or paused. */
     replica: () => (current?.process.isPaused === false ? current.state.replica : undefined),
+    turnCount: (): number => current?.process.turnCount ?? 0,
     start(): void {
       if (current !== undefined) return
       world.say(`${id} starts`)

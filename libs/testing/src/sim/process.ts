@@ -8,6 +8,8 @@ const turnMs = 0.02
 export class Process {
   readonly #world: SimulationEnvironment
   #isAlive = true
+  /** How often a timer or a message has made the process run. */
+  turnCount = 0
   /** The callbacks that became due during a pause; undefined if the process is not paused. */
   #missed: (() => void)[] | undefined
 
@@ -26,8 +28,13 @@ export class Process {
   /** Runs a callback now, or at the end of the pause. */
   run(callback: () => void): void {
     if (!this.#isAlive) return
-    if (this.#missed === undefined) callback()
+    if (this.#missed === undefined) this.#turn(callback)
     else this.#missed.push(callback)
+  }
+
+  #turn(callback: () => void): void {
+    this.turnCount += 1
+    callback()
   }
 
   /** Returns a function that cancels the call. */
@@ -35,7 +42,7 @@ export class Process {
     let isCancelled = false
     const fire = (): void => {
       if (isCancelled || !this.#isAlive) return
-      if (this.#missed === undefined) callback()
+      if (this.#missed === undefined) this.#turn(callback)
       else this.#missed.push(fire)
     }
     this.#world.timeline.after(Math.max(ms, turnMs), fire)

@@ -1,0 +1,46 @@
+/** Bugs against the promises about idle members. */
+import type { PlantedBug } from '../planted-bug.ts'
+
+const page = 'docs/decisions/048-idle-members.md'
+const driver = 'libs/replica/src/consensus/raft-driver.ts'
+const replicaTest = 'libs/testing/test/idle-replica.test.ts'
+const raftTest = 'libs/raft/test/idle.test.ts'
+
+export const idleBugs: readonly PlantedBug[] = [
+  {
+    name: 'idle-member-ticks',
+    about: 'An idle member wakes up for every tick.',
+    promise: [page, 'Ticks are counted, not waited for'],
+    file: driver,
+    find: 'this.#isIdle ? this.#raft.ticksUntilDue : 1',
+    replace: 'this.#isIdle ? 1 : 1',
+    test: [replicaTest, 'idle members'],
+  },
+  {
+    name: 'stall-replayed-as-ticks',
+    about: 'A member makes up for all the ticks of a stall, and campaigns.',
+    promise: [page, 'a host that was paused holds no election'],
+    file: driver,
+    find: 'left > 0 && this.#nextTickMs <= nowMs',
+    replace: 'this.#nextTickMs <= nowMs',
+    test: [replicaTest, 'holds no election'],
+  },
+  {
+    name: 'pause-not-added',
+    about: 'A follower does not add the announced pause to its election timeout.',
+    promise: [page, 'A follower adds the pause to its election timeout'],
+    file: 'libs/raft/src/raft.ts',
+    find: 'electionTicks + this.#pauseTicks + ',
+    replace: 'electionTicks + ',
+    test: [raftTest, 'pauses leave a late heartbeat'],
+  },
+  {
+    name: 'pause-for-old-member',
+    about: 'The leader pauses although a member of an earlier release does not know of pauses.',
+    promise: [page, 'a cluster with a member of an earlier release keeps the short interval'],
+    file: 'libs/raft/src/leadership.ts',
+    find: 'peer.allowsPause = allowsPause === true',
+    replace: 'peer.allowsPause = true',
+    test: [raftTest, 'does not pause'],
+  },
+]
