@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { createSecureContext, type SecureContextOptions, type TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
+import { everySecond, reverifyIntervalMs } from './every-second.ts'
 import { cachePeerCertificate } from './peer.ts'
 import { peerCertificateChain } from './peer-chain.ts'
 import { formatRemoteAddress, type RefusedConnectionLog } from './refusal-log.ts'
@@ -19,10 +20,6 @@ import {
 } from './tls-context.ts'
 import { opensslVerifyError } from './tls-internals.ts'
 
-/** How often to check for changed files and expired certificates. A revoked client must be disconnected within 5 s. */
-const pollIntervalMs = 1000
-/** How often all clients are verified again without a file change, because CAs and CRLs expire too. */
-const reverifyIntervalMs = 60_000
 /** Verifying a thousand clients takes about a second, so the loop yields to the event loop this often. */
 const yieldAfterMs = 5
 
@@ -139,11 +136,11 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     socketOptions: (): TLSSocketOptions => ({ secureContext, requestCert, rejectUnauthorized: false }),
     /** Checks the client of a finished handshake. If it is refused, the reason is logged and the socket destroyed. */
     admit,
-    /** Follows the files and verifies the clients again, until the returned function is called. */
-    startPolling: (): (() => void) => {
-      const timer = setInterval(poll, pollIntervalMs).unref()
-      return () => clearInterval(timer)
-    },
+    /**
+     * Follows the files and verifies the clients again, until the returned function is called. It looks once a second,
+     * because a revoked client must be disconnected within 5 s.
+     */
+    startPolling: (): (() => void) => everySecond(poll),
   }
 }
 

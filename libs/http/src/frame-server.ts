@@ -11,6 +11,7 @@ import { type ListenAddress, renderListenAddress, urlHostname } from './address.
 import { processConnectionLimiter } from './capacity.ts'
 import { createTlsConnector, type TlsConnector } from './connection-tls.ts'
 import { toHttpError } from './errors.ts'
+import { everySecond, reverifyIntervalMs } from './every-second.ts'
 import { createFrameSender, FrameReader, type FrameSender } from './frame-stream.ts'
 import { boundAddress, listenerBaseUrl, listenOn } from './listen-on.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
@@ -174,15 +175,10 @@ export async function openFrameStream(options: FrameClientOptions): Promise<Open
 }
 
 /**
- * How often the server's certificate is verified again. One interval plus one failed handshake must fit into the five
- * seconds in which a revoked peer is disconnected.
- */
-const reverifyIntervalMs = 1000
-
-/**
  * A stream can outlive the certificates that it was opened with. When ours has changed or the server's is no longer
  * valid, both sides exchange their current certificates on a second connection. The stream is closed if the server has
- * no valid certificate for the same key.
+ * no valid certificate for the same key. It looks once a second: that and one failed handshake must fit into the five
+ * seconds in which a revoked peer is disconnected.
  */
 function followCertificates(
   socket: TLSSocket,
@@ -192,18 +188,31 @@ function followCertificates(
 ): void {
   let theirs: PeerCertificate = socket.getPeerCertificate(true)
   let ours = shownFirst
-  const look = async (): Promise<void> => {
-    const options = secure.options()
+  /** Verifying is costly, so a verdict stands until a file changes or a certificate may have expired. */
+  let accepted: { readonly options: ConnectionOptions; readonly atMs: number; readonly endsMs: number } | undefined
+  let isLooking = false
+  const look = async (options: ConnectionOptions): Promise<void> => {
     const isRefused = options.checkServerIdentity?.(urlHostname(url), theirs) !== undefined
     const next =
       isRefused || options.cert !== ours ? await probeHandshake(url, options, secure.guard, timeoutMs) : undefined
     if (next !== undefined) ours = options.cert
     if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
     else if (isRefused) socket.destroy()
-    if (!socket.destroyed) timer.refresh()
+    const isSettled = !isRefused && next === undefined && options.cert === ours
+    accepted = isSettled ? { options, atMs: performance.now(), endsMs: Date.parse(theirs.valid_to) } : undefined
+    isLooking = false
   }
-  const timer = setTimeout(() => void look(), reverifyIntervalMs).unref()
-  socket.once('close', () => clearTimeout(timer))
+  const stop = everySecond(() => {
+    const options = secure.options()
+    const isCurrent =
+      accepted?.options === options &&
+      performance.now() - accepted.atMs < reverifyIntervalMs &&
+      Date.now() < accepted.endsMs
+    if (isCurrent || isLooking) return
+    isLooking = true
+    void look(options)
+  })
+  socket.once('close', stop)
 }
 
 /** Makes a handshake on a new connection. Returns the server's certificate if both sides accept each other. */

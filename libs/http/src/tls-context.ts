@@ -52,7 +52,7 @@ export type VerifyPeerOptions = {
 const reloadIntervalMs = 900
 
 /**
- * A stream verifies its server's chain again every second, and parsing is nine tenths of that. The chains of clients are
+ * A stream verifies its server's chain again and again, and parsing is nine tenths of that. The chains of clients are
  * not kept parsed, because a listener holds thousands of them.
  */
 const serverCertificates = new WeakMap<Uint8Array, Certificate>()
@@ -132,7 +132,7 @@ export class TlsContext {
 
   #follow(files: TlsFiles): void {
     try {
-      const seen = stampOf(files)
+      const seen = stampOf(files, this.#lookedMs)
       if (seen === this.#seen) return
       const next = { ...this.#options, ...loadTlsFiles(files) }
       if (!isSame(next, this.#options)) {
@@ -216,9 +216,17 @@ const byImportance = (one: CertificateFinding, other: CertificateFinding): numbe
 const pathsOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): readonly string[] =>
   [certFile, keyFile, caFile, crlFile].filter((file) => file !== undefined)
 
-function stampOf(files: TlsFiles): string {
-  const stats = pathsOf(files).map((file) => statSync(file, { bigint: true }))
-  return stats.map(({ ino, size, mtimeNs, ctimeNs }) => `${ino} ${size} ${mtimeNs} ${ctimeNs}`).join()
+/** The listeners and streams of a thread look at the same files in the same moment, so they share the result. */
+const stampLastsMs = 5
+let lastStamp = { paths: '', atMs: 0, stamp: '' }
+
+function stampOf(files: TlsFiles, nowMs: number): string {
+  const paths = pathsOf(files)
+  if (lastStamp.paths === paths.join() && nowMs - lastStamp.atMs < stampLastsMs) return lastStamp.stamp
+  const stats = paths.map((file) => statSync(file, { bigint: true }))
+  const stamp = stats.map(({ ino, size, mtimeNs, ctimeNs }) => `${ino} ${size} ${mtimeNs} ${ctimeNs}`).join()
+  lastStamp = { paths: paths.join(), atMs: nowMs, stamp }
+  return stamp
 }
 
 const isSame = (one: TlsCredentials, other: TlsCredentials): boolean =>
