@@ -111,14 +111,24 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
   }
 }
 
-const membersOf = (replica: Replica): StoreMembersApi => ({
-  list: async () =>
+/** fleetd's loops list the members every second, so the list is decoded only after an entry has been applied. */
+function createMemberLister(replica: Replica): StoreMembersApi['list'] {
+  let last: { readonly index: number; readonly members: readonly ListedMember[] } | undefined
+  const decode = (): readonly ListedMember[] =>
     readMembers(replica.store).map(({ id, name, peerUrls, clientUrls }) => ({
       id,
       name: decodeUtf8ByteString(name),
       peerUrls: peerUrls.map(decodeUtf8ByteString),
       clientUrls: clientUrls.map(decodeUtf8ByteString),
-    })),
+    }))
+  return async () => {
+    if (last?.index !== replica.appliedIndex) last = { index: replica.appliedIndex, members: decode() }
+    return last.members
+  }
+}
+
+const membersOf = (replica: Replica): StoreMembersApi => ({
+  list: createMemberLister(replica),
   add: async (urls) => {
     const peerUrls = urls.map(byteStringOf)
     const id = deriveAddedMemberId(replica.store, peerUrls, replica.nowMs())

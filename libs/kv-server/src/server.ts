@@ -6,7 +6,6 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { Worker } from 'node:worker_threads'
 import {
   type AllowedHostsAndOrigins,
@@ -64,6 +63,7 @@ import { createClientApiHandler, onlyMetricsAndProbes } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
 import type { ExpvarProcessInfo } from './http/member-info.ts'
 import type { MetricsText } from './http/metrics.ts'
+import { createLoopDelay } from './loop-delay.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthHandler } from './v2/auth.ts'
@@ -427,21 +427,4 @@ function urlOf(address: ListenAddress, isTls: boolean): string {
   if (address.kind !== 'tcp') return ''
   const host = address.host.includes(':') ? `[${address.host}]` : address.host
   return `${isTls ? 'https' : 'http'}://${host}:${address.port}`
-}
-
-/** Measures the longest event loop delay between two calls of `takeSeconds`. */
-function createLoopDelay(): { readonly takeSeconds: () => number; readonly stop: () => void } {
-  const delay = monitorEventLoopDelay({ resolution: 20 })
-  delay.enable()
-  return {
-    takeSeconds: () => {
-      // Subtracts the sampling interval, which every measured delay includes.
-      const seconds = Math.max(0, delay.max / 1e9 - 0.02)
-      delay.reset()
-      return seconds
-    },
-    stop: () => {
-      delay.disable()
-    },
-  }
 }

@@ -13,8 +13,14 @@ export type KvRoute = { readonly kv: Kv; readonly revision?: () => number }
  * Creates the `Kv`, on the route `first`.
  *
  * @param linearizable where to read while the route's replica is behind a revision that a caller has seen
+ * @param onFailure called when the local replica has failed a write
  */
-export function createRoutedKv(first: KvRoute, linearizable: Kv, clock: Pick<Clock, 'monotonicMs'>) {
+export function createRoutedKv(
+  first: KvRoute,
+  linearizable: Kv,
+  clock: Pick<Clock, 'monotonicMs'>,
+  onFailure: () => void,
+) {
   const createSwitch = (): AbortController => {
     const controller = new AbortController()
     allowManyListeners(controller.signal)
@@ -53,6 +59,7 @@ export function createRoutedKv(first: KvRoute, linearizable: Kv, clock: Pick<Clo
     try {
       return await send(route.kv, signal)
     } catch (error) {
+      onFailure()
       if (!signal.aborted || given?.aborted === true) throw error
       // The write is not sent again, because it may have reached the leader.
       throw new KvError('kv/timeout', "this machine's store did not answer a write; it may have been written")

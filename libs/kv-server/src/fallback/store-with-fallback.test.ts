@@ -1,7 +1,7 @@
 import { type Kv, KvError, toRevision } from '@cluster/kv'
 import { ClusterError, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { type LocalReplica, type OpenReplicaEvents, openStoreWithFallback } from './store-with-fallback.ts'
 
 type Faults = {
@@ -52,7 +52,7 @@ function start(faults: Faults = {}) {
     log: silentLogger,
     signal: stop.signal,
   })
-  return { opening, faults, clock, others, opened, signal: stop.signal }
+  return { opening, faults, clock, others, replica, opened, signal: stop.signal }
 }
 
 const failure = (code: string) => new ClusterError(code, 'it is broken', { hint: 'repair it' })
@@ -65,8 +65,10 @@ it('writes through the others while the disk is full, and a watch sees each writ
     for await (const events of store.kv.watch('/', toRevision(0), signal)) seen.push(...events.map(({ key }) => key))
   })()
   await store.kv.put('/before', '')
+  await clock.advance(2000)
   faults.isFull = true
-  await clock.advance(500)
+  await expect(store.kv.put('/refused', '')).rejects.toThrow('no room')
+  await clock.advance(300)
   await store.kv.put('/during', '')
   await clock.advance(60_000)
   expect(store.usesOthers()).toBe(true)
@@ -87,6 +89,28 @@ it('ends a write that hangs within 1.5 s, without sending it again', async () =>
   expect(await store.kv.get('/a')).toBeUndefined()
   await clock.advance(60_000)
   expect((await store.kv.put('/a', '1')).ok).toBe(true)
+})
+
+it.each([10, 190, 500, 990])(
+  'notices within a second that a write from %d ms after its last look hangs',
+  async (ms) => {
+    const { opening, clock } = start({ isHung: true })
+    const store = await opening
+    await clock.advance(2000 + ms)
+    store.kv.put('/a', '1').catch(() => undefined)
+    // The other members are used one tick after the stall was noticed.
+    await clock.advance(1200)
+    expect(store.usesOthers()).toBe(true)
+  },
+)
+
+it('looks at a healthy replica once a second', async () => {
+  const { opening, clock, replica } = start()
+  await opening
+  await clock.advance(1000)
+  const hasRoom = vi.spyOn(replica, 'hasRoom')
+  await clock.advance(10_000)
+  expect(hasRoom.mock.calls.length).toBeLessThanOrEqual(2 * 10)
 })
 
 it('stays with the local replica while the others do not answer either', async () => {

@@ -5,6 +5,7 @@
  */
 import type { Kv } from '@cluster/kv'
 import { backoffMs, type Clock, describeError, isClusterError, type Logger } from '@cluster/prelude'
+import { createTrigger, msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { EmbeddedStore } from '../open-store.ts'
 import { createRoutedKv, type KvRoute } from './routed-kv.ts'
 
@@ -78,7 +79,8 @@ export async function openStoreWithFallback<Local extends LocalReplica>(
   const { startTimeoutMs, clock, log, signal } = options
   const { kv: others, find: findOthers } = options.others
   const remote: KvRoute = { kv: others }
-  const routed = createRoutedKv(remote, others, clock)
+  const failedWrite = createTrigger(clock)
+  const routed = createRoutedKv(remote, others, clock, failedWrite.notify)
   const ready = createDeferred<void>()
   let local: (KvRoute & { readonly kv: Local }) | undefined
   let problem: string | undefined
@@ -163,9 +165,18 @@ export async function openStoreWithFallback<Local extends LocalReplica>(
     if (local === route) use(route)
   }
 
+  /** A replica without symptoms is looked at once a second, and as soon as a write has stalled or failed. */
+  function untilNextLook(): Promise<void> {
+    const nowMs = clock.monotonicMs()
+    if (local === undefined || routed.route() !== local || symptomOf(local.kv, nowMs - stallMs) !== undefined)
+      return clock.sleep(tickMs, signal)
+    const untilStallMs = (routed.waitingSinceMs() ?? Number.POSITIVE_INFINITY) + stallMs - nowMs
+    return failedWrite.wait(Math.ceil(Math.min(untilStallMs, msUntilWholeSecond(nowMs))), signal)
+  }
+
   async function monitor(): Promise<void> {
     const startMs = clock.monotonicMs()
-    for (; !signal.aborted; await clock.sleep(tickMs, signal)) {
+    for (; !signal.aborted; await untilNextLook()) {
       if (local !== undefined) await (routed.route() === local ? leaveIfUnhealthy(local) : returnIfHealthy(local))
       else if (!isReady) {
         const isLate = problem !== undefined || clock.monotonicMs() - startMs >= startTimeoutMs
