@@ -7,7 +7,11 @@ import { findOwnPeer, resolveMembership } from './store-peers.ts'
 
 const peers = ['10.0.0.1:2380', 'https://10.0.0.2:2380', '[fd00::3]:2380']
 const urls = ['http://10.0.0.1:2380', 'https://10.0.0.2:2380', 'http://[fd00::3]:2380']
-const waiting = { log: silentLogger, clock: { sleep: async () => {} }, signal: new AbortController().signal }
+const waiting = {
+  log: silentLogger,
+  clock: { monotonicMs: () => 0, sleep: async () => {} },
+  signal: new AbortController().signal,
+}
 
 it.each([
   ['an address of this machine', '', ['127.0.0.1', '10.0.0.2'], urls[1]],

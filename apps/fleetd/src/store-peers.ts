@@ -9,6 +9,7 @@ import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/k
 import { deriveMemberAndClusterId, fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
 import { filesBesideStore } from '@cluster/machine-setup/layout'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
+import { msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { FleetdConfig } from './config.ts'
 import { createCheckpointFile } from './record-file.ts'
 
@@ -25,7 +26,7 @@ export type StorePeers = {
 
 type Waiting = {
   readonly log: Logger
-  readonly clock: Pick<Clock, 'sleep'>
+  readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>
   readonly signal: AbortSignal
   /** Receives the reason why this member cannot join yet. */
   readonly onWait?: (reason: Error) => void
@@ -92,7 +93,7 @@ export const readRememberedPeerUrls = async (paths: StorePaths): Promise<readonl
  */
 export async function persistPeerUrls(paths: StorePaths, members: StoreMembersApi, waiting: Waiting): Promise<void> {
   const { log, clock, signal } = waiting
-  for (let written = ''; !signal.aborted; await clock.sleep(askEveryMs, signal)) {
+  for (let written = ''; !signal.aborted; await clock.sleep(msUntilWholeSecond(clock.monotonicMs()), signal)) {
     const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')
     if (text === written) continue
     written = text

@@ -16,7 +16,7 @@ import type { MachineCredentialStorage } from './storage.ts'
 import type { StoreGuardOptions } from './store-guard.ts'
 import { generationOf, judgeStore, lastTimeline } from './store-history.ts'
 
-/** The index grows with every heartbeat, so it is not written each time. A new timeline is. */
+/** The index grows with every write to the store, so it is not saved each time. A new timeline is. */
 const saveEveryMs = 300_000
 const askEveryMs = 5000
 /** One recent statement is enough to fence a member, so its agents take turns: together they ask every two seconds. */
@@ -56,7 +56,7 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
   /** When each member was last followed, if it has not failed since. */
   const followedMs = new Map<string, number>()
   const askedMs = new Map<string, number>()
-  let collected: { readonly timeline: string; readonly untilMs: number } | undefined
+  let collected: { readonly timeline: string; readonly untilMs: number; readonly content: string } | undefined
   const reasons = new Map<string, TrustError>()
 
   const explain = (endpoint: string, reason: TrustError | undefined): void => {
@@ -77,7 +77,7 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
       await forgetIfRemoved()
       const next = seen
       savedMs = clock.monotonicMs()
-      if (next === undefined || next === saved) return
+      if (next === undefined || JSON.stringify(next) === JSON.stringify(saved)) return
       await attempt(async () => {
         await file.write(next)
         saved = next
@@ -97,9 +97,12 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
     if (typeof answer !== 'object' || !answer.signer.isTrusted || seen === undefined) return
     if (judgeStore(seen.position, answer.state.position) !== 'follow') return
     const lastsMs = Math.min((answer.agents ?? 0) * evidenceLasts.msPerAgent, evidenceLasts.msMax)
-    collected = { timeline: lastTimeline(answer.state.position).id, untilMs: clock.monotonicMs() + lastsMs }
+    const content = JSON.stringify([answer.state, answer.statement.certificate, answer.statement.links])
+    // Another signature on the same content proves nothing new, and would cost an idle agent a write to its disk.
+    const kept = content === collected?.content ? seen.evidence : undefined
+    collected = { timeline: lastTimeline(answer.state.position).id, untilMs: clock.monotonicMs() + lastsMs, content }
     const isFirst = saved?.evidence === undefined
-    seen = { position: answer.state.position, evidence: answer.statement }
+    seen = { position: answer.state.position, evidence: kept ?? answer.statement }
     if (isFirst) await save()
   }
 

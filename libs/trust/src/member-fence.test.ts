@@ -378,6 +378,22 @@ it('an idle agent seldom reads the history, and the agents of an only member tak
   expect([checked.length, dialled.length]).toEqual([5, 3])
 })
 
+it('an agent writes its history again only after the store has changed', async () => {
+  const { start, startAgent, clock } = createNetwork()
+  const data = founded()
+  await start(m1, data)
+  const { uses, file } = await startAgent(agent)
+  const isWrittenInSixMinutes = async (): Promise<boolean> => {
+    const before = await file.read()
+    for (let count = 0; count < 6; count++) await uses('m1').then(() => clock.advance(61_000))
+    return (await file.read()) !== before
+  }
+  await isWrittenInSixMinutes()
+  expect(await isWrittenInSixMinutes()).toBe(false)
+  data.index += 1
+  expect(await isWrittenInSixMinutes()).toBe(true)
+})
+
 it('an agent asks for a token if a new machine has restored a backup from before an earlier restore', async () => {
   const { start, startAgent } = createNetwork()
   const backup = founded()

@@ -8,6 +8,7 @@ import type { Kv } from '@cluster/kv'
 import { isIssuedBy } from '@cluster/pki'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Clock, Logger } from '@cluster/prelude'
+import { msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import {
@@ -33,7 +34,6 @@ import { predecessorsIn, statementSchema } from './signed-statement.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import { generationOf, judgeMember, type MemberState, type StorePosition } from './store-history.ts'
 
-const tickMs = 1000
 /** How often a machine is asked: a member that is not reached, one while anything is wrong, and a healthy one. */
 const askEveryMs = { suspect: 2000, troubled: 10_000, healthy: 300_000 }
 /** Former members are asked as often as troubled ones for an hour after a start or a change, and then once a minute. */
@@ -204,7 +204,10 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
       return distinctConflicts([...published, ...findings.all()])
     },
     async run(signal) {
-      for (; !signal.aborted && fence === undefined; await clock.sleep(tickMs, signal)) tick(signal)
+      while (!signal.aborted && fence === undefined) {
+        tick(signal)
+        await clock.sleep(msUntilWholeSecond(clock.monotonicMs()), signal)
+      }
     },
   }
 }
