@@ -49,6 +49,7 @@ describe('two instances serve a version', () => {
   it.each<[string, Story]>([
     ['when both answer, not when they are listed', { 1: ['v2', 'refuses'], 3: ['v2', 'v2'] }],
     ['only when no old one serves beside a spare', { 1: ['v2', 'v1', 'v2'], 3: ['v2', 'refuses', 'v2'] }],
+    ['when both have changed at once', { 0: ['v1', 'v1'], 3: ['v2', 'v2'] }],
     ['although one on a lost machine is still listed', { 0: ['v2', 'hangs'], 3: ['v2', 'hangs', 'v2'] }],
   ])('%s', async (_, story) => {
     const { kind, seconds } = await waitFor(story)
@@ -66,7 +67,7 @@ it('a request is lost if its instance does not answer, or if none is listed', as
   const timer = createTimer()
   const service = playService(timer, { 0: ['v1', 'v1'], 1: ['v1', 'hangs'], 2: [], 3: ['v2'] })
   const { requests } = await countRequestsDuring(timer, service, () => timer.sleep(3950))
-  expect(requests).toEqual({ sent: 40, lost: 15 })
+  expect(requests).toMatchObject({ sent: 40, losses: { length: 15 } })
 })
 
 it('only the rollouts run at the same time, and only they are repeated with tuned settings', () => {
@@ -92,7 +93,7 @@ describe('the report', () => {
       serving: { kind, seconds },
       command: { kind, seconds },
       exitCode: 0,
-      requests: { sent: 1200, lost },
+      requests: { sent: 1200, losses: Array(lost).fill('timeout') },
     },
   })
   const memory = (...megabytes: readonly [number, number, number]): Figures => {

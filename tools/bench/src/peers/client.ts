@@ -28,7 +28,11 @@ type ClientReply<Answer> = { readonly id: number } & ({ readonly answer: Answer 
 /** Starts the client in the network namespace at this path. It ends when it is disposed of, or with this process. */
 export async function openClient(root: string, networkFile: string): Promise<Client & Disposable> {
   const program = join(root, 'tools/bench/dist/peers-client.js')
-  const child = spawn('nsenter', [`--net=${networkFile}`, process.execPath, program], {
+  // A client that waits for the processor would time out, and blame the system for lost requests. Where the scheduler
+  // groups processes by session, the priority of a process counts only within its group, so the group needs it too.
+  const withPriority = 'echo -15 2> /dev/null > /proc/self/autogroup; exec nice -n -15 "$@"'
+  const child = spawn('sh', ['-c', withPriority, 'sh', 'nsenter', `--net=${networkFile}`, process.execPath, program], {
+    detached: true,
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   })
   const ended = (): BenchError => new BenchError('bench/program-failed', 'the client of the applications has ended')

@@ -9,7 +9,8 @@ export type Wait = { readonly kind: 'done' | 'over'; readonly seconds: number }
 /** `server` is the mean of the two servers that do not lead. */
 export type ByRole<Value> = { readonly leader: Value; readonly server: Value; readonly worker: Value }
 
-export type Requests = { readonly sent: number; readonly lost: number }
+/** `losses` has the reason of each lost request. */
+export type Requests = { readonly sent: number; readonly losses: readonly string[] }
 
 export type Rollout = {
   /** An update: until all instances serve the new version. A bad version: until the command has ended, and all serve the old one. */

@@ -46,6 +46,8 @@ type Recorder = (figures: Figures) => void
 export type Measurement = {
   readonly name: string
   readonly settings: Settings
+  /** All measurements of a stage are prepared before the first one runs. */
+  readonly prepare?: (cluster: Cluster) => Promise<void>
   readonly run: (cluster: Cluster, record: Recorder) => Promise<void>
 }
 
@@ -57,6 +59,9 @@ export const procedure = {
   startRounds: 5,
   restartRounds: 3,
   restartTailSeconds: 5,
+  checkEverySeconds: 2,
+  /** With their defaults, ours and Nomad would wait for a bad version for minutes. */
+  badVersionSeconds: 20,
   rolloutLimitSeconds: 170,
   powerCutLimitSeconds: 45,
 } as const
@@ -74,12 +79,15 @@ export function planStages({ parts, instances, settings }: Plan): readonly (read
     ...(parts.includes('bad-version') ? badVersions : []),
   ]
   const rollouts = (name: string, count: number, steps: readonly RolloutStep[]): readonly Measurement[] =>
-    (steps.length === 0 ? [] : settings).map((one) => ({
-      name: `rollouts of ${name}`,
-      settings: one,
-      run: (cluster, record) =>
-        measureRollouts(cluster, record, { ...plain(`${name}-${one}`, count), settings: one, isChecked: true }, steps),
-    }))
+    (steps.length === 0 ? [] : settings).map((one) => {
+      const first = withVersion({ ...plain(`${name}-${one}`, count), settings: one }, 'v1')
+      return {
+        name: `rollouts of ${name}`,
+        settings: one,
+        prepare: (cluster) => deploy(cluster, first),
+        run: (cluster, record) => measureRollouts(cluster, record, first, steps),
+      }
+    })
   return [
     alone('idle', measureIdle),
     alone('commands', measureList),
@@ -99,7 +107,6 @@ const plain = (name: string, instances: number): Application => ({
   instances,
   version: 'v1',
   settings: 'defaults',
-  isChecked: false,
 })
 
 /** Nothing is typed or asked from the start of the settling time to the end of the window. */
@@ -228,7 +235,25 @@ const badVersions: readonly RolloutStep[] = [
   { figure: 'versionWithoutPage', version: 'empty' },
 ]
 
-/** Deploys an application, and updates it to one version after another, while a client sends requests. */
+const isBad = (version: Version): boolean => badVersions.some((step) => step.version === version)
+
+/** A good version gets a long deadline, so that a slow host makes it late, and not fail. */
+const withVersion = (application: Application, version: Version): Application => ({
+  ...application,
+  version,
+  healthCheck: {
+    intervalSeconds: procedure.checkEverySeconds,
+    deadlineSeconds: isBad(version) ? procedure.badVersionSeconds : 120,
+  },
+})
+
+async function deploy(cluster: Cluster, application: Application): Promise<void> {
+  const { leader } = await findRoles(cluster)
+  const serving = await create(cluster, leader, application, cluster.system.deploy(application))
+  requireDone(serving, `the start of ${application.name}`)
+}
+
+/** Updates an application to one version after another, while a client sends requests. */
 async function measureRollouts(
   cluster: Cluster,
   record: Recorder,
@@ -237,19 +262,17 @@ async function measureRollouts(
 ): Promise<void> {
   const { system, machines, timer } = cluster
   const { leader } = await findRoles(cluster)
-  requireDone(await create(cluster, leader, first, system.deploy(first)), `the start of ${first.name}`)
   const service = await openService(cluster, first)
   let good = first
   for (const step of steps) {
-    const next = { ...first, version: step.version }
-    const isBad = badVersions.includes(step)
-    if (!isBad) good = next
+    const next = withVersion(first, step.version)
+    if (!isBad(step.version)) good = next
     const run = machines.prepare(leader, system.update(next), procedure.rolloutLimitSeconds)
     const { outcome, requests } = await countRequestsDuring(timer, service, async () => {
       const span = { sinceMs: timer.nowMs(), limitSeconds: procedure.rolloutLimitSeconds }
       const ending = run().then(({ code }) => endOfCommand(span, timer.nowMs(), code))
       // The old version serves all along, so only the command can say when a rollback is over.
-      if (isBad) await ending
+      if (isBad(step.version)) await ending
       const [serving, end] = await Promise.all([timeUntilServing(timer, span, service, good), ending])
       return { serving, ...end }
     })

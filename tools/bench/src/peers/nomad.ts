@@ -1,7 +1,7 @@
 /** Nomad with the driver `raw_exec` and its own service discovery. It has no TLS, which is its default. */
 import { execFileSync } from 'node:child_process'
 import type { Machine, Machines } from './machines.ts'
-import { type Application, type Command, healthCheck, type System, serverArguments } from './system.ts'
+import { type Application, type Command, type HealthCheck, type System, serverArguments } from './system.ts'
 
 export const nomad: System = {
   title: 'Nomad',
@@ -102,11 +102,11 @@ plugin "raw_exec" {
 }`
 }
 
-const check = `check {
+const renderCheck = ({ intervalSeconds }: HealthCheck): string => `check {
   type = "http"
   path = "/"
-  interval = "${healthCheck.intervalSeconds}s"
-  timeout = "${healthCheck.intervalSeconds}s"
+  interval = "${intervalSeconds}s"
+  timeout = "${intervalSeconds}s"
 }`
 
 /** Tuned, an instance waits as long as one of ours does by default: `DrainSec=` and `MinReadySec=` are 5. */
@@ -116,7 +116,7 @@ const tunings = {
 } as const
 
 /** Nomad reserves disk, processor and memory for each instance. With the default amounts, a hundred would not fit. */
-const renderJob = ({ name, instances, version, settings, isChecked }: Application): string => `job "${name}" {
+const renderJob = ({ name, instances, version, settings, healthCheck }: Application): string => `job "${name}" {
   group "web" {
     count = ${instances}
     ${tunings[settings].group}
@@ -128,14 +128,14 @@ const renderJob = ({ name, instances, version, settings, isChecked }: Applicatio
     update {
       auto_revert = true
       progress_deadline = "0"
-      ${isChecked ? `healthy_deadline = "${healthCheck.deadlineSeconds}s"` : ''}
+      ${healthCheck === undefined ? '' : `healthy_deadline = "${healthCheck.deadlineSeconds}s"`}
       ${tunings[settings].update}
     }
     service {
       name = "${name}"
       provider = "nomad"
       port = "http"
-      ${isChecked ? check : ''}
+      ${healthCheck === undefined ? '' : renderCheck(healthCheck)}
     }
     task "web" {
       driver = "raw_exec"

@@ -1,6 +1,6 @@
 /** Our package, set up as docs/getting-started.md says, with `fleetctl names setup`. */
 import { readInstalledBytes } from './machines.ts'
-import { type Application, type Command, healthCheck, type System, serverArguments } from './system.ts'
+import { type Application, type Command, type HealthCheck, type System, serverArguments } from './system.ts'
 
 type Store = { readonly mayFail: number; readonly members: readonly { leads: boolean; peerUrls: string[] }[] }
 
@@ -72,17 +72,17 @@ const apply = (application: Application, ...flags: readonly string[]): Command =
   files: { [`${application.name}/${application.name}@.service`]: renderUnit(application) },
 })
 
-const checkLines = `HealthCheck=http /
-HealthIntervalSec=${healthCheck.intervalSeconds}
-ReadyTimeoutSec=${healthCheck.deadlineSeconds}
+const renderCheck = ({ intervalSeconds, deadlineSeconds }: HealthCheck): string => `HealthCheck=http /
+HealthIntervalSec=${intervalSeconds}
+ReadyTimeoutSec=${deadlineSeconds}
 `
 
 /** Without `HealthCheck=`, a unit with a port is still checked, by a TCP connection. */
-const renderUnit = ({ instances, version, isChecked }: Application): string => `[Service]
+const renderUnit = ({ instances, version, healthCheck }: Application): string => `[Service]
 ExecStart=/bin/busybox ${serverArguments(version, `\${PORT}`).join(' ')}
 Restart=always
 
 [X-Fleet]
 Replicas=${instances}
 Port=http:auto
-${isChecked ? checkLines : ''}`
+${healthCheck === undefined ? '' : renderCheck(healthCheck)}`

@@ -40,6 +40,9 @@ type Results = {
   readonly fail: (settings: Settings, part: string, error: unknown) => void
 }
 
+/** Measurements of one stage begin this far apart, so that their steps do not need the processor at the same moments. */
+const staggerMs = 1500
+
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 export const isSystemName = (name: string): boolean =>
@@ -198,12 +201,18 @@ async function runStage(
   const ended = new AbortController()
   // The polls of a measurement that has failed end with the stage.
   const own = { ...cluster, timer: timerUntil(AbortSignal.any([signal, ended.signal])) }
+  const preparations = stage.map(({ prepare }) => cleared.then(() => prepare?.(own)))
+  await Promise.allSettled(preparations)
   await Promise.all(
-    stage.map(({ name, settings, run }) =>
-      cleared
-        .then(() => run(own, (figures) => record(settings, figures)))
-        .catch((error) => fail(settings, name, error)),
-    ),
+    stage.map(async ({ name, settings, run }, at) => {
+      try {
+        await preparations[at]
+        await own.timer.sleep(at * staggerMs)
+        await run(own, (figures) => record(settings, figures))
+      } catch (error) {
+        fail(settings, name, error)
+      }
+    }),
   )
   ended.abort()
 }

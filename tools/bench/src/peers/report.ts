@@ -2,7 +2,6 @@
 import { table } from '../table.ts'
 import type { ByRole, Column, Figures, Rollout, Wait } from './figures.ts'
 import { procedure } from './measure.ts'
-import { healthCheck } from './system.ts'
 import { judge, type Limit, type Target, targets, typicalWait } from './targets.ts'
 
 type Row = readonly [title: string, cell: (figures: Figures) => string | undefined]
@@ -32,8 +31,8 @@ const each = (rollouts: readonly (Rollout | undefined)[], render: (rollout: Roll
 
 function lostRequests(rollouts: readonly (Rollout | undefined)[]): string | undefined {
   const all = rollouts.flatMap((rollout) => rollout?.requests ?? [])
-  const total = (field: 'lost' | 'sent'): string => number(all.reduce((sum, requests) => sum + requests[field], 0))
-  return all.length === 0 ? undefined : `${total('lost')} of ${total('sent')}`
+  const total = all.reduce((sum, { sent }) => sum + sent, 0)
+  return all.length === 0 ? undefined : `${number(all.flatMap(({ losses }) => losses).length)} of ${number(total)}`
 }
 
 const rowsFor = (many: number): readonly Row[] => [
@@ -95,7 +94,7 @@ and network are those of the whole machine. Memory is what the system has added 
 - The list is the median of ${procedure.listRounds} rounds, one instance of ${procedure.startRounds}, and the restart of ${procedure.restartRounds}. \
 All else is measured once. "over" means that the wait was cut off.
 - A client on the worker asks each system's own service discovery before each request. It neither retries nor reads the results of health checks.
-- In updates, every instance has an HTTP check each ${healthCheck.intervalSeconds} s, and ${healthCheck.deadlineSeconds} s to pass it. \
+- In updates, every instance has an HTTP check each ${procedure.checkEverySeconds} s, and a bad version gets ${procedure.badVersionSeconds} s to pass it. \
 Elsewhere only ours checks health. The updates of a system run at the same time, as separate applications.
 - **Tuned** changes only updates. Nomad gets a canary, and \`shutdown_delay\` and \`min_healthy_time\` of 5 s. Swarm gets \`start-first\`. \
 Heartbeats are the defaults everywhere.

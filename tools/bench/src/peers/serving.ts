@@ -52,15 +52,20 @@ export function timeUntilServing(
   const keyOf = ({ host, port }: Endpoint): string => `${host}:${port}`
   return timeUntil(timer, span, async (pauseMs) => {
     const listed = await service.findInstances()
-    const asked = listed
-      .filter((endpoint) => answers.get(keyOf(endpoint)) !== version)
-      .map((endpoint) =>
-        service.ask(endpoint).then(
-          (answer) => answers.set(keyOf(endpoint), answer),
-          () => answers.delete(keyOf(endpoint)),
-        ),
+    const open = listed.filter((endpoint) => answers.get(keyOf(endpoint)) !== version)
+    const ask = (endpoint: Endpoint) =>
+      service.ask(endpoint).then(
+        (answer) => answers.set(keyOf(endpoint), answer),
+        () => answers.delete(keyOf(endpoint)),
       )
-    await Promise.race([Promise.all(asked), timer.sleep(pauseMs)])
+    // One instance with another version is enough to go on waiting, and asking them all would load the cluster.
+    const old = open.find((endpoint) => answers.has(keyOf(endpoint)))
+    const askAll = async (): Promise<unknown> => {
+      if (old !== undefined) await ask(old)
+      const isStillOld = old !== undefined && (answers.get(keyOf(old)) ?? version) !== version
+      return isStillOld || Promise.all(open.filter((endpoint) => endpoint !== old).map(ask))
+    }
+    await Promise.race([askAll(), timer.sleep(pauseMs)])
     const served = [...new Set(listed.map(keyOf))].flatMap((key) => answers.get(key) ?? [])
     return served.length >= instances && served.every((answer) => answer === version)
   })
@@ -84,16 +89,12 @@ export async function countRequestsDuring<Outcome>(
     if (endpoint === undefined) throw new Error('no instance is listed')
     await service.ask(endpoint)
   }
-  const losses: Promise<boolean>[] = []
+  const sent: Promise<unknown>[] = []
+  const losses: string[] = []
   let isWorking = true
   const sendAll = async (): Promise<void> => {
     while (isWorking) {
-      losses.push(
-        send(losses.length).then(
-          () => false,
-          () => true,
-        ),
-      )
+      sent.push(send(sent.length).catch((error) => losses.push(error.message)))
       await sleep(requestEveryMs)
     }
   }
@@ -101,5 +102,6 @@ export async function countRequestsDuring<Outcome>(
     isWorking = false
   })
   const [outcome] = await Promise.all([working, sendAll()])
-  return { outcome, requests: { sent: losses.length, lost: (await Promise.all(losses)).filter(Boolean).length } }
+  await Promise.all(sent)
+  return { outcome, requests: { sent: sent.length, losses } }
 }

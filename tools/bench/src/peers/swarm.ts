@@ -4,7 +4,7 @@
  */
 import { copyFileSync } from 'node:fs'
 import { readInstalledBytes } from './machines.ts'
-import { type Application, type Command, healthCheck, type System, serverArguments } from './system.ts'
+import { type Application, type Command, type System, serverArguments } from './system.ts'
 
 const port = 8080
 const network = 'bench'
@@ -19,7 +19,7 @@ export function createSwarm(): System {
   const create = (application: Application, ...flags: readonly string[]): Command => ({
     words: [
       ...['docker', 'service', 'create', '--quiet', '--no-resolve-image', ...flags, ...serviceFlags(application)],
-      ...[image, ...commandOf(application)],
+      ...[...checkFlags(application), image, ...commandOf(application)],
     ],
   })
   return {
@@ -73,7 +73,7 @@ export function createSwarm(): System {
     deploy: (application) => create(application),
     update: (application) => ({
       words: [
-        ...['docker', 'service', 'update', '--quiet', '--no-resolve-image'],
+        ...['docker', 'service', 'update', '--quiet', '--no-resolve-image', ...checkFlags(application)],
         ...['--args', commandOf(application).join(' '), application.name],
       ],
     }),
@@ -89,13 +89,16 @@ const commandOf = ({ version }: Application): readonly string[] => [
 /** docker's default: a container is unhealthy after three failed checks that follow its start period. */
 const healthRetries = 3
 
-const checkFlags = [
-  `--health-cmd=/bin/busybox wget -q -O /dev/null http://127.0.0.1:${port}/`,
-  `--health-interval=${healthCheck.intervalSeconds}s`,
-  `--health-start-period=${healthCheck.deadlineSeconds - healthRetries * healthCheck.intervalSeconds}s`,
-]
+const checkFlags = ({ healthCheck }: Application): readonly string[] =>
+  healthCheck === undefined
+    ? []
+    : [
+        `--health-cmd=/bin/busybox wget -q -O /dev/null http://127.0.0.1:${port}/`,
+        `--health-interval=${healthCheck.intervalSeconds}s`,
+        `--health-start-period=${healthCheck.deadlineSeconds - healthRetries * healthCheck.intervalSeconds}s`,
+      ]
 
-const serviceFlags = ({ name, instances, settings, isChecked }: Application): readonly string[] => [
+const serviceFlags = ({ name, instances, settings }: Application): readonly string[] => [
   `--name=${name}`,
   `--replicas=${instances}`,
   `--network=${network}`,
@@ -103,6 +106,5 @@ const serviceFlags = ({ name, instances, settings, isChecked }: Application): re
   // As PID 1, httpd ignores SIGTERM, and each stop would wait for ten seconds.
   '--stop-signal=SIGKILL',
   '--update-failure-action=rollback',
-  ...(isChecked ? checkFlags : []),
   ...(settings === 'tuned' ? ['--update-order=start-first', '--rollback-order=start-first'] : []),
 ]

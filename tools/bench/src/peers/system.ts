@@ -20,12 +20,11 @@ export type Application = {
   readonly instances: number
   readonly version: Version
   readonly settings: Settings
-  /** Whether it has an HTTP health check, with the times of `healthCheck`. */
-  readonly isChecked: boolean
+  readonly healthCheck?: HealthCheck
 }
 
-/** A new version has failed if it is not healthy after `deadlineSeconds`. */
-export const healthCheck = { intervalSeconds: 2, deadlineSeconds: 20 } as const
+/** An HTTP check. A new instance has failed if it is not healthy after `deadlineSeconds`. */
+export type HealthCheck = { readonly intervalSeconds: number; readonly deadlineSeconds: number }
 
 /** A command line for a server, and the files that it reads, by their paths from its working directory. */
 export type Command = { readonly words: readonly string[]; readonly files?: Readonly<Record<string, string>> }

@@ -83,7 +83,7 @@ export const targets: readonly Target[] = [
   {
     title: 'update of ten, no request lost',
     read: ({ updateOfTen }) => updateOfTen && waited(updateOfTen.serving),
-    holds: ({ updateOfTen }) => updateOfTen?.requests.lost === 0 && updateOfTen.exitCode === 0,
+    holds: ({ updateOfTen }) => updateOfTen?.requests.losses.length === 0 && updateOfTen.exitCode === 0,
     floor: { factor: 1.1, peer: 'swarm' },
     aim: { factor: 0.7, peer: 'swarm' },
   },
