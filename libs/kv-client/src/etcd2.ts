@@ -46,6 +46,9 @@ import { watchLoop } from './watch-loop.ts'
 /** etcd rejects a form body above 10 MiB. */
 const formSizeBytesMax = 10 * 1024 * 1024
 
+/** The client remembers the revisions of at most this many leased keys. */
+const leasedKeysMax = 1000
+
 /** etcd's error codes (docs/rules/etcd-v2.md §1.10). */
 const [keyNotFound, compareFailed, notAFile, notADirectory, keyExists, unauthorized] = [100, 101, 102, 104, 105, 110]
 
@@ -54,6 +57,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
   const { root } = connection
   const canRefresh = createTtlRefreshSupportCheck(connection)
   let clusterId: string | undefined
+  const leased = new Map<Key, { readonly value: string; readonly revision: Revision }>()
   const onWire = (key: Key): Key => (root === '/' ? key : key === '/' ? root : root + key)
   const fromWire = (key: Key): Key => (root === '/' ? key : key === root ? '/' : key.slice(root.length))
   const pathOf = (key: Key): string => `/v2/keys${escapeKey(onWire(key))}`
@@ -78,7 +82,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
   }
 
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
-    const { onlyIf, ttlSeconds, isRefresh, signal } = options
+    const { onlyIf, ttlSeconds, isRefresh, isLeased, signal } = options
     if (onlyIf?.kind === 'revision' && onlyIf.revision === 0) return conflict(key, await readEntry(key, signal))
     if (onlyIf?.kind === 'value' && onlyIf.value === '') {
       // etcd ignores an empty `prevValue`, so compare the revision instead.
@@ -89,7 +93,9 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
       return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
     }
     const content = isRefresh === true && (await canRefresh(signal)) ? 'refresh=true' : `value=${escapeValue(value)}`
-    const form = [content, ttlSeconds && `ttl=${ttlSeconds}`, conditionOf(onlyIf)].filter(Boolean).join('&')
+    const form = [content, ttlSeconds && `ttl=${ttlSeconds}`, isLeased && 'lease=true', conditionOf(onlyIf)]
+      .filter(Boolean)
+      .join('&')
     if (form.length > formSizeBytesMax) {
       const message = `the value is ${form.length} bytes long when encoded, etcd takes ${formSizeBytesMax}`
       throw new KvError('kv/refused', message, { hint: 'store less in one key' })
@@ -98,7 +104,9 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
     if (answer.kind === 'done') {
       // etcd accepts an update of a directory with an empty value, and changes only its TTL.
       if (answer.node.isDirectory) throw keyIsDirectoryError(key)
-      return ok(revisionOf(answer.node, endpoint))
+      const revision = revisionOf(answer.node, endpoint)
+      if (answer.action === 'renew' && leased.size < leasedKeysMax) leased.set(key, { value, revision })
+      return ok(revision)
     }
     if ([keyNotFound, compareFailed, keyExists].includes(answer.errorCode)) return conflict(key, undefined)
     if (answer.errorCode === notAFile) throw keyIsDirectoryError(key)
@@ -106,8 +114,18 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
     throw refused(answer, endpoint)
   }
 
+  /** A key whose last refresh kept its revision is compared by that, which is much shorter than its value. */
+  const putOrRenew: typeof put = async (key, value, options) => {
+    const last = leased.get(key)
+    leased.delete(key)
+    if (options.isRefresh !== true || last?.value !== value) return put(key, value, options)
+    const renewed = await put(key, value, { ...options, onlyIf: { kind: 'revision', revision: last.revision } })
+    return renewed.ok ? renewed : put(key, value, options)
+  }
+
   const remove = async (key: Key, options: DeleteOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, signal } = options
+    leased.delete(key)
     // No existing key is absent or at revision 0, so a delete with either precondition always conflicts.
     if (onlyIf?.kind === 'absent' || (onlyIf?.kind === 'revision' && onlyIf.revision === 0)) {
       return conflict(key, await readEntry(key, signal))
@@ -150,7 +168,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
       validateAbortSignal(signal)
       return readEntry(key, signal)
     },
-    put: async (key, value, options) => put(key, value, parsePutOptions(key, value, options)),
+    put: async (key, value, options) => putOrRenew(key, value, parsePutOptions(key, value, options)),
     delete: async (key, options) => remove(key, parseDeleteOptions(key, options)),
     deletePrefix: async (prefix, signal) => {
       checkPrefix(prefix)

@@ -42,6 +42,7 @@ import {
   type StoreNode,
   type StorePath,
   toClientKeyPath,
+  visibleDeadlineMs,
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
@@ -50,6 +51,7 @@ import type { ProposalFailure } from '@cluster/replica/internal/parts'
 import { copySubstring } from './buffer-latin1.ts'
 import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'
+import { type LeasedWriteResult, submitLeased } from './replica/submit-leased.ts'
 
 export type EmbeddedKvOptions = {
   readonly replica: Replica
@@ -90,12 +92,9 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     }
     const deadlineMs = ttlSeconds === undefined ? undefined : replica.nowMs() + ttlSeconds * 1000
     const command = writeCommand(pathOf(key), copySubstring(byteStringOf(value)), deadlineMs, options)
-    const applied = await propose(command, key, signal)
-    if (applied.kind === 'changed') {
-      const { event } = applied
-      if (event.node?.value === undefined) throw keyIsDirectoryError(key)
-      return ok(toRevision(event.index))
-    }
+    const applied = await propose(command, key, signal, options.isLeased === true ? ttlSeconds : undefined)
+    if (applied.kind === 'changed' && applied.event.node?.value === undefined) throw keyIsDirectoryError(key)
+    if (applied.kind !== 'refused') return ok(revisionOf(applied))
     switch (applied.refusal.code) {
       case 100:
       case 101:
@@ -124,7 +123,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     const command: StoreCommand =
       compare === undefined ? deleteCommand(path) : { kind: 'compare-and-delete', path, compare }
     const applied = await propose(command, key, signal)
-    if (applied.kind === 'changed') return ok(toRevision(applied.event.index))
+    if (applied.kind !== 'refused') return ok(revisionOf(applied))
     const { refusal } = applied
     // Error 102: the key is a directory, which `Kv` does not treat as an entry.
     if (isNothingThere(refusal) || refusal.code === 101 || refusal.code === 102) return conflict(key, applied.found)
@@ -133,7 +132,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
 
   const removeTree = async (prefix: Key, signal: AbortSignal | undefined): Promise<Revision> => {
     const applied = await propose(deleteTreeCommand(pathOf(prefix)), prefix, signal)
-    if (applied.kind === 'changed') return toRevision(applied.event.index)
+    if (applied.kind !== 'refused') return revisionOf(applied)
     if (isNothingThere(applied.refusal)) return toRevision(applied.refusal.index)
     throw refusedBy(applied.refusal)
   }
@@ -218,23 +217,21 @@ function createKeyAccess(replica: Replica) {
   }
 
   /** Proposes a command to Raft. The result includes the key's entry (`found`) right after the command is applied. */
-  const propose = (command: StoreCommand, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
+  const propose = (command: StoreCommand, key: Key, signal?: AbortSignal, leaseSeconds?: number): Promise<Applied> =>
     new Promise((resolve, reject) => {
-      replica.propose(
-        command,
-        (settled) => {
-          if (settled.kind === 'failed') return reject(failedWith(settled.failure))
-          const { outcome } = settled
-          if (outcome.kind === 'changed') return resolve(outcome)
-          try {
-            assert(outcome.kind === 'refused', 'a write changes something or is refused')
-            resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
-          } catch (error) {
-            reject(error)
-          }
-        },
-        signal,
-      )
+      const settle = (settled: LeasedWriteResult): void => {
+        if (settled.kind === 'failed') return reject(failedWith(settled.failure))
+        const outcome = settled.kind === 'renewed' ? settled : settled.outcome
+        if (outcome.kind === 'changed' || outcome.kind === 'renewed') return resolve(outcome)
+        try {
+          assert(outcome.kind === 'refused', 'a write changes something or is refused')
+          resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
+        } catch (error) {
+          reject(error)
+        }
+      }
+      if (leaseSeconds === undefined) replica.propose(command, settle, signal)
+      else submitLeased(replica, { command, ttlSeconds: leaseSeconds }, settle, signal)
     })
 
   return { find, readEntry, propose }
@@ -242,7 +239,11 @@ function createKeyAccess(replica: Replica) {
 
 type Applied =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
+  | { readonly kind: 'renewed'; readonly modifiedIndex: number }
   | { readonly kind: 'refused'; readonly refusal: StoreErrorResult; readonly found: KvEntry | undefined }
+
+const revisionOf = (applied: Exclude<Applied, { kind: 'refused' }>): Revision =>
+  toRevision(applied.kind === 'changed' ? applied.event.index : applied.modifiedIndex)
 
 async function* watch(
   { replica, closed, failure }: EmbeddedKvOptions,
@@ -358,7 +359,9 @@ function compareOf(onlyIf: Precondition | undefined): CompareCondition | undefin
 
 /** The remaining TTL in whole seconds; 0 for an entry that is about to expire. */
 const ttlOf = (deadlineMs: DeadlineMs, nowMs: number): { readonly ttlSeconds?: number } =>
-  deadlineMs === undefined ? {} : { ttlSeconds: Math.max(0, Math.ceil((deadlineMs - nowMs) / 1000)) }
+  deadlineMs === undefined
+    ? {}
+    : { ttlSeconds: Math.max(0, Math.ceil((visibleDeadlineMs(deadlineMs, nowMs) - nowMs) / 1000)) }
 
 const entryOf = (key: Key, node: StoreNode, nowMs: number, value = node.value ?? ''): KvEntry => ({
   key,

@@ -30,6 +30,8 @@ const removedPath = '/0/removed_members'
 const versionPath = '/0/version'
 /** Ends the attributes that this release publishes. Older releases ignore it, and publish theirs without it. */
 const readsV3Attribute = '"v3":1'
+/** Comes before `readsV3Attribute`, which the previous release expects at the end. */
+const leasesAttribute = '"leases":1'
 
 /**
  * Derives the ID of a member. A founding member has a `clusterToken` and no `addedSeconds`. A member that is added at
@@ -108,6 +110,7 @@ export function publishMemberCommand(
   const fields = [
     ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
     ...(clientUrls.length === 0 ? [] : [`"clientURLs":${renderTexts(clientUrls)}`]),
+    leasesAttribute,
     readsV3Attribute,
   ]
   return setCommand(`${membersPath}/${id}/attributes`, `{${fields.join()}}`)
@@ -143,6 +146,15 @@ export const canAllMembersReadV3 = (store: Store): boolean =>
   (store.childrenOf(membersPath) ?? []).every(
     (id) => store.valueOf(`${membersPath}/${id}/attributes`)?.endsWith(`${readsV3Attribute}}`) !== false,
   )
+
+/** Whether no member last started with a release that, as a leader, would never expire a leased key. */
+export const canAllMembersLease = (store: Store): boolean =>
+  store
+    .childrenOf(membersPath)
+    ?.every(
+      (id) =>
+        store.valueOf(`${membersPath}/${id}/attributes`)?.endsWith(`${leasesAttribute},${readsV3Attribute}}`) !== false,
+    ) === true
 
 /** Whether a member with this id was removed: its id never comes back. */
 export const isRemovedMember = (store: Store, id: string): boolean =>

@@ -118,6 +118,16 @@ export function createMemoryReplica({
       if (failure === undefined && held !== undefined) held.push(() => settle(undefined))
       else settle(failure)
     },
+    // The deadlines in the store stand in for the leader's memory.
+    renewLease: ({ id }, settle) => {
+      if (replica.failure === undefined && /^-?\d/.test(id))
+        stores.mvcc.apply({ kind: 'lease-renew', ids: [BigInt(id)] }, { term: 2, timeMs: clock.nowMs })
+      replica.readIndex((failure) => settle(failure, undefined))
+    },
+    readLease: (id, settle) =>
+      replica.readIndex((failure) =>
+        settle(failure, (stores.mvcc.leases.get(BigInt(id))?.deadlineMs ?? 0) - clock.nowMs),
+      ),
     sync: () => {
       apply({ kind: 'sync', timeMs: clock.nowMs })
       if (stores.mvcc.leases.size > 0) apply({ kind: 'lease-expire', term: 2 })

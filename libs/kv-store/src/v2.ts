@@ -17,6 +17,7 @@ export type {
 export { decodeCommand, encodeCommand, encodedSizeMax } from './v2/command-codec.ts'
 export { type TtlOverflowRule, ttlToDeadlineMs } from './v2/deadline.ts'
 export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } from './v2/event.ts'
+export { type KeyLease, leasedDeadlineMs, leaseSecondsOf, visibleDeadlineMs } from './v2/lease.ts'
 export { storeLimits } from './v2/limits.ts'
 export { createSnapshotRestorer, type SnapshotRestorer } from './v2/restore.ts'
 export { writtenFormatVersion as snapshotVersion } from './v2/snapshot-format.ts'

@@ -19,7 +19,7 @@ export function parsePutOptions(key: Key, value: string, options: PutOptions = {
   if (typeof value !== 'string') {
     throw invalidArgument('value', value, 'text', 'make text of it first: String(value), or JSON.stringify(value)')
   }
-  const { onlyIf, signal } = readCommon(options, ['onlyIf', 'ttlSeconds', 'isRefresh', 'signal'])
+  const { onlyIf, signal } = readCommon(options, ['onlyIf', 'ttlSeconds', 'isRefresh', 'isLeased', 'signal'])
   const ttlSeconds = orUnreadable('ttlSeconds', () => options.ttlSeconds)
   const isTtl = Number.isSafeInteger(ttlSeconds) && Number(ttlSeconds) >= 1 && Number(ttlSeconds) <= ttlSecondsMax
   if (ttlSeconds !== undefined && !isTtl) {
@@ -29,7 +29,10 @@ export function parsePutOptions(key: Key, value: string, options: PutOptions = {
   if (isRefresh === true && (ttlSeconds === undefined || onlyIf?.kind !== 'value' || onlyIf.value !== value)) {
     throw invalidArgument('isRefresh', isRefresh, 'a ttlSeconds and an onlyIf that names the value beside it')
   }
-  return { onlyIf, ttlSeconds, isRefresh, signal }
+  const isLeased = orUnreadable('isLeased', () => options.isLeased) ?? isRefresh
+  if (isLeased === true && ttlSeconds === undefined)
+    throw invalidArgument('isLeased', isLeased, 'a ttlSeconds beside it')
+  return { onlyIf, ttlSeconds, isRefresh, isLeased, signal }
 }
 
 /** Validates the key and options of a delete, and returns a copy of the options. Throws as `parsePutOptions`. */

@@ -25,7 +25,7 @@ export type KvEntry = {
    * key. Only reads set this field; watch events do not carry it.
    */
   readonly createdRevision?: Revision
-  /** The remaining TTL at the time of the read; absent if the key does not expire. */
+  /** The remaining TTL at the time of the read, or for a leased key an upper bound; absent if the key does not expire. */
   readonly ttlSeconds?: number
 }
 
@@ -74,6 +74,11 @@ export type PutOptions = {
    * that heartbeats do not wake every watcher.
    */
   readonly isRefresh?: boolean | undefined
+  /**
+   * The key will be kept alive by refreshes with this TTL. kvd and fleetd's store then renew it in the leader's memory:
+   * a refresh writes nothing and keeps the key's revision, and a read shows the full TTL. Default: `isRefresh`.
+   */
+  readonly isLeased?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 

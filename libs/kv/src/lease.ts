@@ -73,7 +73,12 @@ export async function tryAcquireLease(
   // The deadline counts from before the request, because the store cannot have started the TTL earlier.
   let sentMs = clock.monotonicMs()
   const onlyIf: Precondition = replacing === undefined ? { kind: 'absent' } : { kind: 'revision', revision: replacing }
-  const first = await kv.put(key, value, { onlyIf, ttlSeconds: initialTtlSeconds, signal: options.signal })
+  const first = await kv.put(key, value, {
+    onlyIf,
+    ttlSeconds: initialTtlSeconds,
+    isLeased: isValueUnique,
+    signal: options.signal,
+  })
   if (!first.ok) return undefined
   let revision = first.value
   let lastFailure: unknown

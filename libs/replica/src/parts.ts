@@ -13,6 +13,7 @@ export { foreignDataDirectoryError } from './errors.ts'
 export { createForceNewClusterMarker } from './force-marker.ts'
 export { encodeInitialMembers, type InitialMember } from './founding.ts'
 export { randomLogIncarnationId } from './incarnation.ts'
+export type { Lease, LeasePort, LeaseTerms } from './lease.ts'
 export type { LoggedMembershipChange, MembershipChange, MembershipStore } from './member-changes.ts'
 export { type ChangeRefusalReason, checkMembershipChange, MemberChangeError } from './membership-rules.ts'
 export type {

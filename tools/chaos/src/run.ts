@@ -10,6 +10,7 @@ import { type Random, seededRandom } from '@cluster/prelude'
 import { type Clients, startClients } from './clients.ts'
 import { type Cluster, openCluster } from './cluster.ts'
 import { checkHistory, findLateWrites, findWatchGaps, type Operation } from './history.ts'
+import { findLeaseViolations, startLeaseClients } from './lease-clients.ts'
 import { startV3Clients, type V3Clients } from './v3-clients.ts'
 
 export type ChaosContext = {
@@ -30,14 +31,22 @@ export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (
   const folder = mkdtempSync(join(tmpdir(), 'cluster-chaos-'))
   let clients: Clients | undefined
   let v3: V3Clients | undefined
+  let leases: ReturnType<typeof startLeaseClients> | undefined
   try {
     await using cluster = await openCluster(folder)
     await cluster.whole()
     clients = startClients(cluster.members, seededRandom(seed + 1), restMs)
     v3 = startV3Clients(cluster.members, seededRandom(seed + 2), restMs)
+    leases = startLeaseClients(cluster.members, seededRandom(seed + 3))
     await trouble({ cluster, clients, random: seededRandom(seed), say })
     await cluster.whole()
     await v3.watchersCatchUp()
+    await leases.stop()
+    for (const [api, tenures] of Object.entries(leases.tenures)) {
+      const wrong = findLeaseViolations(tenures, performance.now())
+      if (wrong.length > 0) throw new Error(`the leases of ${api} are not safe:\n${wrong.join('\n')}`)
+      say(`${api}: no lease expired early or had two holders: ${tenures.length} holders`)
+    }
     // Kills and restarts all members, so that the final reads see only durable state.
     await Promise.all(cluster.members.map((member) => member.kill()))
     await Promise.all([clients.stop(), v3.stop()])
@@ -52,7 +61,7 @@ export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (
       is: (all) => all.every(({ comparedIndex }) => comparedIndex > 0),
     })
   } catch (cause) {
-    await Promise.all([clients?.stop(), v3?.stop()])
+    await Promise.all([clients?.stop(), v3?.stop(), leases?.stop()])
     throw new Error(`the run has failed; logs and data are in ${folder}`, { cause })
   } finally {
     await v3?.disconnect()

@@ -111,7 +111,7 @@ export function createUnitStatePublisher(
         // (docs/rules/fleet.md trap 42). If the unit has moved, its new machine owns the key.
         const stored = observed.view()?.units.get(unit)
         if (stored === undefined || (stored.machine ?? machine) !== machine) return undefined
-        await registry.keys.heartbeat(unit).put(machine, { ttlSeconds: stateTtlSeconds, signal })
+        await registry.keys.heartbeat(unit).put(machine, { ttlSeconds: stateTtlSeconds, isLeased: true, signal })
         return { heartbeatAtMs: nowMs }
       }
       case 'refresh-heartbeat': {

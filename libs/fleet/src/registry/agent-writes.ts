@@ -9,6 +9,9 @@ import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { briefUnitReport } from './stored-value.ts'
 
+/** A state is leased from its first write on, or its first refresh would be a write, minutes after the last change. */
+const leased = (ttlSeconds: number, signal: AbortSignal | undefined) => ({ ttlSeconds, isLeased: true, signal })
+
 /** @param hasLegacyStates whether to also write the `state/UNIT` keys, which old fleet clients read */
 export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: boolean) {
   const keys = createKeyClient(kv, keyspace, 'agent')
@@ -17,11 +20,11 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
   async function putState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
     const key = keys.unitState(unit, state.machine)
     try {
-      await key.put(state, { ttlSeconds, signal })
+      await key.put(state, leased(ttlSeconds, signal))
     } catch (error) {
       if (!isClusterError(error, 'kv/refused') || state.report?.reason === undefined) throw error
       // The agent's quota may have no room for a log tail, and the failure itself must still be published.
-      await key.put({ ...state, report: briefUnitReport(state.report) }, { ttlSeconds, signal })
+      await key.put({ ...state, report: briefUnitReport(state.report) }, leased(ttlSeconds, signal))
     }
   }
 
@@ -39,7 +42,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
       keys.heartbeat(unit).delete({ onlyIf: { kind: 'value', value: machine }, signal }),
 
     async publishState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
-      if (hasLegacyStates) await keys.legacyUnitState(unit).put(withoutReport(state), { ttlSeconds, signal })
+      if (hasLegacyStates) await keys.legacyUnitState(unit).put(withoutReport(state), leased(ttlSeconds, signal))
       await putState(unit, state, ttlSeconds, signal)
     },
     /** Renews the TTL of an unchanged state, or writes it again if it has expired. */

@@ -5,6 +5,7 @@ import {
   growthBytesOf,
   isReadOnly,
   isSerializable,
+  type Lease,
   type LeaseId,
   type MvccCommand,
   type MvccOutcome,
@@ -12,9 +13,16 @@ import {
   validateCommand,
 } from '@cluster/kv-store/v3'
 import type { Logger } from '@cluster/prelude'
-import type { ProposalCancellation, ProposalFailure, ReplicaPort, Timers } from '@cluster/replica/internal/parts'
+import type {
+  LeasePort,
+  ProposalCancellation,
+  ProposalFailure,
+  ReplicaPort,
+  Timers,
+} from '@cluster/replica/internal/parts'
 import { serverLimits } from '../limits.ts'
-import { canAllMembersReadV3 } from '../membership.ts'
+import { canAllMembersLease, canAllMembersReadV3 } from '../membership.ts'
+import { mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './store-machine.ts'
 
@@ -35,10 +43,18 @@ export interface MvccReplica {
     settle: (settled: MvccOutcome<Command> | MvccFailure) => void,
     caller?: ProposalCancellation,
   ): void
-  /** Renews a lease. Concurrent renewals share one entry. `ttlSeconds` is 0 if there is no such lease. */
+  /**
+   * Renews a lease in the leader's memory. While a member runs the previous release, concurrent renewals share one entry
+   * instead. `ttlSeconds` is 0 if there is no such lease.
+   */
   renew(
     id: LeaseId,
     settle: (settled: { readonly kind: 'renewed'; readonly ttlSeconds: number } | MvccFailure) => void,
+  ): void
+  /** The time that a lease has left, as of a linearizable read; undefined if there is no such lease. */
+  timeToLive(
+    id: LeaseId,
+    settle: (settled: { readonly kind: 'read'; readonly remainingMs: number | undefined } | MvccFailure) => void,
   ): void
   /** Resolves when the memory of all compacted revisions is free (`physical` compaction, Defragment). */
   reclaimed(): Promise<void>
@@ -60,7 +76,7 @@ const renewalsPerEntryMax = 10_000
 
 export function createMvccReplica(
   { store: tree, mvcc: store }: Stores,
-  replica: Pick<ReplicaPort<LoggedCommand, LoggedOutcome>, 'propose' | 'readIndex' | 'status'>,
+  replica: Pick<ReplicaPort<LoggedCommand, LoggedOutcome>, 'propose' | 'readIndex' | 'status' | 'nowMs'> & LeasePort,
   { timers, log, reclaim, quotaBytes = 2 * 2 ** 30, txnOperationsMax }: MvccReplicaOptions,
 ): MvccReplica {
   let isCapable = false
@@ -143,13 +159,41 @@ export function createMvccReplica(
     }
   }
 
+  const renew: MvccReplica['renew'] = (id, settle) => {
+    if (!canAllMembersLease(tree)) {
+      if (renewals.push({ id, settle }) === 1) timers.nextTurn(proposeRenewals)
+      return
+    }
+    // A lease that this member has not applied yet has a TTL too, which only the leader needs to know.
+    replica.renewLease(mvccLeaseTerms(id, store.leases.get(id)?.ttlSeconds ?? 1), (failure) => {
+      if (failure !== undefined) settle({ kind: 'failed', failure })
+      else if (!canAllMembersLease(tree)) renew(id, settle)
+      else settle({ kind: 'renewed', ttlSeconds: store.leases.get(id)?.ttlSeconds ?? 0 })
+    })
+  }
+
+  const timeToLive: MvccReplica['timeToLive'] = (id, settle) => {
+    const answer = (failure: ProposalFailure | undefined, remainingMs: (lease: Lease) => number): void => {
+      const lease = store.leases.get(id)
+      settle(
+        failure === undefined
+          ? { kind: 'read', remainingMs: lease && remainingMs(lease) }
+          : { kind: 'failed', failure },
+      )
+    }
+    if (canAllMembersLease(tree))
+      replica.readLease(`${id}`, (failure, leftMs) =>
+        answer(failure, ({ ttlSeconds }) => leftMs ?? ttlSeconds * 1000 - 1),
+      )
+    else replica.readIndex((failure) => answer(failure, ({ deadlineMs }) => deadlineMs - replica.nowMs()))
+  }
+
   return {
     store,
     quotaBytes,
     submit,
-    renew: (id, settle) => {
-      if (renewals.push({ id, settle }) === 1) timers.nextTurn(proposeRenewals)
-    },
+    renew,
+    timeToLive,
     reclaimed: () => new Promise((resolve) => reclaim(resolve)),
   }
 }

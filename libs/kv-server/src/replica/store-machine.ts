@@ -20,6 +20,7 @@ import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { CommandIndexAndTime } from '@cluster/replica'
 import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/internal/parts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
+import { createStoreLeases, type StoreLeases } from './leases.ts'
 
 /** A command of either API. */
 export type LoggedCommand = StoreCommand | v3.MvccCommand
@@ -31,6 +32,7 @@ export type Stores = { readonly store: Store; readonly mvcc: v3.MvccStore }
 export type StoreStateMachine = StateMachine<LoggedCommand, LoggedOutcome> & {
   /** The correction from the last clock reset. It is cached, because every response needs it for expiration times. */
   readonly clockOffsetMs: () => number
+  readonly takeLeases: StoreLeases['take']
 }
 
 export type StoreStateMachineOptions = {
@@ -45,12 +47,16 @@ export function createStoreStateMachine(
   { storeOptions, onCompacted }: StoreStateMachineOptions,
 ): StoreStateMachine {
   const { store, mvcc } = stores
+  const leases = createStoreLeases(stores)
+  const loggedLeaseDeadlineMs = (term: number): number | undefined =>
+    mvcc.leases.size > 0 && leases.expiresByLog(term) ? mvcc.nextDeadlineMs(term) : undefined
   let clockOffsetMs = 0
   return {
     apply: (command, at) => {
       const outcome = applyCommand(stores, command, at)
       if (command.kind === 'set' && command.path === clockOffsetPath) clockOffsetMs = readClockOffsetMs(store)
       else if (outcome.kind === 'compact') onCompacted()
+      leases.noteApplied(command, outcome)
       return outcome
     },
     snapshot: () => snapshotParts(stores),
@@ -60,17 +66,19 @@ export function createStoreStateMachine(
       for await (const part of parts) restorer.add(part)
       store.skipTo(restorer.finish().store)
       clockOffsetMs = readClockOffsetMs(store)
+      leases.noteRestored()
     },
     takesRoom,
     deadlines: {
       nextMs: (term) => {
-        const [keyMs, leaseMs] = [store.nextDeadlineMs, mvcc.nextDeadlineMs(term)]
+        const [keyMs, leaseMs] = [store.nextDeadlineMs, loggedLeaseDeadlineMs(term)]
         return keyMs === undefined || leaseMs === undefined ? (keyMs ?? leaseMs) : Math.min(keyMs, leaseMs)
       },
       commandAt: (timeMs, term) =>
-        isDue(mvcc.nextDeadlineMs(term), timeMs) ? { kind: 'lease-expire', term } : { kind: 'sync', timeMs },
+        isDue(loggedLeaseDeadlineMs(term), timeMs) ? { kind: 'lease-expire', term } : { kind: 'sync', timeMs },
     },
     clockOffsetMs: () => clockOffsetMs,
+    takeLeases: leases.take,
   }
 }
 

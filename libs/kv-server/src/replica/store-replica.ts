@@ -13,7 +13,7 @@ import { createCommandCodec, createStoreStateMachine } from './store-machine.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<StoreCommand, StoreCommandResult>,
-  'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'explain' | 'clockReset'
+  'machine' | 'takeLeases' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'explain' | 'clockReset'
 > & {
   readonly storeOptions?: StoreOptions
   readonly mvccOptions?: MvccStoreOptions
@@ -43,6 +43,7 @@ export async function startStoreReplica(given: StoreReplicaOptions): Promise<Run
   const replica = await startReplica({
     ...options,
     machine,
+    takeLeases: machine.takeLeases,
     clockReset: { offsetMs: machine.clockOffsetMs, hint: 'if those clocks are right, run kvctl reset-clock' },
     codec: createCommandCodec(codec),
     membership: createMembershipStore(store),

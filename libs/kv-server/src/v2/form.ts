@@ -27,6 +27,7 @@ const absentFields = () => ({
   waitIndex: undefined,
   stream: undefined,
   batch: undefined,
+  lease: undefined,
 })
 
 /** A form without fields. */

@@ -34,6 +34,8 @@ export type KeysRequest =
       readonly command: StoreCommand
       /** The `recursive` field, which affects the permission check of every method. */
       readonly isRecursive: boolean
+      /** The TTL of a write with `lease=true`, which etcd ignores: the client asks for renewals in the leader's memory. */
+      readonly leaseSeconds?: number
     }
   | KeysRequestError
 
@@ -86,7 +88,8 @@ export function parseKeysRequest(
 
   const write: Write = { path, form, ttl, time, isRefresh, compare: compareOf(form.prevValue, prevIndex) }
   const command = method === 'PUT' ? putOf(write) : method === 'POST' ? postOf(write) : deleteOf(write)
-  return { kind: 'propose', isRecursive, command }
+  if (form.lease !== 'true' || ttl === undefined) return { kind: 'propose', isRecursive, command }
+  return { kind: 'propose', isRecursive, command, leaseSeconds: Number(ttl) }
 }
 
 type Write = {

@@ -18,6 +18,8 @@ export type KeysResponder = {
    * @param readAgain repeats the read and responds; called if a large response had to be queued
    */
   readonly outcome: (exchange: Exchange, path: StorePath, applied: AppliedCommandResult, readAgain: () => void) => void
+  /** Answers a renewal of a leased key. The body has only the key's index, because every machine renews every second or two. */
+  readonly renewed: (exchange: Exchange, modifiedIndex: number) => void
   /** The start of an error's header lines, ending with `X-Etcd-Index: `. The caller appends the index. */
   readonly errorHeadStart: string
 }
@@ -36,6 +38,12 @@ export function createKeysResponder(replica: Replica, bodies: EventJsonCache, sl
   return {
     headOf,
     errorHeadStart: start,
+    renewed: (exchange, modifiedIndex) =>
+      exchange.respond(
+        200,
+        `${start}${replica.store.index}\r\n`,
+        `{"action":"renew","node":{"modifiedIndex":${modifiedIndex}}}\n`,
+      ),
     outcome: (exchange, path, { outcome, index, term }, readAgain) => {
       switch (outcome.kind) {
         case 'changed': {

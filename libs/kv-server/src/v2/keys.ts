@@ -13,8 +13,9 @@ import { copySubstring } from '../buffer-latin1.ts'
 import type { AuthorizationResult, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
 import { setCommand } from '../replica/commands.ts'
-import type { ProposalResult, Replica } from '../replica/replica.ts'
+import type { Replica } from '../replica/replica.ts'
 import { submitCommand } from '../replica/submit.ts'
+import { type LeasedWriteResult, submitLeased } from '../replica/submit-leased.ts'
 import { describeProposalFailure, type KeysRequestError, respondError } from './errors.ts'
 import { createEventJsonCache } from './event-bodies.ts'
 import { emptyKeysFormFields, parseFormFieldsInto, parseValueOnlyForm, readFormBody } from './form.ts'
@@ -57,8 +58,14 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   const refuse = (exchange: Exchange, { code, cause }: Omit<KeysRequestError, 'kind'>): void =>
     respondError(exchange, answers.errorHeadStart, code, cause, 0)
 
-  const settle = (exchange: Exchange, settled: ProposalResult, path: StorePath, { command }: ProposeRequest): void => {
+  const settle = (
+    exchange: Exchange,
+    settled: LeasedWriteResult,
+    path: StorePath,
+    { command }: ProposeRequest,
+  ): void => {
     watches.relieve()
+    if (settled.kind === 'renewed') return answers.renewed(exchange, settled.modifiedIndex)
     if (settled.kind === 'failed') {
       events.failed(settled.failure)
       refuse(exchange, { code: 300, cause: describeProposalFailure(settled.failure) })
@@ -121,7 +128,12 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   ): void => {
     if (request.kind === 'read') read(exchange, path, request)
     else if (request.kind === 'watch') watch(exchange, key, path, request)
-    else submitCommand(replica, request.command, (settled) => settle(exchange, settled, path, request), exchange)
+    else {
+      const { command, leaseSeconds: ttlSeconds } = request
+      const onSettled = (settled: LeasedWriteResult): void => settle(exchange, settled, path, request)
+      if (ttlSeconds === undefined) submitCommand(replica, command, onSettled, exchange)
+      else submitLeased(replica, { command, ttlSeconds }, onSettled, exchange)
+    }
   }
 
   return (exchange, key, query) => {

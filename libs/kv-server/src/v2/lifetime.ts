@@ -1,6 +1,6 @@
 /** Turns a deadline into the TTL that an answer shows (docs/rules/etcd-v2.md §1.7). */
 import { renderGoTime } from '@cluster/go-text'
-import type { DeadlineMs } from '@cluster/kv-store/v2'
+import { type DeadlineMs, visibleDeadlineMs } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
 /** The longest difference of two times in signed 64-bit nanoseconds. */
@@ -11,8 +11,9 @@ const differenceMaxMs = 9_223_372_036_854.775
  *
  * @param offsetMs the replica's `clockOffsetMs`, which turns the deadline into a calendar time
  */
-export function renderExpirationAndTtl(deadlineMs: DeadlineMs, nowMs: number, offsetMs = 0): ByteString {
-  if (deadlineMs === undefined) return ''
+export function renderExpirationAndTtl(storedMs: DeadlineMs, nowMs: number, offsetMs = 0): ByteString {
+  if (storedMs === undefined) return ''
+  const deadlineMs = visibleDeadlineMs(storedMs, nowMs)
   const ttl = secondsLeft(deadlineMs, nowMs)
   return `,"expiration":"${renderGoTime(deadlineMs + offsetMs, 0)}"${ttl === 0 ? '' : `,"ttl":${ttl}`}`
 }

@@ -7,7 +7,7 @@ import { createCallQueue } from './call-queue.ts'
 import type { Service, V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'
 
-/** A keep-alive stream is not read while this many of its renewals wait for the log. */
+/** A keep-alive stream is not read while this many of its renewals wait for the leader. */
 const pendingRenewalsMax = 1024
 /** A longer list of leases or keys waits for its turn to be sorted and encoded. */
 const shortListMax = 500
@@ -16,7 +16,7 @@ const shortListMax = 500
 export const randomLeaseId = (): LeaseId => randomBytes(8).readBigUInt64BE() >> 1n || 1n
 
 export function createLeaseService(context: V3Context): Service {
-  const { submit, authorize, linearize, header, store, mvcc, replica } = context
+  const { submit, authorize, linearize, header, store, mvcc } = context
   // A shorter lease could expire during one election.
   const ttlSecondsMin = Math.ceil((1.5 * context.electionMs) / 1000)
 
@@ -24,11 +24,16 @@ export function createLeaseService(context: V3Context): Service {
   const list = <Reply>(length: number, call: ServerCall, build: () => Reply): Reply | Promise<Reply> =>
     length > shortListMax ? queue(call, build) : build()
 
-  const describe = (id: LeaseId, withKeys: boolean, call: ServerCall): EtcdResponseInit<'leaseTimeToLive'> => {
+  const describe = (
+    id: LeaseId,
+    remainingMs: number | undefined,
+    withKeys: boolean,
+    call: ServerCall,
+  ): EtcdResponseInit<'leaseTimeToLive'> => {
     authorize(call, { kind: 'lease-time-to-live', id, withKeys })
     const lease = store.leases.get(id)
-    if (lease === undefined) return { header: header(), id, ttl: -1 }
-    const ttl = Math.max(0, Math.floor((lease.deadlineMs - replica.nowMs()) / 1000))
+    if (lease === undefined || remainingMs === undefined) return { header: header(), id, ttl: -1 }
+    const ttl = Math.max(0, Math.floor(remainingMs / 1000))
     const keys = withKeys ? [...lease.keys].sort().map((key) => Buffer.from(key, 'latin1')) : []
     return { header: header(), id, ttl: Math.min(ttl, lease.ttlSeconds), grantedTtl: lease.ttlSeconds, keys }
   }
@@ -44,6 +49,13 @@ export function createLeaseService(context: V3Context): Service {
           : resolve({ header: before, id, ttl: settled.ttlSeconds }),
       )
     })
+
+  const timeToLive = (id: LeaseId): Promise<number | undefined> =>
+    new Promise((resolve, reject) =>
+      mvcc.timeToLive(id, (settled) =>
+        settled.kind === 'failed' ? reject(toGrpcError(settled)) : resolve(settled.remainingMs),
+      ),
+    )
 
   return {
     leaseGrant: async (request, call) => {
@@ -76,8 +88,9 @@ export function createLeaseService(context: V3Context): Service {
         serve().then(resolve, reject)
       }),
     leaseTimeToLive: async ({ id, keys: withKeys }, call) => {
-      await linearize()
-      return list(withKeys ? (store.leases.get(id)?.keys.size ?? 0) : 0, call, () => describe(id, withKeys, call))
+      const remainingMs = await timeToLive(id)
+      const keyCount = withKeys ? (store.leases.get(id)?.keys.size ?? 0) : 0
+      return list(keyCount, call, () => describe(id, remainingMs, withKeys, call))
     },
     leaseLeases: async (_, call) => {
       await linearize()

@@ -5,6 +5,7 @@
 import type { ByteString } from '@cluster/prelude'
 import type { DeadlineMs, StoreCommand, StoreErrorResult, StorePath } from './command.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
+import type { KeyLease } from './lease.ts'
 
 /** The log index of a command and the time at which it was proposed. */
 export type CommandIndexAndTime = { readonly index: number; readonly timeMs: number }
@@ -98,6 +99,10 @@ export interface Store {
   valueOf(path: StorePath): ByteString | undefined
   /** When the node expires; undefined if it has no TTL or does not exist. Not counted in the stats. */
   deadlineOf(path: StorePath): DeadlineMs
+  /** The key's lease; undefined if it has none or does not exist. Not counted in the stats. */
+  leaseOf(path: StorePath): KeyLease | undefined
+  /** All leased keys. It visits every node that has a TTL. */
+  leasedKeys(): readonly (readonly [StorePath, KeyLease])[]
   /**
    * For the server's own use: the names of the children, including hidden ones, in byte order. Undefined if the path is
    * not a directory. Not counted in the stats.

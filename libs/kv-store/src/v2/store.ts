@@ -14,6 +14,7 @@ import type {
   StorePath,
 } from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
+import { type KeyLease, leaseSecondsOf } from './lease.ts'
 import { storeLimits } from './limits.ts'
 import { startNodeListing, valueChunkBytes } from './listing.ts'
 import type { NodeSlot } from './slot-table.ts'
@@ -206,6 +207,23 @@ export class TreeStore implements Store {
   deadlineOf(path: StorePath): DeadlineMs {
     const slot = this.#tree.walk(path)
     return slot === 0 ? undefined : this.#tree.deadlineOf(slot)
+  }
+
+  leaseOf(path: StorePath): KeyLease | undefined {
+    const slot = this.#tree.walk(path)
+    return slot === 0 ? undefined : this.#leaseAt(slot)
+  }
+
+  leasedKeys(): readonly (readonly [StorePath, KeyLease])[] {
+    return this.#tree.nodesWithDeadline().flatMap((slot) => {
+      const lease = this.#leaseAt(slot)
+      return lease === undefined ? [] : [[this.#tree.pathOf(slot), lease] as const]
+    })
+  }
+
+  #leaseAt(slot: NodeSlot): KeyLease | undefined {
+    const ttlSeconds = leaseSecondsOf(this.#tree.deadlineOf(slot))
+    return ttlSeconds === undefined ? undefined : { modifiedIndex: this.#tree.modifiedOf(slot), ttlSeconds }
   }
 
   childrenOf(path: StorePath): readonly ByteString[] | undefined {

@@ -285,6 +285,10 @@ export class Tree {
     }
   }
 
+  nodesWithDeadline(): readonly NodeSlot[] {
+    return this.ttl.nodes().filter((slot) => this.#isInTree(slot))
+  }
+
   isDirectory(slot: NodeSlot): boolean {
     return (this.slots.get(slot, slotFieldOffset.nameLengthAndFlags) & slotFlag.isDirectory) !== 0
   }

@@ -28,6 +28,11 @@ export class TtlQueue {
     return this.#size === 0 ? 0 : this.#nodeAt(1)
   }
 
+  /** All nodes in the heap, in no order. */
+  nodes(): NodeSlot[] {
+    return Array.from({ length: this.#size }, (_, at) => this.#nodeAt(at + 1))
+  }
+
   /** When a node expires; undefined if it has no deadline. */
   deadlineOf(slot: NodeSlot): number | undefined {
     const place = this.#slots.get(slot, slotFieldOffset.ttlPosition)

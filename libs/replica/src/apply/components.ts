@@ -1,17 +1,22 @@
 /** Constructs the components of the apply thread and connects them. replica-loop.ts drives them. */
 import { createClusterTime } from '../cluster-time.ts'
+import type { Renewal } from '../consensus/lease-messages.ts'
 import { noClusterTimeProblem, slowDiskProblem } from '../problems.ts'
 import { Applier } from './applier.ts'
 import { ClockSkewTracker } from './clock-skews.ts'
 import { ConsensusThreadSender } from './consensus-link.ts'
 import type { ApplyThreadDeps, ReplicaLifecycle } from './context.ts'
 import { ReplicaHealth } from './health.ts'
+import { LeaseTracker } from './leases.ts'
 import { AppliedMembership } from './membership.ts'
 import { ProposalQueue } from './proposals.ts'
 import { LinearizableReadQueue } from './reads.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 import { SnapshotManager } from './snapshots.ts'
 import { ClusterClockSync } from './time-exchange.ts'
+
+/** One client can have thousands of renewals pending. A full round takes the leader's consensus thread a few milliseconds. */
+const renewalLimits = { countMax: 262_144, roundSizeMax: 4096 }
 
 export type ApplyThreadComponents<Command, Outcome> = ReturnType<typeof createApplyThreadComponents<Command, Outcome>>
 
@@ -43,14 +48,20 @@ export function createApplyThreadComponents<Command, Outcome>(
     onSlow: () => health.problems.note(membership.members.length === 1 ? slowDiskProblem : {}),
     onFailed: health.noteFailedProposal,
   })
-  const reads = new LinearizableReadQueue({
-    link,
+  const readOptions = {
     timers,
     monotonicMs: () => clock.monotonicMs(),
     log,
     timeoutMs,
     countMax: options.waitingLimits.waitingWritesMax,
+  }
+  const reads = new LinearizableReadQueue({ ...readOptions, startRound: () => link.send({ type: 'read-index' }) })
+  const renewals = new LinearizableReadQueue<Renewal, number>({
+    ...readOptions,
+    ...renewalLimits,
+    startRound: (batch) => link.send({ type: 'renew-leases', renewals: batch.map(({ request }) => request) }),
   })
+  const leases = new LeaseTracker({ ...context, codec, takeLeases: options.takeLeases })
   const applier = new Applier({
     machine,
     codec,
@@ -70,5 +81,19 @@ export function createApplyThreadComponents<Command, Outcome>(
     nowMs: () => timeExchange.provedMs,
     measured: health.metrics.snapshotEnded,
   })
-  return { link, time, timeExchange, skews, clockOffsetMs, health, membership, proposals, reads, applier, snapshots }
+  return {
+    link,
+    time,
+    timeExchange,
+    skews,
+    clockOffsetMs,
+    health,
+    membership,
+    proposals,
+    reads,
+    renewals,
+    leases,
+    applier,
+    snapshots,
+  }
 }

@@ -6,7 +6,7 @@ function open() {
   const state = { rounds: 0, nowMs: 0, timer: (): void => undefined }
   const answers: string[] = []
   const reads = new LinearizableReadQueue({
-    link: { send: () => void state.rounds++ },
+    startRound: () => void state.rounds++,
     timers: {
       after: (_, callback) => {
         state.timer = callback

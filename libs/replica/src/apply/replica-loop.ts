@@ -5,8 +5,10 @@
 import { describeError } from '@cluster/prelude'
 import { assert, msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { MemberId, Role } from '@cluster/raft'
+import type { Renewal } from '../consensus/lease-messages.ts'
 import { NotCommitted, rejectedByPeersError } from '../errors.ts'
 import type { ForceNewClusterMarker } from '../force-marker.ts'
+import type { LeaseCallback, LeaseTerms } from '../lease.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { findClockSkewProblems } from '../problems.ts'
 import type {
@@ -156,7 +158,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   get #isIdle(): boolean {
-    return this.#parts.proposals.count === 0 && this.#parts.reads.count === 0
+    const { proposals, reads, renewals } = this.#parts
+    return proposals.count + reads.count + renewals.count === 0
   }
 
   get #hasEnded(): boolean {
@@ -189,6 +192,23 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else if (this.#parts.health.problems.has('refounded')) settle('refounded')
     else {
       this.#parts.reads.add(settle)
+      this.#scheduleTurn()
+    }
+  }
+
+  renewLease({ id, ttlMs, graceMs }: LeaseTerms, settle: LeaseCallback): void {
+    this.#askLessor([id, ttlMs, graceMs < ttlMs], settle)
+  }
+
+  readLease(id: string, settle: LeaseCallback): void {
+    this.#askLessor([id, 0, false], settle)
+  }
+
+  #askLessor(renewal: Renewal, settle: LeaseCallback): void {
+    if (this.#state !== 'serving') settle('stopped', undefined)
+    else if (this.#parts.health.problems.has('refounded')) settle('refounded', undefined)
+    else {
+      this.#parts.renewals.add((failure, leftMs) => settle(failure, leftMs === -1 ? undefined : leftMs), renewal)
       this.#scheduleTurn()
     }
   }
@@ -252,6 +272,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (this.#hasEnded) return
     if (this.#options.pipeline.isSoleReadIndex(this.appliedIndex)) this.#parts.reads.answerQueued()
     else this.#parts.reads.flush()
+    this.#parts.renewals.flush()
     this.#parts.proposals.publish()
     if (this.#options.pipeline.committed.reader.hasNext() && !this.#isRestoring) this.#drain()
     this.#waitForWork()
@@ -301,6 +322,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     // Snapshots must work before this member serves: as a leader it may have to send one to reach a quorum.
     if (!membership.isPublished) return
     if (this.#state !== 'starting') this.#expiry?.look()
+    this.#parts.leases.update()
     const bytes = applier.takeDecodedBytes() + proposals.takeWrittenBytes()
     snapshots.noteApplied({ index: applier.index, term: applier.term }, bytes)
     this.#options.pipeline.takeFlushes(health.noteFlush)
@@ -329,6 +351,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case 'read-ready':
         this.#parts.reads.onReady()
+        return
+      case 'leases-renewed':
+        this.#parts.renewals.onReady(message.remainingMs)
+        return
+      case 'leases-due':
+        if (this.#state === 'serving') this.#parts.leases.expire(message.leases, this.appliedTerm)
         return
       case 'excluded':
         throw rejectedByPeersError(message.why, this.opened.identity.memberId, this.#options.directory)
@@ -519,6 +547,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     health.hashes.stop()
     proposals.end()
     this.#parts.reads.stop()
+    this.#parts.renewals.stop()
+    this.#parts.leases.stop()
     membership.stop()
   }
 

@@ -1,5 +1,6 @@
 /** The arguments and the result of `startReplica`. */
 import type { Clock, Logger, Meter } from '@cluster/prelude'
+import type { Lease, LeasePort } from '../lease.ts'
 import type { MembershipStore } from '../member-changes.ts'
 import type { MembershipPolicy } from '../membership-rules.ts'
 import type { ReplicaPort } from '../replica.ts'
@@ -68,6 +69,8 @@ type StartOptions = ExpectedMemberIdentity & ForceNewClusterOptions
 export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly machine: StateMachine<Command, Outcome>
   readonly codec: ZeroCopyCommandCodec<Command>
+  /** The leases that entries have granted or renewed since the last call; after a restored snapshot, all of them. */
+  readonly takeLeases?: (() => readonly Lease<Command>[]) | undefined
   readonly membership: MembershipStore
   readonly membershipPolicy?: MembershipPolicy | undefined
   readonly pipeline: WritePipeline
@@ -101,7 +104,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly onFatal: (error: Error) => void
 }
 
-export interface RunningReplica<Command, Outcome> extends ReplicaPort<Command, Outcome> {
+export interface RunningReplica<Command, Outcome> extends ReplicaPort<Command, Outcome>, LeasePort {
   /** The state of the log when it was opened. */
   readonly opened: OpenedLogState
   /** Takes a snapshot now. */

@@ -1,6 +1,6 @@
 /** Drives a started `Raft`: routes ticks and messages to it and to the components around it, and carries out each `Ready`. */
 import { assert } from '@cluster/prelude/internal'
-import type { MemberId, Raft, Ready, Role } from '@cluster/raft'
+import type { MemberId, Message, Raft, Ready, Role } from '@cluster/raft'
 import { decodeChange } from '@cluster/raft/internal'
 import type { ApplyToConsensusMessage, ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'
 import type { RingOutbox } from '../threads/outbox.ts'
@@ -12,11 +12,13 @@ import type { ConsensusThreadDeps } from './context.ts'
 import { PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-claims.ts'
 import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
+import { Lessor } from './lessor.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { ConsensusMembership } from './membership.ts'
 import { PeerReportExchange } from './peer-reports.ts'
 import { ElectionRetryTicker, pickTransferee } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
+import { RenewalForwarder } from './renewal-forwarder.ts'
 import { CatchUpLogRetention } from './retained-entries.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
 import type { ElectionTiming } from './timing.ts'
@@ -57,6 +59,8 @@ export class RaftDriver {
   /** Holds back clients until this member has everything that was committed before it started. */
   readonly #startup: ReadBarrier
   readonly #reads: ReadBarrier
+  readonly #lessor: Lessor
+  readonly #renewals: RenewalForwarder
   readonly #retained = new CatchUpLogRetention()
   readonly #claims = { removed: new PeerRejectionTracker(), 'lost-log': new PeerRejectionTracker() }
   readonly #elections = new ElectionRetryTicker()
@@ -98,6 +102,16 @@ export class RaftDriver {
     this.#startup = new ReadBarrier(context)
     this.#startup.request()
     this.#reads = new ReadBarrier(context)
+    const from = raft.id
+    this.#lessor = new Lessor(context, (to, response) =>
+      to === from ? this.#renewals.onResponse(response) : peers.send({ type: 'leases-renewed', from, to, ...response }),
+    )
+    this.#renewals = new RenewalForwarder(context, {
+      origin: options.origin,
+      retryMs: timing.electionMs / 2,
+      request: (to, request) =>
+        to === from ? this.#lessor.renew(from, request) : peers.send({ type: 'renew-leases', from, to, ...request }),
+    })
     this.#nextTickMs = monotonicMs() + timing.heartbeatMs
     this.#setView(options.view)
     this.#onConfigurationChange()
@@ -116,7 +130,8 @@ export class RaftDriver {
   get sleepMs(): number {
     const { timing, monotonicMs } = this.#options
     const dueMs = this.#tickMs + (this.#ticksUntilDue - 1) * timing.heartbeatMs
-    return Math.min(Math.max(0, dueMs - monotonicMs()), this.#commitBatching.msUntilDue)
+    const leasesMs = Math.min(this.#lessor.msUntilDue, this.#renewals.msUntilDue)
+    return Math.min(Math.max(0, dueMs - monotonicMs()), this.#commitBatching.msUntilDue, leasesMs)
   }
 
   /** The time of the next tick. Infinite for the leader of a one-member cluster, which has no timeouts. */
@@ -150,7 +165,10 @@ export class RaftDriver {
     if (this.#startup.poll(this.#commits.appliedIndex))
       toApply.send({ type: 'caught-up', electionMs: timing.electionMs })
     if (this.#reads.poll(this.#commits.appliedIndex)) toApply.send({ type: 'read-ready' })
+    this.#renewals.flush()
     worked = this.#handleReadys() || worked
+    this.#renewals.settle(this.#commits.appliedIndex)
+    this.#lessor.reportDue()
     this.#commitBatching.sendDue()
     return this.#closeLogIfDue() || worked
   }
@@ -192,7 +210,8 @@ export class RaftDriver {
     const { toApply, monotonicMs } = this.#options
     const { from } = message
     this.#health.noteHeard(from)
-    if (message.type === 'proposals' || message.type === 'forward-read') this.#commitBatching.noteClient(from)
+    if (message.type === 'proposals' || message.type === 'forward-read' || message.type === 'renew-leases')
+      this.#commitBatching.noteClient(from)
     switch (message.type) {
       case 'proposals':
         if (toApply.waitingBytes <= applyBacklogBytesMax) this.#forwarding.accept(message)
@@ -228,7 +247,18 @@ export class RaftDriver {
         this.#elections.noteRival(raft, message)
         raft.step(message)
         return
+      case 'vote':
+        if (message.isGranted) this.#lessor.noteVote(message)
+        raft.step(message)
+        return
+      case 'renew-leases':
+        this.#lessor.renew(from, message)
+        return
+      case 'leases-renewed':
+        this.#renewals.onResponse(message)
+        return
       case 'heartbeat':
+        this.#lessor.noteHeartbeat(message)
         this.#onHeartbeat(message)
         return
       case 'heartbeat-reply':
@@ -284,6 +314,15 @@ export class RaftDriver {
         return
       case 'read-index':
         this.#reads.request()
+        return
+      case 'renew-leases':
+        this.#renewals.add(message.renewals)
+        return
+      case 'track-leases':
+        this.#lessor.track(message.leases, message.ended)
+        return
+      case 'expire-lease':
+        this.#lessor.expire(message.lease, message.data)
         return
       case 'propose-change':
         if (this.#membership.admits(message.change)) this.#raft.proposeChange(message.change)
@@ -343,11 +382,11 @@ export class RaftDriver {
   }
 
   #readDurable(): boolean {
-    const { log, peers } = this.#options
+    const { log } = this.#options
     let last: PendingWrite | undefined
     for (let write = log.takeDurable(); write !== undefined; write = log.takeDurable()) {
       last = write
-      for (const message of write.sendAfterSync) peers.send(message)
+      for (const message of write.sendAfterSync) this.#send(message)
     }
     if (last === undefined) return false
     this.#forwarding.noteFlushed(last.appendedBytes)
@@ -374,7 +413,7 @@ export class RaftDriver {
   }
 
   #handleReady({ role, number, sendNow, sendAfterSync, persist, committed, reads }: Ready): void {
-    const { toApply, log, peers, monotonicMs } = this.#options
+    const { toApply, log, monotonicMs } = this.#options
     if (role !== this.#role) {
       this.#role = role
       this.#health.noteRoleChange()
@@ -384,7 +423,7 @@ export class RaftDriver {
       if (message.type === 'heartbeat') this.#health.heartbeats.noteSent(message.to, message.round, monotonicMs())
       if (message.type === 'install-snapshot') this.#snapshotSender.noteOffered(message.to)
       if (message.type === 'append-entries') this.#commitBatching.sendAppend(message)
-      else peers.send(message)
+      else this.#send(message)
       if (message.type === 'heartbeat' || message.type === 'heartbeat-reply') this.#reports.noteHeartbeatTo(message.to)
     }
     if (persist.snapshot !== undefined) {
@@ -394,7 +433,7 @@ export class RaftDriver {
     }
     const { appendedBytes } = this.#forwarding
     if (!log.persist(persist, { number, tick: this.#ticks, appendedBytes, sendAfterSync })) {
-      for (const message of sendAfterSync) peers.send(message)
+      for (const message of sendAfterSync) this.#send(message)
       this.#raft.persisted(number)
     }
     if (committed.length > 0) this.#commits.deliver(committed)
@@ -407,6 +446,11 @@ export class RaftDriver {
     }
     this.#startup.onReads(reads)
     this.#reads.onReads(reads)
+    this.#lessor.onReads(reads)
+  }
+
+  #send(message: Message): void {
+    this.#options.peers.send(this.#lessor.withRenewals(message))
   }
 
   #setView(view: MembershipView): void {
@@ -416,6 +460,7 @@ export class RaftDriver {
 
   #onConfigurationChange(): void {
     this.#membership.refresh()
+    this.#lessor.noteConfigurationChange()
     const { others } = this.#membership
     this.#commits.noteMemberCount(others.length + 1)
     this.#snapshotSender.retainOnly(others)

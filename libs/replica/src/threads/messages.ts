@@ -4,6 +4,7 @@
  */
 import type { Configuration, ConfigurationChange, HardState, MemberId, Role } from '@cluster/raft'
 import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
+import type { DueLease, RemainingTimes, Renewal, TrackedLease } from '../consensus/lease-messages.ts'
 import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
 import type {
   ClockRequest,
@@ -22,6 +23,11 @@ export type ApplyToConsensusMessage =
   | { readonly type: 'membership'; readonly view: MembershipView }
   /** Starts a ReadIndex round. The next one is sent only after `read-ready`. */
   | { readonly type: 'read-index' }
+  /** The next batch is sent only after `leases-renewed`. */
+  | { readonly type: 'renew-leases'; readonly renewals: readonly Renewal[] }
+  | { readonly type: 'track-leases'; readonly leases: readonly TrackedLease[]; readonly ended: readonly string[] }
+  /** Answers `leases-due` with the data of the entry that ends a lease. */
+  | { readonly type: 'expire-lease'; readonly lease: DueLease; readonly data: Uint8Array }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   | { readonly type: 'transfer-leadership'; readonly target: MemberId }
   /** This member's health, as the apply thread sees it. Sent once a second. */
@@ -60,6 +66,9 @@ export type ConsensusToApplyMessage =
   | { readonly type: 'caught-up'; readonly electionMs: number }
   /** All entries that were committed when `read-index` was sent have been delivered. */
   | { readonly type: 'read-ready' }
+  /** The leader has renewed the batch, and all entries that were committed by then have been delivered. */
+  | { readonly type: 'leases-renewed'; readonly remainingMs: RemainingTimes }
+  | { readonly type: 'leases-due'; readonly leases: readonly DueLease[] }
   | { readonly type: 'excluded'; readonly why: MemberRejectionReason }
   | { readonly type: 'stall'; readonly stall: MemberStall | undefined }
   | { readonly type: 'findings'; readonly findings: ProblemsByTopic }

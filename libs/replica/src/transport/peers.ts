@@ -1,13 +1,18 @@
 /** The messages between members, and the transport's interface to the consensus thread. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
+import type { RenewalRequest, RenewalResponse, SharedRenewals } from '../consensus/lease-messages.ts'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
 import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
 
 type Envelope<Type> = { readonly type: Type; readonly from: MemberId; readonly to: MemberId }
 
 export type PeerMessage =
-  | Message
+  | Exclude<Message, { readonly type: 'heartbeat' | 'vote' }>
+  | (Extract<Message, { readonly type: 'heartbeat' | 'vote' }> & SharedRenewals)
   | ForwardedProposals
+  /** Renewals of leases; see consensus/lessor.ts. */
+  | (Envelope<'renew-leases'> & RenewalRequest)
+  | (Envelope<'leases-renewed'> & RenewalResponse)
   /** Tells Raft that a peer has rejected this member (removed, or data lost). Created locally, never sent. */
   | (Envelope<'excluded'> & { readonly why: MemberRejectionReason })
   /** Clock synchronization between members; see time-exchange.ts. */

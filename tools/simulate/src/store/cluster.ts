@@ -5,6 +5,7 @@ import type { MembershipView } from '@cluster/replica/internal/parts'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'
+import { LeaseClients } from './lease-clients.ts'
 import { Machine } from './machine.ts'
 import { epochMs, type MachineSettings, type MemberEnvironment, type MemberMachine } from './member.ts'
 import { MvccClients } from './mvcc-clients.ts'
@@ -20,6 +21,7 @@ export class Cluster {
   readonly network: Network
   readonly clients: Clients
   readonly mvccClients: MvccClients
+  readonly leaseClients: LeaseClients
   readonly machines: Machine[] = []
   readonly histories: History[] = []
   /** The history that the operator keeps. It must be healthy at the end. */
@@ -35,6 +37,7 @@ export class Cluster {
     this.network = new Network(world, isDetailed)
     this.clients = new Clients(world, this.check)
     this.mvccClients = new MvccClients(world, this.check)
+    this.leaseClients = new LeaseClients(world, this.check, () => world.pick(this.machines))
     this.history = this.newHistory()
     this.#environment = {
       world,
@@ -122,6 +125,7 @@ export class Cluster {
     reader.resume(machine)
     history.watches[0]?.resume(machine)
     this.mvccClients.watch(machine)
+    this.leaseClients.watch(machine)
   }
 
   #onForcing(machine: MemberMachine, { clusterId, configuration: { voters } }: MembershipView): History {

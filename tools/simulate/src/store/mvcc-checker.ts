@@ -43,6 +43,7 @@ export class MvccChecker {
   readonly #refused = new Set<string>()
   /** The earliest virtual time at which each lease may expire. */
   readonly #leaseEndsMs = new Map<bigint, number>()
+  readonly #leaseExpiriesMs = new Map<bigint, number>()
   readonly #states = new Map<number, { readonly name: string; readonly bytes: Buffer }>()
   readonly #nowMs: () => number
   #parent: MvccChecker | undefined
@@ -98,8 +99,8 @@ export class MvccChecker {
         violated('no write is lost', `${text} follows ${textOf(before)}`)
       if (kv.version === 0) {
         keys.delete(kv.key)
-        const earlyMs = (this.#leaseEndsMs.get(before?.lease ?? 0n) ?? 0) - this.#nowMs()
-        if (earlyMs > 0) violated('no lease expires early', `${text}, ${earlyMs.toFixed(0)} ms early`)
+        if (before?.lease) this.#leaseExpiriesMs.set(before.lease, this.#nowMs())
+        if (before?.lease) this.#checkLease(before.lease)
         continue
       }
       keys.set(kv.key, kv)
@@ -123,6 +124,12 @@ export class MvccChecker {
   /** A client was told that its lease lasts until then. */
   leased(id: bigint, untilMs: number): void {
     this.#leaseEndsMs.set(id, Math.max(untilMs, this.#leaseEndsMs.get(id) ?? 0))
+    this.#checkLease(id)
+  }
+
+  #checkLease(id: bigint): void {
+    const earlyMs = (this.#leaseEndsMs.get(id) ?? 0) - (this.#leaseExpiriesMs.get(id) ?? Number.POSITIVE_INFINITY)
+    if (earlyMs > 0) violated('no lease expires early', `lease ${id}, ${earlyMs.toFixed(0)} ms early`)
   }
 
   /** Linearizability: an operation takes effect between its call and its answer, on the state of that moment. */

@@ -12,13 +12,12 @@ import {
 } from '@cluster/kv-store/v3'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { CalledMachine } from './clients.ts'
+import { validFraction } from './lease-clients.ts'
 
 type Pending = { readonly what: string; readonly machine: CalledMachine; readonly replica: RunningReplica }
 
 const keys = ['a1', 'a2', 'a3', 'b1', 'b2', 'b3']
 const ranges = [prefixRange(''), prefixRange('a'), { key: 'a2', rangeEnd: 'b2' }, { key: 'b1' }]
-/** The member that stamps a renewal and the one that expires the lease may each be up to 0.75 s off. */
-const clockErrorMs = 1_500
 
 export class MvccClients {
   readonly #world: SimulationEnvironment
@@ -27,6 +26,8 @@ export class MvccClients {
   readonly #watches = new Map<Pending, () => MvccWatcher>()
   #writes = 0
   #lastLease = 0n
+  /** While false, no lease is granted or renewed. */
+  holdsLeases = true
 
   /** @param check as in `MemberEnvironment` */
   constructor(world: SimulationEnvironment, check: (run: () => void) => void) {
@@ -41,6 +42,7 @@ export class MvccClients {
     if (replica === undefined) return
     for (let left = count; left > 0; left -= 1) {
       const luck = world.random.next()
+      if (luck < 0.2 && !this.holdsLeases) continue
       if (luck < 0.06) this.#grant(machine, replica)
       else if (luck < 0.2) this.#renew(machine, replica)
       else if (luck < 0.25) {
@@ -82,7 +84,7 @@ export class MvccClients {
   /** Each lease gets a key that no client deletes, so that key's deletion is the lease's expiry. */
   #grant(machine: CalledMachine, replica: RunningReplica): void {
     const [id, ttlSeconds] = [++this.#lastLease, this.#world.pick([2, 3, 5])]
-    const untilMs = this.#world.timeline.nowMs + 1000 * ttlSeconds - clockErrorMs
+    const untilMs = this.#world.timeline.nowMs + 1000 * ttlSeconds * validFraction
     const { mvcc } = machine.history
     const onSettled = ({ kind }: { readonly kind: string }): void => {
       if (kind !== 'lease-grant') return
@@ -98,7 +100,8 @@ export class MvccClients {
       replica.v3.renew(
         id,
         this.#call('renewal', machine, replica, (settled) => {
-          if (settled.kind === 'renewed') mvcc.leased(id, nowMs + 1000 * settled.ttlSeconds - clockErrorMs)
+          if (settled.kind === 'renewed' && settled.ttlSeconds > 0)
+            mvcc.leased(id, nowMs + 1000 * settled.ttlSeconds * validFraction)
         }),
       )
     }

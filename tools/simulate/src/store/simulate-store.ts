@@ -16,6 +16,7 @@ import {
 } from '@cluster/testing/internal/sim'
 import { proposalTimeoutMs } from './clients.ts'
 import { Cluster } from './cluster.ts'
+import { LeaseClients } from './lease-clients.ts'
 import type { Machine } from './machine.ts'
 import { Operator } from './operator.ts'
 import { type Scenario, type ScenarioName, scenarios } from './scenarios.ts'
@@ -26,6 +27,9 @@ export type StoreSimOptions = SimOptions & {
   /** Replace some of the rates that the seed draws. */
   readonly faults?: Partial<FaultRates> | undefined
 }
+
+/** The longest TTL of a lease, and the time to commit its expiry. */
+const leaseEndMsMax = 6_000
 
 /** Each scenario as often as its weight says, with its turns spread evenly. */
 const rotation = (Object.keys(scenarios) as ScenarioName[])
@@ -112,7 +116,10 @@ function injectFaults(cluster: Cluster): void {
     if (!clients.isIdle && (world.hasFaults || world.chance(0.3)))
       mvccClients.burst(anyMachine(), world.chance(0.1) ? 6 : 1)
   })
-  world.repeat(400, () => cluster.compare())
+  world.repeat(400, () => {
+    if (!clients.isIdle) cluster.leaseClients.contend()
+    cluster.compare()
+  })
   world.inject(2 * transferEveryMs, () => anyMachine().restart())
   if (world.chance(0.3)) world.inject(3_000, () => anyMachine().disk.fill(6_000 * world.random.next()))
   if (world.chance(0.25)) world.inject(6_000, () => network.stall(anyMachine().name, proposalTimeoutMs + 5_000))
@@ -139,6 +146,8 @@ async function recover(operator: Operator): Promise<void> {
   const { clients, history } = cluster
   operator.suspendFaults()
   world.endFaultPhase()
+  cluster.leaseClients.isIdle = true
+  cluster.mvccClients.holdsLeases = false
   const written = new Set<Machine>()
   const findProblem = (): string | undefined => {
     for (const machine of cluster.members) {
@@ -156,12 +165,12 @@ async function recover(operator: Operator): Promise<void> {
   // Requests that are still in flight may change the membership once more.
   await operator.sleep(1_600)
   await operator.waitFor(findProblem, { retry: write })
+  await operator.waitFor(() => cluster.members.map(LeaseClients.findUnexpired).find(Boolean), {
+    timeoutMs: leaseEndMsMax,
+  })
   for (const { name, replica } of cluster.members) {
     const lateMs = (replica?.nowMs() ?? 0) - (replica?.store.nextDeadlineMs ?? Number.POSITIVE_INFINITY)
     if (lateMs > 1_500) violated('keys expire in time', `one at ${name} is ${lateMs.toFixed(0)} ms late`)
-    for (const { id, deadlineMs } of replica?.v3.store.leases.values() ?? [])
-      if ((replica?.nowMs() ?? 0) - deadlineMs > 1_500)
-        violated('leases expire in time', `lease ${id} at ${name} is late`)
   }
   cluster.compare()
   for (const { watches, store } of cluster.histories) {

@@ -1,0 +1,95 @@
+/**
+ * The leases of both APIs, as the replica tracks them: leased keys of v2, and v3's leases. Their grants and expiries are
+ * commands that the previous release applies too.
+ *
+ * @see docs/decisions/046-renewals-in-memory.md
+ */
+import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
+import type { LeaseId } from '@cluster/kv-store/v3'
+import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
+import { canAllMembersLease } from '../membership.ts'
+import type { LoggedCommand, LoggedOutcome, Stores } from './store-machine.ts'
+
+/** A leased key with at most this TTL gets half of it from a new leader, so that an election does not delay a failover. */
+const shortTtlSecondsMax = 30
+
+export const keyLeaseTerms = ({ modifiedIndex, ttlSeconds }: KeyLease): LeaseTerms => ({
+  id: `k${modifiedIndex}`,
+  ttlMs: ttlSeconds * 1000,
+  graceMs: ttlSeconds * (ttlSeconds <= shortTtlSecondsMax ? 500 : 1000),
+})
+
+/** As in etcd, a new leader gives each lease of v3 its full TTL. */
+export const mvccLeaseTerms = (id: LeaseId, ttlSeconds: number): LeaseTerms => ({
+  id: `${id}`,
+  ttlMs: ttlSeconds * 1000,
+  graceMs: ttlSeconds * 1000,
+})
+
+export type StoreLeases = ReturnType<typeof createStoreLeases>
+
+const none: readonly never[] = []
+
+export function createStoreLeases({ store, mvcc }: Stores) {
+  let granted: Lease<LoggedCommand>[] = []
+  /** The last term in which renewals may have stayed in the leader's memory. */
+  let memoryTerm = 0
+
+  const expiresByLog = (term: number): boolean => {
+    if (canAllMembersLease(store)) memoryTerm = term
+    return memoryTerm !== term
+  }
+
+  const addKey = (path: StorePath, lease: KeyLease): void => {
+    const compare = { value: undefined, index: lease.modifiedIndex }
+    granted.push({
+      ...keyLeaseTerms(lease),
+      exists: () => store.leaseOf(path)?.modifiedIndex === lease.modifiedIndex,
+      // The key gets a deadline that has passed, and the next `sync` expires it like any other.
+      expiry: (timeMs) => ({ kind: 'compare-and-swap', path, value: '', compare, deadlineMs: timeMs, isRefresh: true }),
+    })
+  }
+
+  const addLease = (id: LeaseId): void => {
+    const lease = mvcc.leases.get(id)
+    if (lease === undefined) return
+    granted.push({
+      ...mvccLeaseTerms(id, lease.ttlSeconds),
+      exists: () => mvcc.leases.has(id),
+      expiry: (_, term) =>
+        expiresByLog(term) || mvcc.alarms.some(({ type }) => type === 'corrupt')
+          ? undefined
+          : { kind: 'lease-revoke', id },
+    })
+  }
+
+  const addAllLeases = (): void => {
+    for (const id of mvcc.leases.keys()) addLease(id)
+  }
+
+  return {
+    /** Whether v3's leases expire by their deadlines in the log, because a member of the previous release renews there. */
+    expiresByLog,
+    noteApplied(command: LoggedCommand, outcome: LoggedOutcome): void {
+      if (outcome.kind === 'changed') {
+        const { path, node, index } = outcome.event
+        const ttlSeconds = leaseSecondsOf(node?.deadlineMs)
+        if (ttlSeconds !== undefined) addKey(path, { modifiedIndex: index, ttlSeconds })
+      } else if (command.kind === 'lease-grant' && outcome.kind === 'lease-grant') addLease(command.id)
+      else if (command.kind === 'lease-renew') command.ids.forEach(addLease)
+      // The alarm may have refused expiries that the leader had appended.
+      else if (command.kind === 'alarm' && command.alarm.type === 'corrupt') addAllLeases()
+    },
+    noteRestored(): void {
+      for (const [path, lease] of store.leasedKeys()) addKey(path, lease)
+      addAllLeases()
+    },
+    /** The leases that have been granted, or renewed through the log, since the last call. */
+    take(): readonly Lease<LoggedCommand>[] {
+      if (granted.length === 0) return none
+      const taken = granted
+      granted = []
+      return taken
+    },
+  }
+}

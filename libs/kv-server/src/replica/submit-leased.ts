@@ -1,0 +1,54 @@
+/** Runs a write with a TTL whose client has asked for a lease (docs/decisions/046-renewals-in-memory.md). */
+import { type KeyLease, leasedDeadlineMs, type Store, type StoreCommand } from '@cluster/kv-store/v2'
+import type { ProposalCancellation } from '@cluster/replica/internal/parts'
+import { canAllMembersLease } from '../membership.ts'
+import { keyLeaseTerms } from './leases.ts'
+import type { ProposalResult, Replica } from './replica.ts'
+
+/** `renewed`: the key's lease was renewed, and nothing was written. */
+export type LeasedWriteResult = ProposalResult | { readonly kind: 'renewed'; readonly modifiedIndex: number }
+
+/** A key with a longer TTL is refreshed so rarely that its exact deadline is worth the entries. */
+const leaseSecondsMax = 3600
+
+/**
+ * Leases the key with this write, or renews its lease if the write is a conditional refresh with the lease's TTL. In
+ * any other case it proposes the command as it is. Calls `settle` exactly once, before any later command is applied.
+ */
+export function submitLeased(
+  replica: Replica,
+  { command, ttlSeconds }: { readonly command: StoreCommand; readonly ttlSeconds: number },
+  settle: (settled: LeasedWriteResult) => void,
+  caller?: ProposalCancellation,
+): void {
+  const { store } = replica
+  const isOfValue =
+    command.kind === 'compare-and-swap' ||
+    ((command.kind === 'set' || command.kind === 'create') && !command.isDirectory)
+  if (!isOfValue || ttlSeconds < 1 || ttlSeconds > leaseSecondsMax) return replica.propose(command, settle, caller)
+  const propose = (): void => {
+    const leased = { ...command, deadlineMs: leasedDeadlineMs(ttlSeconds) }
+    replica.propose(canAllMembersLease(store) ? leased : command, settle, caller)
+  }
+  const lease = findRenewedLease(store, command, ttlSeconds)
+  if (lease === undefined) return propose()
+  const { modifiedIndex } = lease
+  replica.renewLease(keyLeaseTerms(lease), (failure) => {
+    if (failure === 'too-many') propose()
+    else if (failure !== undefined) settle({ kind: 'failed', failure })
+    else if (findRenewedLease(store, command, ttlSeconds)?.modifiedIndex === modifiedIndex)
+      settle({ kind: 'renewed', modifiedIndex })
+    // The key has changed meanwhile, so the log decides.
+    else propose()
+  })
+}
+
+function findRenewedLease(store: Store, command: StoreCommand, ttlSeconds: number): KeyLease | undefined {
+  if (command.kind !== 'compare-and-swap' || !command.isRefresh) return undefined
+  const lease = store.leaseOf(command.path)
+  if (lease?.ttlSeconds !== ttlSeconds || !canAllMembersLease(store)) return undefined
+  const { index = lease.modifiedIndex, value } = command.compare
+  return index === lease.modifiedIndex && (value === undefined || value === store.valueOf(command.path))
+    ? lease
+    : undefined
+}

@@ -1,0 +1,164 @@
+/** Leases of both APIs on three members: renewals stay out of the log, and an election shortens none. */
+import { expect, it, onTestFinished } from 'vitest'
+import { createEmbeddedKv } from '../src/embedded.ts'
+import { publishMemberCommand } from '../src/membership.ts'
+import { setCommand } from '../src/replica/commands.ts'
+import type { RunningReplica } from '../src/replica/store-replica.ts'
+import { createCluster, ids } from './local-cluster.ts'
+import { propose } from './local-replica.ts'
+
+async function open() {
+  const cluster = createCluster()
+  const { settle, until, clock, network } = cluster
+  const members = await settle(Promise.all(ids.map((id) => cluster.start(id))))
+  onTestFinished(() => settle(Promise.all(members.map((member) => member.close(0)))).then(() => undefined))
+  const leader = await until(() => members.find(({ status }) => status.isLeader))
+  const [follower = leader, other = leader] = members.filter((member) => member !== leader)
+  const kvOf = (replica: RunningReplica) =>
+    createEmbeddedKv({ replica, closed: new AbortController().signal, failure: () => undefined, entryBytesMax: 4096 })
+  const apis = {
+    v2: {
+      grant: (at: RunningReplica) => settle(kvOf(at).put('/key', 'x', { ttlSeconds: 4, isLeased: true })),
+      renew: async (at: RunningReplica) => {
+        const options = { ttlSeconds: 4, isRefresh: true, onlyIf: { kind: 'value', value: 'x' } } as const
+        return (await settle(kvOf(at).put('/key', 'x', options))).ok
+      },
+      exists: (at: RunningReplica) => at.store.valueOf('/1/key') !== undefined,
+    },
+    v3: {
+      grant: (at: RunningReplica) =>
+        settle(new Promise((resolve) => at.v3.submit({ kind: 'lease-grant', id: 1n, ttlSeconds: 4 }, resolve))),
+      renew: (at: RunningReplica) =>
+        settle(
+          new Promise((resolve) => at.v3.renew(1n, (end) => resolve(end.kind === 'renewed' && end.ttlSeconds > 0))),
+        ),
+      exists: (at: RunningReplica) => at.v3.store.leases.has(1n),
+    },
+  }
+  return {
+    ...cluster,
+    apis,
+    kvOf,
+    leader,
+    follower,
+    other,
+    cutOff: ({ status: { memberId } }: RunningReplica): void => {
+      network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    },
+    /** The time from now until the condition holds. */
+    timeUntil: async (holds: () => boolean): Promise<number> => {
+      const fromMs = clock.monotonicMs()
+      await until(holds)
+      return clock.monotonicMs() - fromMs
+    },
+  }
+}
+
+const apiNames = ['v2', 'v3'] as const
+
+it.each(apiNames)('%s: renewals append nothing, and the lease ends one TTL after the last', async (name) => {
+  const { apis, leader, follower, other, pass, timeUntil } = await open()
+  const { grant, renew, exists } = apis[name]
+  await grant(follower)
+  const { appliedIndex } = follower
+  for (const member of [leader, follower, other]) {
+    await pass(2000)
+    expect(await renew(member)).toBe(true)
+  }
+  expect([leader.appliedIndex, follower.appliedIndex]).toEqual([appliedIndex, appliedIndex])
+  expect(await timeUntil(() => !exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
+  expect(await renew(follower)).toBe(false)
+})
+
+it.each(apiNames)('%s: a leader without a quorum confirms no renewal', async (name) => {
+  const { apis, leader, cutOff } = await open()
+  await apis[name].grant(leader)
+  cutOff(leader)
+  expect(await apis[name].renew(leader).catch(() => false)).toBe(false)
+})
+
+it('a leased key expires on time after an election, although the new leader has not seen its renewal', async () => {
+  const { apis, leader, follower, other, cutOff, network, pass, timeUntil } = await open()
+  await apis.v2.grant(leader)
+  await pass(3000)
+  await apis.v2.renew(leader)
+  await pass(1500)
+  cutOff(follower)
+  await apis.v2.renew(leader)
+  const { memberId: leaderId } = leader.status
+  network.passes = ({ type, from, to }) =>
+    from !== leaderId && to !== leaderId && !(type === 'request-pre-vote' && from === other.status.memberId)
+  expect(await timeUntil(() => !apis.v2.exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
+  expect(follower.status.isLeader).toBe(true)
+})
+
+it('a new leader gives a lease of v3 its full TTL, and tells every member how much is left', async () => {
+  const { apis, leader, follower, other, cutOff, pass, settle, timeUntil, until } = await open()
+  await apis.v3.grant(leader)
+  await pass(1000)
+  cutOff(leader)
+  await until(() => follower.status.isLeader || other.status.isLeader)
+  await pass(1000)
+  for (const member of [follower, other]) {
+    const left = await settle(new Promise((resolve) => member.v3.timeToLive(1n, resolve)))
+    expect(left).toEqual({ kind: 'read', remainingMs: expect.closeTo(3000, -2.5) })
+  }
+  expect(await timeUntil(() => !apis.v3.exists(follower))).toSatisfy((ms: number) => ms >= 2800 && ms <= 3150)
+})
+
+it.each(apiNames)('%s: a lease that is restored from a snapshot still expires', async (name) => {
+  const { apis, leader, follower, other, settle, start, timeUntil } = await open()
+  await apis[name].grant(leader)
+  await settle(Promise.all([leader, follower, other].map((member) => member.snapshot().then(() => member.close(0)))))
+  const members = await settle(Promise.all(ids.map((id) => start(id))))
+  expect(members.map(apis[name].exists)).toEqual([true, true, true])
+  expect(await timeUntil(() => !members.some(apis[name].exists))).toBeLessThanOrEqual(4150)
+  await settle(Promise.all(members.map((member) => member.close(0))))
+})
+
+it.each(apiNames)('%s: renewals are entries while a member runs the previous release', async (name) => {
+  const { apis, leader, follower, other, pass, settle, timeUntil } = await open()
+  const { grant, renew, exists } = apis[name]
+  const { memberId } = other.status
+  const entriesOfRenewals = async (): Promise<number> => {
+    await renew(follower)
+    const { appliedIndex } = follower
+    await pass(2500)
+    await renew(follower)
+    return follower.appliedIndex - appliedIndex
+  }
+  await grant(follower)
+  await pass(2500)
+  await renew(follower)
+  await settle(propose(follower, setCommand(`/0/members/${memberId}/attributes`, '{"name":"old","v3":1}')))
+  await pass(2500)
+  expect([exists(leader), await entriesOfRenewals(), leader.store.leasedKeys()]).toEqual([true, 1, []])
+  await settle(propose(follower, publishMemberCommand(memberId, { name: 'new', clientUrls: [] })))
+  expect(await entriesOfRenewals()).toBe(0)
+  expect(await timeUntil(() => !exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
+})
+
+it('a leased key shows its TTL, keeps its revision, and is reported as expired', async () => {
+  const { apis, follower, kvOf, pass, settle } = await open()
+  const kv = kvOf(follower)
+  await apis.v2.grant(follower)
+  const { revision, entries } = await kv.range('/')
+  await pass(1000)
+  await apis.v2.renew(follower)
+  expect([entries, await kv.get('/key')]).toEqual([[{ key: '/key', value: 'x', revision, ttlSeconds: 4 }], entries[0]])
+  const ended = new AbortController()
+  const { value } = await settle(kv.watch('/', revision, ended.signal)[Symbol.asyncIterator]().next())
+  ended.abort()
+  expect(value).toMatchObject([{ type: 'delete', key: '/key', expired: true }])
+})
+
+it('only the holder renews a leased key, and an ordinary write ends the lease', async () => {
+  const { apis, follower, kvOf, pass, settle } = await open()
+  const kv = kvOf(follower)
+  await apis.v2.grant(follower)
+  const stranger = { ttlSeconds: 4, isRefresh: true, onlyIf: { kind: 'value', value: 'y' } } as const
+  expect((await settle(kv.put('/key', 'y', stranger))).ok).toBe(false)
+  await settle(kv.put('/key', 'y'))
+  await pass(4500)
+  expect(await kv.get('/key')).toEqual({ key: '/key', value: 'y', revision: expect.any(Number) })
+})

@@ -1,0 +1,80 @@
+import { describe, expect, it } from 'vitest'
+import { LeaseTable } from './lease-table.ts'
+
+/** A member that started long ago, with a lease of 5 s that was granted at 60 s. */
+function open(graceMs = 2500): LeaseTable {
+  const table = new LeaseTable(0)
+  table.track([['a', 5000, graceMs, 1]], 60_000)
+  return table
+}
+
+const deadlineOf = (table: LeaseTable, nowMs: number): number =>
+  nowMs + (table.renew([['a', 0, false]], nowMs).remainingMs[0] ?? Number.NaN)
+
+describe('the leader', () => {
+  it('reports a lease as due one TTL after its last renewal, and again until it is expired', () => {
+    const table = open()
+    table.renew([['a', 5000, true]], 62_000)
+    expect([65_000, 66_999, 67_100, 67_500, 68_100].map((nowMs) => table.takeDue(nowMs).length)).toEqual([
+      0, 0, 1, 0, 1,
+    ])
+    table.expire(['a', 1], 68_100, () => 7)
+    expect([table.takeDue(70_000), table.scanAtMs]).toEqual([[], Number.POSITIVE_INFINITY])
+  })
+
+  it.each([
+    ['renewed', (table: LeaseTable) => table.renew([['a', 5000, true]], 65_001)],
+    ['granted again', (table: LeaseTable) => table.track([['a', 1, 1, 2]], 65_001)],
+    ['expired', (table: LeaseTable) => table.expire(['a', 1], 65_001, () => 7)],
+  ])('appends no expiry of a due lease that was %s meanwhile', (_, meanwhile) => {
+    const table = open()
+    expect(table.takeDue(65_000)).toEqual([['a', 1]])
+    meanwhile(table)
+    table.expire(['a', 1], 65_002, () => expect.unreachable())
+  })
+
+  it('makes a renewal wait for the expiry that it has appended, but not in a later term', () => {
+    const table = open()
+    table.expire(['a', 1], 65_000, () => 7)
+    expect(table.renew([['a', 5000, true]], 65_001).index).toBe(7)
+    table.beginTerm(66_000)
+    expect(table.renew([['a', 5000, true]], 66_001).index).toBe(0)
+  })
+
+  it('reports a mass expiry in parts, earliest first', () => {
+    const table = new LeaseTable(0)
+    table.track(
+      Array.from({ length: 700 }, (_, at) => [`${at}`, 1000 - at, 1000, at]),
+      0,
+    )
+    const first = table.takeDue(1000)
+    expect([first.length, first[0]?.[0], table.takeDue(table.scanAtMs).length]).toEqual([500, '699', 200])
+  })
+})
+
+describe('a leader that is elected at 101 s', () => {
+  const voter = (prepare: (table: LeaseTable) => void, startMs = 0) => {
+    const table = new LeaseTable(startMs)
+    prepare(table)
+    return table.forVote(101_000)
+  }
+
+  it.each([
+    ['its grace period if no voter knows of a renewal', voter(() => undefined), 103_500],
+    ["a voter's deadline", voter((table) => table.noteShared([['a', 5000]], 99_800)), 104_800],
+    ['a TTL from the start of a voter', voter(() => undefined, 100_200), 105_200],
+    ['a TTL from a change of members', voter((table) => table.noteConfigurationChange(100_400)), 105_400],
+    ['a full TTL after a vote of the previous release', {}, 106_000],
+  ])('gives a lease %s', (_, vote, deadlineMs) => {
+    const table = open()
+    table.noteVote(vote, 101_000)
+    table.beginTerm(101_000)
+    expect(deadlineOf(table, 101_000)).toBe(deadlineMs)
+  })
+
+  it('gives a full TTL to a lease whose renewals are not shared', () => {
+    const table = open(5000)
+    table.beginTerm(101_000)
+    expect(deadlineOf(table, 101_000)).toBe(106_000)
+  })
+})
