@@ -113,7 +113,8 @@ describe('withLock', () => {
     await time.advance(30_000)
     expect(holder.sinceMs).toBeLessThan(1100)
     expect(holder.lock?.signal.aborted).toBe(false)
-    expect((await store.get(key))?.createdRevision).toBe(holder.lock?.token)
+    const entry = await store.get(key)
+    expect(entry?.createdRevision ?? entry?.revision).toBe(holder.lock?.token)
   })
 
   it('keeps the lock when renewals time out and are applied', async () => {

@@ -7,6 +7,7 @@ import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
 import { invariantBugs } from './bugs/invariants.ts'
+import { leaseBugs } from './bugs/leases.ts'
 import { oldImageBugs } from './bugs/old-images.ts'
 import { operatorBugs } from './bugs/operator.ts'
 import { replicationBugs } from './bugs/replication.ts'
@@ -42,6 +43,7 @@ export const plantedBugs = Object.entries({
   operator: operatorBugs,
   data: dataBugs,
   upgrades: upgradeBugs,
+  leases: leaseBugs,
   rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),
   replication: simulated(replicationBugs, '## Invariants', 'clusters violate no invariant'),
 }).flatMap(([topic, bugs]) => bugs.map((bug) => ({ ...bug, topic })))
