@@ -11,6 +11,7 @@ import { renderManPage } from './man-page.ts'
 import { completions, manPages } from './manual.ts'
 import { type NodeRuntime, nodeFolder } from './node-runtime.ts'
 import { readNpmPackage } from './npm-package.ts'
+import { bundleBehindStarter, renderSnapshotScript, snapshotPathOf, starterOf } from './starters.ts'
 
 export type PackagedFile =
   | { readonly kind: 'file'; readonly content: Buffer | string; readonly isProgram?: boolean }
@@ -19,9 +20,6 @@ export type PackagedFile =
 export type PackageContents = ReadonlyMap<string, PackagedFile>
 
 const programs = ['fleetd', 'fleetctl', 'kvd', 'kvctl', 'flanneld', 'cactl', 'cloudinit']
-
-/** The frequently run commands and their aliases, which get a compile cache. */
-const commands = /^(fleetctl|kvctl|etcdctl|flanneld|cactl|etcd-ca|cloudinit)\.cjs$/
 
 const home = 'usr/lib/cluster'
 
@@ -45,6 +43,13 @@ export function collectPackageFiles(
     void contents.set(path, { kind: 'file', content, isProgram })
 
   for (const [path, content] of node.files) add(`${nodeFolder}/${path}`, withoutSymbols(content), path === 'bin/node')
+  const own = join(repository, 'tools/package/files')
+  const snapshot = snapshotPathOf(node)
+  if (snapshot !== undefined) {
+    const template = readFileSync(join(own, 'make-snapshot'), 'utf8')
+    add(`${home}/make-snapshot`, renderSnapshotScript(template, ownNode, snapshot), true)
+  }
+  const loader = readFileSync(join(own, 'load-cached.cjs'), 'utf8')
   const native = koffiFor(repository, node.architecture)
   const licences = new Set<string>()
   for (const program of programs) {
@@ -55,18 +60,18 @@ export function collectPackageFiles(
     for (const [path, built] of programFiles(dist)) {
       const name = basename(path, '.cjs')
       const content = withVersion(built, name, release.version)
+      const starter = path === `${name}.cjs` ? starterOf(name, { node: ownNode, snapshot, loader }) : undefined
       if (path === 'LICENSES.txt') licences.add(content.toString())
       else if (path.endsWith('koffi.node')) add(`${home}/${program}/${native.path}`, native.content)
-      else if (commands.test(path)) {
-        add(`${home}/${program}/${path}`, starterOf(path), true)
-        add(`${home}/${program}/main-${path}`, content)
+      else if (starter !== undefined) {
+        add(`${home}/${program}/${path}`, starter, true)
+        add(`${home}/${program}/${bundleBehindStarter(name)}`, content)
       } else add(`${home}/${program}/${path}`, withOwnNode(content, name), path.endsWith('.cjs'))
     }
     contents.set(`usr/bin/${program}`, { kind: 'link', to: `../lib/cluster/${program}/${program}.cjs` })
   }
   contents.set('usr/bin/fleet-data', { kind: 'link', to: '../lib/cluster/fleetd/fleet-data.cjs' })
 
-  const own = join(repository, 'tools/package/files')
   for (const name of readdirSync(own).filter((one) => /\.(service|socket|path|mount)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
@@ -115,29 +120,6 @@ function koffiFor(repository: string, architecture: Architecture): { readonly pa
 }
 
 const ownNode = `/${nodeFolder}/bin/node`
-
-/**
- * A launcher that enables V8's compile cache, which saves 10 to 25 ms per start. Write access to the cache allows code
- * injection, so it is used only if it is private, and no other user can replace a directory above it.
- */
-export const starterOf = (
-  file: string,
-): string => `${programHeader(ownNode, basename(file, '.cjs'))}const fs = require('node:fs')
-const { dirname, join } = require('node:path')
-const user = process.geteuid()
-const isSafe = (path) => {
-  const { uid, mode } = fs.lstatSync(path)
-  const isShared = (mode & 0o022) !== 0 && (mode & 0o1000) === 0
-  return (uid === 0 || uid === user) && !isShared && (path === '/' || isSafe(dirname(path)))
-}
-try {
-  const wanted = join(user === 0 ? '/var/cache' : join(process.env.HOME, '.cache'), 'cluster/v8')
-  fs.mkdirSync(wanted, { recursive: true, mode: 0o700 })
-  const folder = fs.realpathSync(wanted)
-  if (isSafe(folder) && (fs.statSync(folder).mode & 0o077) === 0) require('node:module').enableCompileCache(folder)
-} catch {}
-require('./main-${file}')
-`
 
 /** Replaces the beginning of a file, if it has that beginning. */
 const replaceStart = (content: Buffer, start: string, replacement: string): Buffer =>

@@ -28,6 +28,8 @@ export type NodeRuntime = {
   /** The source of this Node, as shown in messages. */
   readonly origin: string
   readonly architecture: Architecture
+  /** Whether it was built with a start-up snapshot, as the releases of nodejs.org are. */
+  readonly hasSnapshot: boolean
   /** File contents, by path below `nodeFolder`. */
   readonly files: ReadonlyMap<string, Buffer>
   /** The licence texts of Node and of the libraries bundled with it. */
@@ -49,6 +51,7 @@ function fromNpm(architecture: Architecture): NodeRuntime {
     version: `v${onNpm.version}`,
     origin: `${name} of npm`,
     architecture,
+    hasSnapshot: true,
     files: new Map([['bin/node', readFileSync(join(folder, 'bin/node'))]]),
     licences: licencesOf(folder, []),
     depends: debianLibraries.map(([, provider]) => provider).sort(),
@@ -110,6 +113,7 @@ export function readNode(path: string, origin = path): NodeRuntime {
     version,
     origin,
     architecture,
+    hasSnapshot: run(program, ['-p', 'process.config.variables.node_use_node_snapshot']).includes('true'),
     files,
     licences: licencesOf(prefix, [...files.keys()]),
     depends: [...depends].sort(),

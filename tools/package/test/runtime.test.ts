@@ -3,10 +3,8 @@ import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { runInNewContext } from 'node:vm'
 import { afterAll, expect, it } from 'vitest'
 import { programHeader } from '../../config/program-header.ts'
-import { starterOf } from '../src/contents.ts'
 
 const folder = fs.mkdtempSync(join(tmpdir(), 'cluster-runtime-'))
 afterAll(() => fs.rmSync(folder, { recursive: true }))
@@ -62,26 +60,4 @@ it('every shipped service forbids core dumps, and does not start Node past the h
   for (const path of filesIn(join(repository, 'tools/package/files'), '.service')) {
     expect(fs.readFileSync(path, 'utf8').match(/^LimitCORE=.*|\bnode\b/gm), path).toEqual(['LimitCORE=0'])
   }
-})
-
-it.each([
-  ['/home/ann', 1000, 0o755, true],
-  ['/home/ann', 1001, 0o755, false],
-  ['/home/ann/.cache', 1000, 0o775, false],
-  ['/home/ann/.cache/cluster/v8', 1000, 0o1777, false],
-])('if %s has the owner %i and the mode %i, the compile cache is used: %s', (place, uid, mode, expected) => {
-  let isUsed = false
-  const stat = (path: string) => (path === place ? { uid, mode } : { uid: 1000, mode: 0o700 })
-  const modules: Record<string, unknown> = {
-    'node:fs': { mkdirSync: String, realpathSync: String, statSync: stat, lstatSync: stat },
-    'node:path': { dirname, join },
-    'node:module': {
-      enableCompileCache() {
-        isUsed = true
-      },
-    },
-  }
-  const user = { geteuid: () => 1000, env: { HOME: '/home/ann' } }
-  runInNewContext(starterOf('x.cjs'), { require: (name: string) => modules[name], module: {}, process: user })
-  expect(isUsed).toBe(expected)
 })

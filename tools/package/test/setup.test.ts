@@ -19,7 +19,7 @@ function createMachine(files: Readonly<Record<string, string>>) {
     'bin/logger': '',
     'bin/systemctl': `[ "$2" != is-active ] || exec [ "$3" = fleetd.service ]; echo "$*" $(ls ${root}/run/fleet)`,
     'bin/fleetctl': 'for last; do :; done; echo saved > "$last"',
-    ...Object.fromEntries(['preinst', 'prerm', 'postrm'].map((name) => [name, moved])),
+    ...Object.fromEntries(['preinst', 'postinst', 'prerm', 'postrm'].map((name) => [name, moved])),
     ...files,
   }
   for (const [path, text] of Object.entries(all)) {
@@ -119,6 +119,25 @@ describe('an upgrade', () => {
   ])('says whether it has saved the store of %s with %s', (service, _, files, stderr) => {
     const { run } = createMachine({ 'bin/systemctl': `[ "$3" = ${service} ]`, 'bin/kvctl': '', ...files })
     expect(run('preinst', 'upgrade')).toMatchObject({ status: 0, stderr: expect.stringMatching(stderr) })
+  })
+})
+
+describe('the start-up snapshot', () => {
+  it.each([
+    ['postrm', 'upgrade'],
+    ['prerm', 'remove'],
+  ])('is deleted by %s %s', (name, action) => {
+    const { run, has } = createMachine({ 'usr/lib/cluster/snapshot/1.blob': '' })
+    expect([run(name, action).status, has('usr/lib/cluster/snapshot')]).toEqual([0, false])
+  })
+
+  it('does not fail the installation if it cannot be made', () => {
+    const { run } = createMachine({
+      'usr/lib/cluster/make-snapshot': '#!/bin/sh\necho disk full; exit 1',
+      'usr/lib/cluster/etc/.keep': '',
+      ...Object.fromEntries(['ln', 'systemd-sysusers', 'systemd-tmpfiles'].map((name) => [`bin/${name}`, ''])),
+    })
+    expect(run('postinst', 'configure')).toMatchObject({ status: 0, stderr: expect.stringContaining('disk full') })
   })
 })
 

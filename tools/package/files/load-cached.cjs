@@ -1,0 +1,96 @@
+// Loads bundles through V8's code cache (docs/decisions/050-start-up-caches.md). The package puts this text into each
+// starter. Unlike Node's compile cache, this one is saved after the bundle has run, so it has the functions that ran.
+'use strict'
+
+/** The folder of this user's caches, if no other user can change it or a directory above it. */
+function openCacheFolder() {
+  const { lstatSync, mkdirSync, realpathSync } = require('node:fs')
+  const { dirname, join } = require('node:path')
+  const user = process.geteuid()
+  const isSafe = (path) => {
+    const { uid, mode } = lstatSync(path)
+    const isShared = (mode & 0o022) !== 0 && (mode & 0o1000) === 0
+    return (uid === 0 || uid === user) && !isShared && (path === '/' || isSafe(dirname(path)))
+  }
+  const wanted = join(user === 0 ? '/var/cache' : join(process.env.HOME, '.cache'), 'cluster/v8')
+  mkdirSync(wanted, { recursive: true, mode: 0o700 })
+  const folder = realpathSync(wanted)
+  return isSafe(folder) && (lstatSync(folder).mode & 0o077) === 0 ? folder : undefined
+}
+
+/**
+ * Runs the bundle `entry` of this folder. A cache that is missing or does not fit is written `saveAfterMs` after its
+ * bundle was loaded, or else, with `savesAtExit`, when the program ends.
+ */
+function loadCached(entry, { saveAfterMs, savesAtExit }) {
+  const fs = require('node:fs')
+  const { Script } = require('node:vm')
+  const { crc32 } = require('node:zlib')
+  /** No failure of the cache may keep a program from running. */
+  const attempt = (action) => {
+    try {
+      return action()
+    } catch {
+      return undefined
+    }
+  }
+  const folder = attempt(openCacheFolder)
+  if (folder === undefined || crc32 === undefined) return require(entry)
+
+  const unsaved = new Map()
+  if (savesAtExit) {
+    process.on('exit', () => {
+      for (const [path, serialize] of unsaved) attempt(() => fs.writeFileSync(path, serialize(), { mode: 0o600 }))
+    })
+  }
+  function saveLater(path, script, sourceSum) {
+    const serialize = () => {
+      const data = script.createCachedData()
+      const sum = Buffer.alloc(4)
+      sum.writeUInt32LE(crc32(data, sourceSum))
+      return Buffer.concat([sum, data])
+    }
+    unsaved.set(path, serialize)
+    setTimeout(() => {
+      unsaved.delete(path)
+      // Flushed now, so that the kernel does not write it back later, when the machine is idle.
+      attempt(() => fs.writeFile(path, serialize(), { mode: 0o600, flush: true }, () => {}))
+    }, saveAfterMs).unref()
+  }
+
+  // V8 checks its version, its flags and the length of the source. It checks neither the source nor the cache for
+  // changes, so a file begins with a checksum of both. That also makes it safe to write a file in place.
+  function compile(id) {
+    const [filename, path] = [__dirname + id.slice(1), `${folder}${id.slice(1)}.v8`]
+    const [start, end] = ['(function (exports, require, module, __filename, __dirname) {', '\n})']
+    const source = Buffer.concat([Buffer.from(start), fs.readFileSync(filename), Buffer.from(end)])
+    if (source.toString('latin1', start.length, start.length + 2) === '#!') source.write('//', start.length)
+    const sourceSum = crc32(source, crc32(`${process.version} ${process.arch}`))
+    const cachedData = attempt(() => {
+      const file = fs.readFileSync(path)
+      return file.readUInt32LE() === crc32(file.subarray(4), sourceSum) ? file.subarray(4) : undefined
+    })
+    const script = new Script(source.toString(), { filename, cachedData })
+    if (cachedData === undefined || script.cachedDataRejected) saveLater(path, script, sourceSum)
+    return { filename, run: script.runInThisContext() }
+  }
+
+  const modules = new Map()
+  function requireBundle(id) {
+    if (!/^\.\/[\w.-]+\.cjs$/.test(id)) return require(id)
+    if (modules.has(id)) return modules.get(id).exports
+    const { filename, run } = compile(id)
+    const module = { exports: {} }
+    modules.set(id, module)
+    try {
+      run.call(module.exports, module.exports, requireBundle, module, filename, __dirname)
+    } catch (error) {
+      modules.delete(id)
+      throw error
+    }
+    return module.exports
+  }
+  return Object.assign(requireBundle, require)(entry)
+}
+
+module.exports = loadCached
