@@ -19,8 +19,8 @@ function openCacheFolder() {
 }
 
 /**
- * Runs the bundle `entry` of this folder. A cache that is missing or does not fit is written `saveAfterMs` after its
- * bundle was loaded, or else, with `savesAtExit`, when the program ends.
+ * Runs the bundle `entry` of this folder. Caches that are missing or do not fit are written `saveAfterMs` after the first
+ * of their bundles was loaded, or else, with `savesAtExit`, when the program ends.
  */
 function loadCached(entry, { saveAfterMs, savesAtExit }) {
   const fs = require('node:fs')
@@ -38,25 +38,24 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
   if (folder === undefined || crc32 === undefined) return require(entry)
 
   const unsaved = new Map()
-  if (savesAtExit) {
-    process.on('exit', () => {
-      for (const [path, serialize] of unsaved) attempt(() => fs.writeFileSync(path, serialize(), { mode: 0o600 }))
-    })
-  }
-  function saveLater(path, script, sourceSum) {
-    const serialize = () => {
-      const data = script.createCachedData()
-      const sum = Buffer.alloc(4)
-      sum.writeUInt32LE(crc32(data, sourceSum))
-      return Buffer.concat([sum, data])
+  function saveAll(write) {
+    for (const [path, { script, sourceSum }] of unsaved) {
+      attempt(() => {
+        const data = script.createCachedData()
+        const sum = Buffer.alloc(4)
+        sum.writeUInt32LE(crc32(data, sourceSum))
+        write(path, Buffer.concat([sum, data]))
+      })
     }
-    unsaved.set(path, serialize)
-    setTimeout(() => {
-      unsaved.delete(path)
-      // Flushed now, so that the kernel does not write it back later, when the machine is idle.
-      attempt(() => fs.writeFile(path, serialize(), { mode: 0o600, flush: true }, () => {}))
-    }, saveAfterMs).unref()
+    unsaved.clear()
   }
+  // Flushed at once, so that the kernel does not write the file back later, when the machine is idle.
+  const writeInBackground = (path, content) => fs.writeFile(path, content, { flush: true }, () => undefined)
+  function saveLater(path, compiled) {
+    if (unsaved.size === 0) setTimeout(() => saveAll(writeInBackground), saveAfterMs).unref()
+    unsaved.set(path, compiled)
+  }
+  if (savesAtExit) process.on('exit', () => saveAll(fs.writeFileSync))
 
   // V8 checks its version, its flags and the length of the source. It checks neither the source nor the cache for
   // changes, so a file begins with a checksum of both. That also makes it safe to write a file in place.
@@ -71,7 +70,7 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
       return file.readUInt32LE() === crc32(file.subarray(4), sourceSum) ? file.subarray(4) : undefined
     })
     const script = new Script(source.toString(), { filename, cachedData })
-    if (cachedData === undefined || script.cachedDataRejected) saveLater(path, script, sourceSum)
+    if (cachedData === undefined || script.cachedDataRejected) saveLater(path, { script, sourceSum })
     return { filename, run: script.runInThisContext() }
   }
 

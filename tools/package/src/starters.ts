@@ -12,8 +12,8 @@ const commands = /^(fleetctl|kvctl|etcdctl|cactl|etcd-ca|cloudinit|coreos-cloudi
 /** These daemons and their threads run as root. They get no snapshot, because Node keeps it in memory. */
 const daemons = /^(flanneld|fleetd(?!-supervisor|-udp)[\w-]*)$/
 
-/** By then a daemon has run the functions that its start needs. */
-const saveAfterMs = 10_000
+/** By then a daemon has run the functions that its start needs, and has not yet released their memory. */
+const saveAfterMs = 8000
 
 export type StarterParts = {
   /** The installed path of Node. */
