@@ -190,6 +190,34 @@ it('the quota of v3 counts what was written before the first request of an agent
   await expect.poll(take).toBe('done')
 })
 
+it.each(['v2', 'v3'] as const)(
+  '%s: heartbeats append nothing to the log, and notice a change of the key',
+  async (api) => {
+    await using store = await openAgentStore()
+    const [member, agent] = [store.connect('member', api), store.connect('agent', api)]
+    const key = `${fleet}/job/here.service/job-state`
+    const refresh = () =>
+      verdictOf(
+        agent.put(key, agentId, { ttlSeconds: 100, isRefresh: true, onlyIf: { kind: 'value', value: agentId } }),
+      )
+    await member.put(`${fleet}/job/here.service/object`, '{}')
+    await member.put(`${fleet}/job/here.service/target`, agentId)
+    await agent.put(key, agentId, { ttlSeconds: 100, isLeased: true })
+    const index = store.logIndex()
+    expect([await refresh(), await refresh(), await refresh(), store.logIndex()]).toEqual([
+      'done',
+      'done',
+      'done',
+      index,
+    ])
+    expect((await member.get(key))?.ttlSeconds).toSatisfy((seconds: number) => seconds > 0 && seconds <= 100)
+    await member.put(key, agentId, { ttlSeconds: 100 })
+    expect([await refresh(), await refresh()]).toEqual(['done', 'done'])
+    await member.delete(key)
+    expect([await refresh(), store.refusals]).toEqual(['conflict', []])
+  },
+)
+
 it('a reply to a request for a log expires, and the keys that shared its lease stay', async () => {
   await using store = await openAgentStore()
   const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]

@@ -44,6 +44,7 @@ export async function openAgentStore() {
     url: store.url,
     tls,
     refusals,
+    logIndex: () => store.dump().index,
     connect(role: keyof typeof tls, api: 'v2' | 'v3') {
       const kv = connectEtcd({ endpoints: [`${api}+${store.url}`], tls: tls[role], requestTimeoutMs: 20_000 })
       clients.push(kv)

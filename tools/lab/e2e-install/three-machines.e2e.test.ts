@@ -91,6 +91,17 @@ it.each([
   expect((await cluster.lab.exec('m1', ['runuser', '-u', 'nobody', '--', ...words])).code).not.toBe(0)
 })
 
+it('the idle cluster appends nothing to its log for longer than the TTL of a machine', async () => {
+  const script = `const read = () => new Promise((resolve) => require('node:http').get(
+  { socketPath: '/run/cluster/store.sock', path: '/v2/keys/' }, (answer) => resolve(+answer.resume().headers['x-raft-index'])))
+read().then((before) => setTimeout(async () => console.log((await read()) - before), 6000))`
+  await until(async () => (await cluster.lab.run('m1', [node, '-e', script])).trim(), {
+    what: 'a log that does not grow',
+    is: (entries) => entries === '0',
+    timeoutMs: 60_000,
+  })
+})
+
 it('an update reaches every instance', async () => {
   await apply('v2')
   await untilServed('v2')
