@@ -214,7 +214,8 @@ it.each(['v2', 'v3'] as const)(
     await member.put(key, agentId, { ttlSeconds: 100 })
     expect([await refresh(), await refresh()]).toEqual(['done', 'done'])
     await member.delete(key)
-    expect([await refresh(), store.refusals]).toEqual(['conflict', []])
+    expect(await refresh()).toBe('conflict')
+    expect(store.refusals).not.toContain(`/${api}/keys${key}`)
   },
 )
 

@@ -65,3 +65,23 @@ it('a machine whose ID a clone took while it was cut off gives way, so that its 
   expect(await addressInCluster(cluster)).toBe('10.0.0.99')
   expect((await cluster.client.anomalies()).duplicateMachines).toEqual([{ machineId: id, primaryIp: '10.0.0.2' }])
 })
+
+it('a machine replaces the key of its previous boot before that expires', async () => {
+  const cluster = await openCluster()
+  await cluster.machine(1).powerOff()
+  await cluster.machine(1).start()
+  await cluster.clock.advance(3000)
+  expect(cluster.runsOn('a.service')).toEqual([1])
+})
+
+it('a clone with the same address gives the key back to the original', async () => {
+  const cluster = await openCluster()
+  const { clock, store } = cluster
+  const clone = createTestMachine({ clock, kv: store.connect(), index: 98, id, publicIp: '10.0.0.2' })
+  onTestFinished(clone.kill)
+  await clone.powerOff()
+  await clone.start()
+  await clock.advance(60_000)
+  expect((await cluster.client.anomalies()).duplicateMachines).toEqual([{ machineId: id, primaryIp: '10.0.0.2' }])
+  expect([cluster.runsOn('a.service'), clone.systemd.calls()]).toEqual([[1], []])
+})

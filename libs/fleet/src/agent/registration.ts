@@ -115,6 +115,21 @@ export function createRegistration(options: RegistrationOptions) {
     // The long-TTL key that fleetd wrote before a restart, whose revision is unknown (lost reply, or a new store).
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
+  /**
+   * After a power cut of the whole cluster, the store gives the key of the previous boot another TTL, and its expiry
+   * would look like the loss of this machine. So this machine replaces it, and then waits for longer than a heartbeat:
+   * if it is itself a clone with the original's address, the original takes its key back.
+   */
+  const takeOver = async (found: KvEntry, self: MachineObject, signal: AbortSignal): Promise<void> => {
+    const written = await agent.writeMachine(self, ttlSeconds, { kind: 'revision', revision: found.revision }, signal)
+    if (!written.ok) return refuse(found)
+    await clock.sleep(ttlMs / 2, signal)
+    const askedMs = clock.monotonicMs()
+    const kept = await agent.writeMachine(self, ttlSeconds, agent.keys.machine(ownId).holds(self), signal)
+    if (kept.ok) hold(kept.value, { self, askedMs }, 'new')
+    else refuse(found)
+  }
+
   const heartbeat = async (signal: AbortSignal): Promise<void> => {
     const self = machine()
     const askedMs = clock.monotonicMs()
@@ -137,6 +152,9 @@ export function createRegistration(options: RegistrationOptions) {
         const resumed = await write({ kind: 'revision', revision: found.revision })
         if (resumed.ok) return hold(resumed.value, beat, isRegistered ? 'again' : 'resumed')
       }
+      const isFirstAttempt = !isRegistered && refusedSinceMs === undefined
+      if (found !== undefined && isFirstAttempt && isOfAnotherBoot(found, self))
+        return await takeOver(found, self, signal)
       refuse(found)
       if (isDisplaced) await reportDuplicate(self, signal).catch(events.publishFailed)
     } catch (error) {
@@ -244,6 +262,13 @@ export function createRegistration(options: RegistrationOptions) {
 function isOfAnotherHost(found: KvEntry, own: MachineObject): boolean {
   const other = decodeMachine(found.value)
   return other.ok && (other.value.publicIp !== own.publicIp || other.value.hostName !== own.hostName)
+}
+
+/** Whether a machine key has this machine's address and host name, and was written during another boot. */
+function isOfAnotherBoot(found: KvEntry, own: MachineObject): boolean {
+  const other = decodeMachine(found.value)
+  const bootId = other.ok ? other.value.bootId : undefined
+  return bootId !== undefined && bootId !== own.bootId && own.publicIp !== '' && !isOfAnotherHost(found, own)
 }
 
 /** @param expiresInMs when the conflicting key should expire; `undefined` if a live machine is known to renew it */
