@@ -77,7 +77,8 @@ export async function openDbusUnitManager({
   const directory = await openUnitDirectory(unitsDirectory, log)
   const isConfined = (name: string): boolean => hasConfiningFile(name, [unitsDirectory, ...systemd.folders()])
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock, isConfined)
-  for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
+  const found = await directory.list()
+  for (const { name, atMostOne } of found) guards.define(name, atMostOne)
   const hub = createUnitChangeEmitter()
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
   const systemd = createSystemdClient({
@@ -118,6 +119,7 @@ export async function openDbusUnitManager({
     hub,
     requireFree,
     isConfined,
+    hasUnits: found.length > 0,
     callTimeoutMs,
     log,
   })

@@ -44,6 +44,7 @@ async function loadUnit(lines = '') {
     hub: createUnitChangeEmitter(),
     requireFree: nothing,
     isConfined: () => true,
+    hasUnits: false,
     callTimeoutMs: 1000,
     log: silentLogger,
   })

@@ -21,6 +21,8 @@ export type UnitInstallerOptions = {
   readonly hub: UnitChangeEmitter
   readonly requireFree: UnitNameConflictChecker['requireFree']
   readonly isConfined: (name: string) => boolean
+  /** Whether the directory has units already. An earlier process may have ended between their load and its reload. */
+  readonly hasUnits: boolean
   readonly callTimeoutMs: number
   readonly log: Logger
 }
@@ -35,7 +37,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
    * Whether a daemon-reload is needed. systemd reads a unit that it does not know yet on first use, so new units skip
    * the reload, which rereads all units, runs all generators and dominates the time of a start.
    */
-  let isStale = true
+  let isStale = options.hasUnits
 
   async function load(name: string, unit: LoadableUnit): Promise<void> {
     const path = directory.pathOf(name)
@@ -112,18 +114,24 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
 
   /** Disables the unit and removes its file. If systemd refuses to disable it, still removes the file, then throws. */
   async function forget(name: string): Promise<void> {
-    isStale = true
     let refusal: unknown
-    await disable(name).catch((error: unknown) => {
-      if (error instanceof SystemdError && error.code !== 'systemd/refused') throw error
-      refusal = error
-    })
-    await directory.remove(name)
-    guards.define(name, undefined)
-    unread.delete(name)
-    await watch.remove(name)
-    hub.announce([name])
-    if (refusal !== undefined) throw refusal
+    let isGone = false
+    try {
+      await disable(name).catch((error: unknown) => {
+        if (error instanceof SystemdError && error.code !== 'systemd/refused') throw error
+        refusal = error
+      })
+      await directory.remove(name)
+      guards.define(name, undefined)
+      unread.delete(name)
+      await watch.remove(name)
+      hub.announce([name])
+      if (refusal !== undefined) throw refusal
+      // systemd drops a unit that nothing refers to. Any other keeps its definition until a reload, and could be started.
+      isGone = !(await isKnown(name).catch(() => true))
+    } finally {
+      isStale ||= !isGone
+    }
   }
 
   async function reload(): Promise<void> {

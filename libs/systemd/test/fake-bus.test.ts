@@ -16,20 +16,21 @@ const name = 'db.service'
 const text = '[Service]\nExecStart=/bin/db\n'
 
 /** A manager that finds a unit of an earlier fleetd process. Jobs end only by `endJob`. */
-async function openManager({ activeState = 'active', lines = '' } = {}) {
+async function openManager({ activeState = 'active', lines = '', hasUnit = true, isInMemory = true } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'fake-bus-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const unitsDirectory = join(folder, 'units')
   mkdirSync(unitsDirectory, 0o755)
-  writeFileSync(join(unitsDirectory, name), text + lines)
+  if (hasUnit) writeFileSync(join(unitsDirectory, name), text + lines)
   const requests: BusCall[] = []
   const connections: BusOptions[] = []
   let onJob = (): void => undefined
   const jobQueued = new Promise<void>((resolve) => {
     onJob = resolve
   })
-  async function call(request: BusCall): Promise<readonly unknown[]> {
+  async function call(request: BusCall): Promise<readonly unknown[] | undefined> {
     const { member, body = [] } = request
+    if (member === 'GetUnit') return isInMemory ? [unitObjectPath(name)] : undefined
     if (member === 'Get') return [{ value: body[1] === 'FragmentPath' ? join(unitsDirectory, name) : undefined }]
     if (member === 'ListUnitsByNames') return [[[name, '', 'loaded', activeState, '']]]
     if (/Unit|Reload/.test(member)) requests.push(request)
@@ -87,6 +88,25 @@ it('systemd reads a changed text before the restart', async () => {
   await units.reload()
   await units.restart(name)
   expect(members()).toEqual(['Reload', 'LinkUnitFiles', 'Reload', 'RestartUnit'])
+})
+
+it('the first unit of a machine starts without a daemon-reload', async () => {
+  const { units, members } = await openManager({ hasUnit: false, isInMemory: false, activeState: 'inactive' })
+  await units.load(name, loadableUnit(text))
+  await units.reload()
+  await units.start(name)
+  expect(members()).toEqual(['LinkUnitFiles', 'StartUnit'])
+})
+
+it.each([
+  ['needs a daemon-reload if systemd still has it', true, 'Reload'],
+  ['needs no daemon-reload if systemd has dropped it', false, 'DisableUnitFiles'],
+])('an unloaded unit %s', async (_, isInMemory, last) => {
+  const { units, members, endJob } = await openManager({ isInMemory })
+  await units.reload()
+  await Promise.all([units.unload(name), endJob('done', 'inactive')])
+  await units.reload()
+  expect(members().at(-1)).toBe(last)
 })
 
 it('a start resets the start limit of a failed unit', async () => {
