@@ -13,6 +13,55 @@ function clusterWith(...groups: RevisionGroup[]) {
   return cluster
 }
 
+describe('the drain of the next instance', () => {
+  const five = (version: string, ...lines: string[]) => ({
+    ...web(version, 'MaxSurge=1', 'DrainSec=5', ...lines),
+    replicas: 5,
+  })
+
+  /** The seconds between the beginnings of the steps. A process needs two to get ready, and drains in no time. */
+  function gapsOf(cluster: ReturnType<typeof clusterWith>, each?: (started: readonly string[]) => void) {
+    const [times, log]: [number[], string[]] = [[], []]
+    for (let second = 0; second < 60; second++) {
+      const started = cluster.pass(1).filter((line) => /^start web@[1-5] v2/.test(line))
+      log.push(...started)
+      times.push(...started.map(() => second))
+      each?.(log)
+    }
+    return times.slice(1).map((time, at) => time - (times[at] ?? 0))
+  }
+
+  it.each([
+    ['overlaps MinReadySec= once an instance has passed, for one instance at a time', [], [7, 2, 5, 2]],
+    ['ends no earlier than MinReadySec=', ['DrainSec=2'], [7, 5, 5, 5]],
+    ['waits without a spare', ['MaxSurge=0'], [7, 7, 7, 7]],
+    ['waits if the budget needs the spare', ['MaxUnavailable=0'], [7, 7, 7, 7]],
+    ['waits if there is none', ['DrainSec=0'], [7, 7, 7, 7]],
+  ])('%s', (_, lines, gaps) => {
+    const cluster = clusterWith(five('v1', ...lines))
+    cluster.commit([five('v2', ...lines)])
+    expect([gapsOf(cluster), cluster.application().state]).toEqual([gaps, 'done'])
+  })
+
+  it.each([
+    ['old', ['DrainSec=0'], []],
+    ['new', [], ['DrainSec=0']],
+  ])('waits if the %s text has none', (_, before, after) => {
+    const cluster = clusterWith(five('v1', ...before))
+    cluster.commit([five('v2', ...after)])
+    expect(gapsOf(cluster)).toEqual([7, 7, 7, 7])
+  })
+
+  it.each([
+    ['the instance before it is not ready', 'web@2.service'],
+    ['the spare is not ready', 'web@6.service'],
+  ])('does not begin while %s', (_, unit) => {
+    const cluster = clusterWith(five('v1'))
+    cluster.commit([five('v2')])
+    expect(gapsOf(cluster, (started) => started.length === 2 && cluster.sick.add(unit))).toEqual([7])
+  })
+})
+
 describe('an update', () => {
   it('starts a spare, replaces one instance at a time where it is, and removes the spare', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))

@@ -4,6 +4,7 @@ import { fitsBudget } from '../budget.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import { asBlocker, type Instance, isDown, observeInstances, restartedWith } from './instances.ts'
+import { findOverlaps } from './overlap.ts'
 import type { Round } from './round.ts'
 import { findRunningJob, findStartingJob } from './running-jobs.ts'
 
@@ -14,6 +15,8 @@ export type Candidate = {
   readonly isForced?: boolean | undefined
   /** The new text of an update takes the unit's companions to another machine. */
   readonly movesCompanions?: boolean | undefined
+  /** How long the old process of an update serves on after the step has begun. Absent: the step overlaps no other. */
+  readonly drainMs?: number | undefined
 }
 
 export type AdmissionInput = {
@@ -43,12 +46,16 @@ export type Ledger = {
   readonly passedSpares: number
 }
 
-/** The candidates that may begin now, instances that are down first, and why the first of the others has to wait. */
+/**
+ * The candidates that may begin now, instances that are down first, and why the first of the others has to wait.
+ * `wakeAtMs`: when time alone may admit another.
+ */
 export function admitSteps(round: Round, input: AdmissionInput, candidates: readonly Candidate[]) {
   const { group, holdWait } = input
   const admitted: Candidate[] = []
   let waitsFor: StepWait | undefined
-  if (candidates.length === 0) return { admitted, waitsFor }
+  let wakeAtMs = Number.POSITIVE_INFINITY
+  if (candidates.length === 0) return { admitted, waitsFor, wakeAtMs }
 
   const others = [...stepsOfOtherGroups(round, group)]
   const interrupted = new Set([...input.steps, ...others].flatMap(keysOf))
@@ -64,7 +71,8 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     })
 
   /** Why the budget of a group does not allow a step that interrupts these instances of it. */
-  const objection = (name: string, hit: readonly Instance[], { step, isForced }: Candidate): StepWait | undefined => {
+  const objection = (name: string, hit: readonly Instance[], candidate: Candidate): StepWait | undefined => {
+    const { step, isForced } = candidate
     const ledger = ledgerOf(name)
     const { inStep, size, passedSpares } = ledger
     const serving = hit.filter((instance) => !isDown(instance))
@@ -75,7 +83,10 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     if (maxUnavailable === undefined || (needsNoBudget && inStep.size === 0)) return undefined
     const away = restarting.length === 0 ? ledger.away : new Set([...ledger.away, ...restarting])
     const added = serving.filter(({ key }) => !away.has(key)).length
-    if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
+    const overlaps = name === group && added === 1 ? findOverlaps(ledger, candidate) : []
+    const begun = overlaps.filter(({ fromMs }) => fromMs <= round.nowMs).length
+    if (fitsBudget(maxUnavailable, { size, away: away.size - begun, passedSpares }, added)) return undefined
+    wakeAtMs = Math.min(wakeAtMs, overlaps[begun]?.fromMs ?? wakeAtMs)
     const [first] = away
     const blocker = blockerIn(round, ledger, first ?? '')
     return { kind: 'budget', group: name, limit: maxUnavailable, action: 'step', needed: added, blocker }
@@ -112,7 +123,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const refusal = tryToAdmit(candidate)
     if (waitsFor === undefined || (refusal?.kind === 'job' && waitsFor.kind !== 'job')) waitsFor = refusal
   }
-  return { admitted, waitsFor }
+  return { admitted, waitsFor, wakeAtMs }
 }
 
 /** Why an instance of a ledger is away; `undefined` if the ledger has no such instance. */

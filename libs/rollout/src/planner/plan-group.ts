@@ -110,7 +110,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     [...asked.filter(({ instance }) => !spares.includes(instance)), ...recovery.candidates],
     going,
   )
-  const { admitted, waitsFor } = admitSteps(
+  const { admitted, waitsFor, wakeAtMs } = admitSteps(
     round,
     {
       group,
@@ -174,7 +174,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   return {
     writes,
     spares,
-    wakeAtMs: earliestAfter(round.nowMs, [recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]),
+    wakeAtMs: earliestAfter(round.nowMs, [wakeAtMs, recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]),
   }
 }
 

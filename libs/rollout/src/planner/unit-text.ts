@@ -49,9 +49,22 @@ export function guardsData(text: Pick<UnitText, 'options'>): boolean {
 export function needsStep(before: UnitText | undefined, after: UnitText): boolean {
   if (before === undefined) return true
   if (before.hash === after.hash) return false
-  const from = getOrCreate(changes, before.options, () => new WeakMap())
-  const change = getOrCreate(from, after.options, () => classifyUnitChange(before.options, after.options))
+  const change = changeOf(before, after)
   return change === 'restart' || change === 'reload'
+}
+
+/**
+ * How long a service serves on, at least, when it gets the text `after`. A restart drains by the new text, a move by the
+ * old one, and a reload takes effect at once.
+ */
+export const drainMsOfUpdate = (before: UnitText, after: UnitText): number =>
+  isServer(before) && isServer(after) && changeOf(before, after) === 'restart'
+    ? Math.min(settingsOf(before).drainMs, settingsOf(after).drainMs)
+    : 0
+
+function changeOf(before: UnitText, after: UnitText): UnitTextChange {
+  const from = getOrCreate(changes, before.options, () => new WeakMap())
+  return getOrCreate(from, after.options, () => classifyUnitChange(before.options, after.options))
 }
 
 /**

@@ -13,7 +13,7 @@ import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
 import { deferForJobs, type JobWait, movesWithText } from './running-jobs.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
-import { guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import { drainMsOfUpdate, guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
 type GroupTurn = {
   /** A group that must be updated before this one begins. */
@@ -186,9 +186,8 @@ function updateCandidates(
     // On the way back, a broken instance does not wait for its turn: the groups before it may need it to pass.
     if (!isOpen && !(isRollback && isDown(instance))) return []
     const update: Step = { kind: 'update', unit: unit.name, machine, hash: text.hash, cause }
-    return [
-      { instance, step: update, isForced: application.isForced, movesCompanions: movesWithText(round, unit, text) },
-    ]
+    const [movesCompanions, drainMs] = [movesWithText(round, unit, text), drainMsOfUpdate(unit, text)]
+    return [{ instance, step: update, isForced: application.isForced, movesCompanions, drainMs }]
   })
   if (candidates.length <= group.canaryRoom) return candidates
   const rank = ({ instance }: Candidate): number => (isDown(instance) ? 0 : instance.availability === 'ready' ? 1 : 2)
