@@ -230,3 +230,41 @@ it('the leader deletes the events of a unit that has been gone for 14 days, and 
     { key: `${eventsPrefix}/unit/a.service`, value: expect.stringContaining('old') },
   ])
 })
+
+it.each([0, 20])(
+  'a unit that Recover=move takes off a machine has no failure on the next (store: %i ms)',
+  async (ms) => {
+    await using cluster = await startCluster({ size: 2 })
+    const text = sleepServiceText('Recover=move')
+    await cluster.put('a.service', text)
+    for (const { kv } of cluster.machines) kv.setSlow(ms)
+    for (let second = 0; second < 120 && !cluster.runsOn('a.service').includes(1); second++) {
+      await cluster.clock.advance(1000)
+      if (cluster.runsOn('a.service').includes(0)) cluster.machine(0).systemd.crash('a.service')
+    }
+    for (const { kv } of cluster.machines) kv.setSlow(0)
+    await cluster.clock.advance(3000)
+    expect(await textsOf(cluster, { unit: 'a.service', machineId: machineIdAt(1) })).toEqual([
+      expect.stringMatching(/^moved from m0 to m1/),
+      'ready',
+    ])
+  },
+)
+
+it('a unit that has ended elsewhere runs when that record goes, also if fleetd was away meanwhile', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  await cluster.put('a.service', sleepServiceText())
+  await cluster.clock.advance(3000)
+  cluster.machine(0).systemd.crash('a.service')
+  await cluster.clock.advance(1000)
+  await cluster.client.cordon({ machineId: machineIdAt(0), drain: true })
+  await cluster.clock.advance(3000)
+  await cluster.machine(1).stopForRestart()
+  await cluster.store.delete('/_coreos.com/fleet/job/a.service/ended')
+  await cluster.machine(1).start()
+  await cluster.clock.advance(3000)
+  expect(await textsOf(cluster, { unit: 'a.service', machineId: machineIdAt(1) })).toEqual([
+    expect.stringMatching(/^moved from m0 to m1/),
+    'ready',
+  ])
+})

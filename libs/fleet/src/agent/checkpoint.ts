@@ -29,6 +29,8 @@ const checkpointSchema = v.object({
   storeGeneration: v.optional(v.number()),
   /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
+  /** Those of `launched` that have never run here, and count as launched because another machine has reported their end. */
+  endedElsewhere: v.optional(v.array(v.string())),
   /** By hash, the texts that units were launched with and that a load has overwritten. */
   launchedTexts: v.optional(byUnit, {}),
   /** The units whose text has changed during their present run, with the file sets of the earlier texts and the run's secrets. */

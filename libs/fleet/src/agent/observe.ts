@@ -37,7 +37,8 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     if (lifecycle.kind === 'absent') {
       const hasEnded = hasRunToCompletion(view.units.get(name), here)
       const adopted = lifecycleOfAdoptedUnit(name, runtime, checkpoint, hasEnded)
-      managed.dispatch(name, { type: 'adopted', lifecycle: adopted })
+      const hasEndedElsewhere = checkpoint.endedElsewhere?.includes(name) || undefined
+      managed.dispatch(name, { type: 'adopted', lifecycle: adopted, hasEndedElsewhere })
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
     if (wasTriggerStartRefused(name, runtime)) {

@@ -44,12 +44,15 @@ export function createStepRunner(options: StepRunnerOptions) {
   const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = []): void => {
     const launched = new Map<string, string>()
     const taken = new Map<string, string>()
-    for (const [unit, { lifecycle, refusal, takenOrder }] of managed.entries()) {
+    const endedElsewhere: string[] = []
+    for (const [unit, { lifecycle, refusal, takenOrder, hasEndedElsewhere }] of managed.entries()) {
+      if (hasEndedElsewhere) endedElsewhere.push(unit)
       if (lifecycle.kind === 'launched' && refusal === undefined) launched.set(unit, lifecycle.launchedHash)
       if (takenOrder !== undefined) taken.set(unit, takenOrder)
     }
     checkpointer.update({
       launched: Object.fromEntries([...launched, ...starts]),
+      endedElsewhere: endedElsewhere.filter((unit) => starts.every(([started]) => started !== unit)),
       starting: starts.map(([unit]) => unit),
       orders: Object.fromEntries([...taken, ...orders]),
     })

@@ -90,7 +90,7 @@ type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentSt
 /** The events of a unit's state machine. `order` is the ID of a one-time start, stop or restart command. */
 export type UnitEvent =
   // Observations of systemd and the registry.
-  | { readonly type: 'adopted'; readonly lifecycle: UnitLifecycle }
+  | { readonly type: 'adopted'; readonly lifecycle: UnitLifecycle; readonly hasEndedElsewhere?: true | undefined }
   | Observed
   | { readonly type: 'start-job-ended' }
   | (Retry & { readonly type: 'start-job-refused' })
@@ -137,7 +137,9 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
   match(event)
     .returnType<ManagedUnit>()
     .with({ type: 'observed' }, (observed) => afterObservation(unit, observed))
-    .with({ type: 'adopted' }, ({ lifecycle }) => (unit.lifecycle.kind === 'absent' ? { ...unit, lifecycle } : unit))
+    .with({ type: 'adopted' }, ({ lifecycle, hasEndedElsewhere }) =>
+      unit.lifecycle.kind === 'absent' ? { ...unit, lifecycle, hasEndedElsewhere } : unit,
+    )
     .with({ type: 'start-job-ended' }, () =>
       unit.startJob.kind === 'queued'
         ? { ...unit, startJob: { ...unit.startJob, kind: 'finished' }, backOff: undefined, refusal: undefined }
