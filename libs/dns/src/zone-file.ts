@@ -56,7 +56,7 @@ function readPort(value: unknown): ZoneInstance['ports'] {
 }
 
 /**
- * Gives a function that returns the zone of a file. It looks at the file when it is called, at most every 50 ms. So it
+ * Gives a function that returns the zone of a file. It looks at the file when it is called, at most every 5 ms. So it
  * needs no watch, and an idle server does nothing.
  */
 export function followZoneFile(path: string, { clock, log }: { clock: Clock; log: Logger }): () => ZoneState {
@@ -67,7 +67,7 @@ export function followZoneFile(path: string, { clock, log }: { clock: Clock; log
     if (problem !== state.problem) log.warn('cannot read the zone; the last good one stays in use', { problem })
     state = { zone: state.zone, problem }
   }
-  return cachedFor(50, clock, () => {
+  return cachedFor(5, clock, () => {
     try {
       const { ino, size, ctimeNs } = statSync(path, { bigint: true })
       const current = `${ino} ${size} ${ctimeNs}`

@@ -401,7 +401,7 @@ describe('the zone file', () => {
         writeFileSync(`${path}.new`, text)
         renameSync(`${path}.new`, path)
       }
-      await clock.advance(50)
+      await clock.advance(5)
       return current()
     }
     expect(current()).toEqual({ problem: `${path}: ENOENT` })

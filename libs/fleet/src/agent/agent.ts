@@ -179,7 +179,10 @@ export function createAgent(options: AgentOptions) {
     // Until its next text is loaded, a start or restart of a unit runs the text that it has.
     const withLoadedText = (unit: TargetUnit): TargetUnit =>
       fetching.has(unit.name) ? { ...unit, hash: runtimes.get(unit.name)?.hash ?? unit.hash } : unit
-    const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)])))
+    const steps = plan.steps.map((step) =>
+      step.kind === 'unload' ? { ...step, drainMs: updates.drainMsOf(step.unit, runtimes) } : step,
+    )
+    const retryInMs = await runSteps(steps, view, new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)])))
     const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === machineOfWaitReasonKind)
     return Math.min(
       retryInMs,

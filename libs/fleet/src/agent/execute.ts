@@ -32,7 +32,10 @@ export type RunUnitStepsOptions = {
 }
 
 const callsAtOnce = 8
-/** A unit that stops slowly (its own time-out may be minutes) must not hold up the others. */
+/**
+ * Starts wait this long for the unloads before them, which may free a port. A unit that stops slowly (its own time-out
+ * may be minutes) must not hold up the others.
+ */
 const unloadTimeoutMs = 500
 
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
@@ -62,7 +65,8 @@ export async function runUnitSteps(
   await Promise.all(
     of('unload').map(async (step) => {
       const ended = attempt(step, () => units.unload(step.unit))
-      if (await withTimeLimit(clock, unloadTimeoutMs, () => ended.then(() => true))) return
+      const mayEndInTime = (step.drainMs ?? 0) < unloadTimeoutMs
+      if (mayEndInTime && (await withTimeLimit(clock, unloadTimeoutMs, () => ended.then(() => true)))) return
       skipped.add(step.unit)
       onSlow(step.unit, ended)
     }),

@@ -28,6 +28,8 @@ type Run = Pick<UnitRuntimeState, 'invocationId' | 'ports'> & {
 const startingIntervalMs = 250
 /** The shortest pause after a probe, whatever the interval is. */
 const pauseMsMin = 100
+/** The first probe of a run usually comes just before the program listens. The next ones follow sooner, from this pause on. */
+const firstPauseMs = 10
 /** Every change in systemd triggers a round, so this interval only covers a lost signal. */
 const roundIntervalMs = 60_000
 
@@ -88,7 +90,13 @@ export function createHealthMonitor(context: AgentContext, onChange: () => void)
       // The failures that end readiness are a full interval apart.
       const isInDoubt = run.health.status === 'passing' && failure !== undefined
       const nextAtMs = isInDoubt ? beganAtMs + periodMs : nextProbeAtMs(beganAtMs, periodMs)
-      await clock.sleep(Math.max(pauseMsMin, nextAtMs - nowMs), signal)
+      const pauseMs = Math.max(pauseMsMin, nextAtMs - nowMs)
+      // Each `exec` probe starts a unit, and would slow down the start that it waits for.
+      const isEager = run.health.status === 'starting' && check.kind !== 'exec'
+      await clock.sleep(
+        isEager ? Math.min(pauseMs, Math.max(firstPauseMs, (nowMs - history.sinceMs) / 2)) : pauseMs,
+        signal,
+      )
     }
   }
 

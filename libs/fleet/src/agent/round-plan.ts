@@ -29,6 +29,8 @@ export type AgentStep = UnitTask & {
   readonly order?: string
   /** For a load: only settings change, so the unit's run goes on as a run of the new text. */
   readonly keepsRun?: true
+  /** For an unload: the service runs, and first serves on for this long (`DrainSec=`). */
+  readonly drainMs?: number
 }
 
 export type PendingUnitCommand = StoredUnitCommand & { readonly unit: string }

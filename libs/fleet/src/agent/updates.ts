@@ -122,6 +122,12 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
       }
       return { changes, fetching: prefetcher.update(needs) }
     },
+    /** How long a unit serves on when it is stopped now; 0 if it does not run, or its text is not known. */
+    drainMsOf(unit: string, runtimes: Runtimes): number {
+      const { activeState, subState, hash } = runtimes.get(unit) ?? {}
+      const isRunning = unit.endsWith('.service') && activeState === 'active' && subState === 'running'
+      return isRunning ? readFleetSettings(unit, texts.optionsOf(hash) ?? []).drainMs : 0
+    },
     saveBeforeLoad: texts.saveBeforeLoad,
     fetchReports: prefetcher.reports,
     /** Cancels all fetches. */

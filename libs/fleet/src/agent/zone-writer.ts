@@ -7,6 +7,7 @@ import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
 import { type NameRecord, servesName } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { NameMirror } from '../name-mirror.ts'
+import { createPacer } from '../pacer.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { objectAsMapSchema, parseStoredJson } from '../registry/stored-value.ts'
 import { type CheckpointStorage, lastKnownRevision } from './checkpoint.ts'
@@ -14,8 +15,8 @@ import type { AgentContext } from './context.ts'
 
 /** The file is compared with the names this often, in case it was changed or removed. */
 const checkEveryMs = 60_000
-/** The shortest time between two writes. */
-const pauseMs = 50
+/** The time between two writes while names keep changing. Each write flushes the disk. */
+const writeEveryMs = 50
 
 const fileSchema = v.object({ names: objectAsMapSchema(v.unknown()) })
 
@@ -23,6 +24,7 @@ const fileSchema = v.object({ names: objectAsMapSchema(v.unknown()) })
 export function createZoneWriter(context: AgentContext, mirror: NameMirror, file: CheckpointStorage) {
   const { checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
+  const pace = createPacer(writeEveryMs)
   const rendered = new WeakMap<NameRecord, string>()
   let latest = lastKnownRevision(checkpointer.record())
   let hasRead = false
@@ -55,7 +57,8 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
     const text = `{"names":{${entries.join(',')}}}\n`
     if (text !== before) {
       await file.write(text)
-      await clock.sleep(pauseMs, signal)
+      const pauseMs = pace(clock.monotonicMs())
+      if (pauseMs > 0) await clock.sleep(pauseMs, signal)
     }
     events.zoneIsCurrent({ names: entries.length })
     return checkEveryMs

@@ -3,6 +3,7 @@ import type { NameRecord } from '@cluster/rollout'
 import { splitName } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
+import { createPacer } from '../../pacer.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { atRevision } from '../../registry/key-client.ts'
 import { namePageCodec } from '../../registry/name-codec.ts'
@@ -16,7 +17,7 @@ const idleMs = 3_600_000
 const recheckMs = 250
 /** The pause after a write that has failed. */
 const retryMs = 1000
-/** The pause after a round with writes, in which further changes gather: every machine reads each write. */
+/** The time between two rounds with writes while names keep changing, so that changes gather: every machine reads each write. */
 const gatherMs = 50
 /** Planning a name with thousands of instances takes long. The loop then pauses for as long, up to this limit. */
 const pauseMsMax = 500
@@ -28,6 +29,7 @@ export function writeNames(leader: LeaderContext, isLost: (machine: string) => b
   /** Absent until the names have been read, and after changes were missed. */
   let planner: NamePlanner | undefined
   let hasWritten = false
+  const pace = createPacer(gatherMs)
   const onChange = (change: RegistryChange): boolean => {
     if (change.resync) planner = undefined
     return planner?.note(change) ?? true
@@ -80,7 +82,8 @@ export function writeNames(leader: LeaderContext, isLost: (machine: string) => b
       await clock.sleep(retryMs, signal)
       return 0
     }
-    if (hasWritten || planMs > gatherMs) await clock.sleep(Math.min(pauseMsMax, Math.max(gatherMs, planMs)), signal)
+    const pauseMs = Math.max(hasWritten ? pace(clock.monotonicMs()) : 0, planMs > gatherMs ? planMs : 0)
+    if (pauseMs > 0) await clock.sleep(Math.min(pauseMsMax, pauseMs), signal)
     // The confirmation of a loss changes no key.
     if (hasWritten || current.awaitsLoss()) return recheckMs
     return Math.min(idleMs, current.nextWakeAtMs() - clock.monotonicMs())

@@ -12,6 +12,7 @@ import { createRebootCoordinator } from '../reboots/reboot-coordinator.ts'
 import { withLogTail } from './failure-log.ts'
 import { createRevisionCache } from './revision-cache.ts'
 import { createRolloutPlanner } from './rollout-planner.ts'
+import { batchWrites } from './write-batches.ts'
 
 const idleMs = 3_600_000
 /** How soon the loop looks again at reboots after a round with steps. */
@@ -21,6 +22,7 @@ const retryMs = 1000
 /** A large application makes this many writes at a time, and then lets the others have their turn. */
 const writesPerRoundMax = 64
 const scopesAtOnce = 8
+const writesAtOnce = 16
 
 export const runRollouts: LeaderLoop = async (leader, first) => {
   const { config, observed, registry, policy, events, clock, signal } = leader
@@ -60,11 +62,15 @@ export const runRollouts: LeaderLoop = async (leader, first) => {
     const plans = await runYielding(current.plan(view, clock.monotonicMs(), Math.floor(clock.nowMs())))
     const execute = registry.rollout(view, signal)
     await forEachLimited(plans, scopesAtOnce, async ([scope, writes]) => {
+      let isOutdated = false
       try {
-        for (const planned of writes.slice(0, writesPerRoundMax)) {
-          const write = await withLogTail(leader, view, planned)
-          if (planner !== current || (await execute(write)) === undefined) break
-          announce(write)
+        for (const batch of batchWrites(writes.slice(0, writesPerRoundMax))) {
+          await forEachLimited(batch, writesAtOnce, async (planned) => {
+            const write = await withLogTail(leader, view, planned)
+            if (isOutdated || planner !== current || (await execute(write)) === undefined) isOutdated = true
+            else announce(write)
+          })
+          if (isOutdated) break
         }
       } catch (error) {
         if (!signal.aborted) events.rolloutFailed(error, { scope })

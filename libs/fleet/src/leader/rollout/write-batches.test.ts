@@ -1,0 +1,22 @@
+import type { Write } from '@cluster/rollout'
+import { expect, it } from 'vitest'
+import { batchWrites } from './write-batches.ts'
+
+const destroy = (name: string): Write => ({ kind: 'destroy', unit: `${name}.service`, before: undefined })
+const setTo =
+  (after: 'inactive' | 'launched') =>
+  (name: string): Write => ({ kind: 'target-state', unit: `${name}.service`, before: 'loaded', after })
+
+it.each([
+  ['deletes a template after its instances', ['web@1', 'web@2', 'web@'].map(destroy), [2, 1]],
+  ['keeps the order of groups', ['web@1', 'log@1', 'db', 'mail'].map(destroy), [1, 1, 1, 1]],
+  [
+    'unloads instances together, before a deletion',
+    [...['web@1', 'web@2'].map(setTo('inactive')), destroy('web@3')],
+    [2, 1],
+  ],
+  ['launches instances in their order', ['web@1', 'web@2'].map(setTo('launched')), [1, 1]],
+])('%s', (_, writes, sizes) => {
+  const batches = batchWrites(writes)
+  expect([batches.map(({ length }) => length), batches.flat()]).toEqual([sizes, writes])
+})
