@@ -64,6 +64,24 @@ describe('a ring', () => {
     expect(writer.reserve(500)).not.toBe(-1)
   })
 
+  it('uses only the beginning of its memory while the consumer keeps up, and all of it for a backlog', () => {
+    const { writer, reader } = openRing(8 * 2 ** 20)
+    let offsetMax = 0
+    for (let count = 0; count < 1000; count++) {
+      const offset = writer.reserve(10_000)
+      offsetMax = Math.max(offsetMax, offset)
+      writer.view.setUint32(offset, count)
+      writer.commit(10_000, 1, 0)
+      writer.publish()
+      expect([reader.next(), reader.view.getUint32(reader.offset), reader.next()]).toEqual([true, count, false])
+      reader.release(reader.position)
+    }
+    expect(offsetMax).toBeLessThan(300_000)
+    let backlog = 0
+    for (; writer.reserve(10_000) !== -1; backlog++) writer.commit(10_000, 1, 0)
+    expect(backlog).toBeGreaterThan(830)
+  })
+
   it('takes no capacity that is not a power of two', () =>
     expect(() => createRingMemory(5000, 'local')).toThrow('a ring holds a power of two'))
 

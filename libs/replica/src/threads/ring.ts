@@ -17,8 +17,15 @@ const controlBytes = 256
 
 /** A record begins with its length (4 bytes), kind (1), flags (1) and two unused bytes. It is padded to 8 bytes. */
 const headBytes = 8
-/** A padding record, which fills the end of the ring when the next record does not fit there. */
+/** A padding record, which fills the end of the ring when the next record starts at the beginning. */
 const skipKind = 0
+
+/**
+ * Once the ring is empty beyond this offset, a small record starts at the beginning again. The kernel provides a page at
+ * its first use, so a ring then takes the memory of its longest backlog, and not of its capacity.
+ */
+const rewindOffset = 256 * 1024
+const rewindRecordBytesMax = 16 * 1024
 
 const padded = (sizeBytes: number): number => (sizeBytes + 7) & ~7
 
@@ -69,14 +76,19 @@ export class RingWriter {
     const needed = headBytes + padded(sizeBytes)
     const at = this.#position & (this.#capacity - 1)
     const untilEnd = this.#capacity - at
-    const total = needed > untilEnd ? untilEnd + needed : needed
+    const wraps = needed > untilEnd || (at >= rewindOffset && needed <= rewindRecordBytesMax && this.#isEmpty())
+    const total = wraps ? untilEnd + needed : needed
     this.#isWaiting = false
     if (!this.#hasRoom(total)) return -1
-    if (needed <= untilEnd) return at + headBytes
+    if (!wraps) return at + headBytes
     this.view.setUint32(at, untilEnd - headBytes, true)
     this.view.setUint32(at + 4, skipKind, true)
     this.#position = (this.#position + untilEnd) | 0
     return headBytes
+  }
+
+  #isEmpty(): boolean {
+    return this.#position === this.#published && this.#position === Atomics.load(this.#control, freedWord)
   }
 
   #hasRoom(total: number): boolean {
