@@ -1,7 +1,7 @@
 /** The socket at which the programs of this machine reach the store of a cluster that was made with tokens. */
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { LocalProxyOptions } from '@cluster/kv-server/internal'
+import type { LocalProxyOptions } from '@cluster/kv-server/internal/local-proxy'
 import { describeError } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
@@ -16,7 +16,7 @@ export async function serveStoreSocket(
   { log, onClose }: LifecycleAndLoggers,
 ): Promise<void> {
   if (trustDir === '' || path === '' || !existsSync(dirname(path))) return
-  const { openLocalProxy } = await import('@cluster/kv-server/internal')
+  const { openLocalProxy } = await import('@cluster/kv-server/internal/local-proxy')
   try {
     const proxy = await openLocalProxy({ ...upstream, path, log })
     onClose('store socket', async () => await proxy[Symbol.asyncDispose]())

@@ -24,5 +24,4 @@ export {
 } from './initial-cluster.ts'
 export { fetchClusterToJoin, type JoinOptions } from './join-cluster.ts'
 export { type MemberState, readMemberStates } from './member-states.ts'
-export { type LocalProxyOptions, openLocalProxy } from './proxy/local-proxy.ts'
 export { defaultV3Settings } from './v3/settings.ts'

@@ -5,9 +5,9 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { runReplicaWorker } from '@cluster/replica/internal/parts'
-import { runPasswordsWorker } from './auth/passwords-worker.ts'
 
 if (parentPort !== null) {
-  if (workerData.role === 'passwords') runPasswordsWorker(parentPort)
-  else void runReplicaWorker(parentPort, workerData)
+  const port = parentPort
+  if (workerData.role !== 'passwords') void runReplicaWorker(port, workerData)
+  else void import('./auth/passwords-worker.ts').then(({ runPasswordsWorker }) => runPasswordsWorker(port))
 }

@@ -19,7 +19,7 @@ import {
 
 const threadsMax = 2
 /** An idle thread ends after this time, to free its memory. */
-const idleMs = 60_000
+const idleMs = 30_000
 /** As long as a client waits for the slowest of these routes. */
 const jobMsMax = 120_000
 /** A message is copied in one piece, so a range is sent in parts of about this many characters. */

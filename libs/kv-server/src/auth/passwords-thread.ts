@@ -1,5 +1,6 @@
 /** Hashes passwords in one worker thread, so that bcrypt does not block the event loop. The queue is bounded. */
 import type { Worker } from 'node:worker_threads'
+import { systemTimers, type Timers } from '@cluster/replica/internal/parts'
 import { KvServerError } from '../errors.ts'
 import type { PasswordHasher } from './passwords.ts'
 import type { PasswordTask, PasswordTaskResult } from './passwords-worker.ts'
@@ -9,14 +10,20 @@ export type WorkerHasherOptions = {
   readonly spawn: () => Worker
   /** The maximum number of passwords queued for hashing; each takes about 60 ms. */
   readonly queueMax?: number
+  readonly timers?: Pick<Timers, 'after'>
 }
+
+/** An idle thread ends after this time, to free its memory. */
+const idleMs = 30_000
 
 type Waiter = { readonly resolve: (result: string | boolean) => void; readonly reject: (error: Error) => void }
 type Thread = { readonly worker: Worker; readonly waiters: Map<number, Waiter> }
 
-/** Creates a hasher whose thread starts with the first password. Disposal ends it, and rejects the pending tasks. */
-export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOptions): PasswordHasher & AsyncDisposable {
+/** Creates a hasher whose thread runs only while passwords arrive. Disposal ends it, and rejects the pending tasks. */
+export function createWorkerHasher(options: WorkerHasherOptions): PasswordHasher & AsyncDisposable {
+  const { spawn, queueMax = 512, timers = systemTimers } = options
   let thread: Thread | undefined
+  let cancelIdleEnd: (() => void) | undefined
   let lastId = 0
   let isClosed = false
 
@@ -36,7 +43,13 @@ export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOption
     started.worker.on('message', (done: PasswordTaskResult) => {
       const waiter = started.waiters.get(done.id)
       started.waiters.delete(done.id)
-      if (started.waiters.size === 0) started.worker.unref()
+      if (started.waiters.size === 0) {
+        started.worker.unref()
+        cancelIdleEnd = timers.after(idleMs, () => {
+          if (thread === started) thread = undefined
+          void started.worker.terminate()
+        })
+      }
       waiter?.resolve(done.result)
     })
     started.worker.on('error', fail)
@@ -51,6 +64,7 @@ export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOption
       const message = `${queueMax} passwords are already waiting to be hashed`
       throw new KvServerError('kv-server/too-many-passwords', message, { hint })
     }
+    cancelIdleEnd?.()
     thread ??= start()
     const { worker, waiters } = thread
     lastId += 1
@@ -67,6 +81,7 @@ export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOption
     verify: async (password, hash) => (await ask((id) => ({ id, kind: 'verify', password, hash }))) === true,
     async [Symbol.asyncDispose]() {
       isClosed = true
+      cancelIdleEnd?.()
       await thread?.worker.terminate()
     },
   }

@@ -58,6 +58,25 @@ describe('the thread that hashes passwords', () => {
     expect(workers).toHaveLength(1)
   })
 
+  it('ends when it is idle, but not while a password waits, and starts again', async () => {
+    const timers = new Set<() => void>()
+    const after = (_: number, callback: () => void) => {
+      timers.add(callback)
+      return () => void timers.delete(callback)
+    }
+    const { hasher, workers } = createCase({ timers: { after } })
+    await using _ = hasher
+    await hasher.verify('pw', hash)
+    const waiting = hasher.verify('pw', hash)
+    expect(timers.size).toBe(0)
+    await waiting
+    const ended = new Promise((resolve) => workers[0]?.once('exit', resolve))
+    for (const fire of timers) fire()
+    expect(await hasher.verify('pw', hash)).toBe(true)
+    await ended
+    expect(workers).toHaveLength(2)
+  })
+
   it('lets so many wait', async () => {
     const { hasher } = createCase({ queueMax: 2 })
     await using _ = hasher
