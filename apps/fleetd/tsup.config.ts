@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, write
 import { dirname, join, relative } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { defineConfig } from 'tsup'
-import { appFilesWithTunnel, lazyFiles } from '../../tools/config/tsup.program.config.ts'
+import { appFilesWithTunnel, lazyFiles, minified } from '../../tools/config/tsup.program.config.ts'
 
 /** The supervisor, the name server, fleet-data and the workers are separate entries: each has its own process or thread. */
 const bundles = appFilesWithTunnel(
@@ -15,7 +15,7 @@ const bundles = appFilesWithTunnel(
     'fleetd-store-worker': 'src/store-worker.ts',
     'fleetd-udp-worker': 'src/udp-worker.ts',
   },
-  [...lazyFiles.pki, lazyFiles.etcd3, lazyFiles.v3Api, lazyFiles.age],
+  [...lazyFiles.pki, lazyFiles.etcd3, lazyFiles.v3Api, lazyFiles.age, 'src/name-server-metrics.ts'],
 )
 
 const builtConsole = '../console/dist/console'
@@ -23,7 +23,7 @@ if (!existsSync(`${builtConsole}/LICENSES.txt`))
   throw new Error('fleetd contains the console, which is not built: run "npx vite build" in apps/console')
 
 export default defineConfig({
-  ...bundles,
+  ...minified(bundles),
   async onSuccess() {
     await bundles.onSuccess()
     copyConsole()

@@ -131,17 +131,20 @@ function licenceOf(folder: string): string {
   return `${name} ${version}${typeof license === 'string' ? ` (${license})` : ''}\n\n${texts.join('\n\n')}\n`
 }
 
-/** As `appFiles`, minified, for a command-line program. Names and short lines stay, so that stack traces are readable. */
-export function commandFiles(entry: Entries, lazy: readonly string[]): Options {
-  const base = appFiles(entry, lazy)
-  return {
-    ...base,
-    esbuildOptions(options, context) {
-      base.esbuildOptions?.(options, context)
-      Object.assign(options, { minifySyntax: true, minifyWhitespace: true, lineLimit: 120 })
-    },
-  }
-}
+/**
+ * Makes the bundles of an app smaller, because V8 parses their text and keeps it in memory. Names and short lines stay, so
+ * that stack traces are readable. The packages' notices are in LICENSES.txt.
+ */
+export const minified = (base: Options): Options => ({
+  ...base,
+  esbuildOptions(options, context) {
+    base.esbuildOptions?.(options, context)
+    Object.assign(options, { minifySyntax: true, minifyWhitespace: true, lineLimit: 120, legalComments: 'none' })
+  },
+})
+
+/** The bundles of a command-line program. */
+export const commandFiles = (entry: Entries, lazy: readonly string[]): Options => minified(appFiles(entry, lazy))
 
 /** As `appFiles`, for an app with the udp tunnel's worker thread: koffi's native files are copied beside the bundles. */
 export const appFilesWithTunnel = (

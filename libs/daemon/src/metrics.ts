@@ -1,3 +1,4 @@
+/// <reference path="./prom-client-parts.d.ts" />
 /** Implements the Meter port with prom-client, which is loaded only by programs that collect metrics. */
 
 import type { Counter, Gauge, Histogram, Meter } from '@cluster/prelude'
@@ -20,7 +21,12 @@ const bytesBuckets = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4
  * it throws InvariantError. So does a counter whose name lacks `_total`, or another metric whose name has it.
  */
 export async function createMetrics(): Promise<Metrics> {
-  const client = await import('prom-client')
+  const client = {
+    Counter: (await import('prom-client/lib/counter.js')).default,
+    Gauge: (await import('prom-client/lib/gauge.js')).default,
+    Histogram: (await import('prom-client/lib/histogram.js')).default,
+    Registry: (await import('prom-client/lib/registry.js')).default,
+  }
   const registry = new client.Registry()
   const signatures = new Map<string, string>()
 
@@ -68,18 +74,19 @@ export async function createMetrics(): Promise<Metrics> {
  */
 export async function createProcessMetrics(): Promise<Metrics> {
   const metrics = await createMetrics()
-  const { collectDefaultMetrics, Registry } = await import('prom-client')
-  const processRegistry = new Registry()
-  let isCollecting = false
+  let processRegistry: ReturnType<typeof collectProcessMetrics> | undefined
   const text = async (): Promise<string> => {
-    if (!isCollecting) {
-      collectDefaultMetrics({ register: processRegistry })
-      // These gauges are named like counters, which `promtool check metrics` rejects. Each is the sum of another gauge.
-      for (const what of ['handles', 'requests', 'resources'])
-        processRegistry.removeSingleMetric(`nodejs_active_${what}_total`)
-    }
-    isCollecting = true
-    return `${await metrics.text()}\n${await processRegistry.metrics()}`
+    processRegistry ??= collectProcessMetrics()
+    return `${await metrics.text()}\n${await (await processRegistry).metrics()}`
   }
   return { ...metrics, text }
+}
+
+async function collectProcessMetrics() {
+  const { collectDefaultMetrics, Registry } = await import('prom-client')
+  const register = new Registry()
+  collectDefaultMetrics({ register })
+  // These gauges are named like counters, which `promtool check metrics` rejects. Each is the sum of another gauge.
+  for (const what of ['handles', 'requests', 'resources']) register.removeSingleMetric(`nodejs_active_${what}_total`)
+  return register
 }

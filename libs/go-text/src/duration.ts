@@ -12,7 +12,7 @@ const unitsMs: Readonly<Record<string, number>> = {
   h: 3_600_000,
 }
 
-const part = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
+const part = /(\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g
 
 /** Parses as Go's `time.ParseDuration`: only `0` needs no unit. Returns `undefined` for an invalid duration. */
 export function parseGoDuration(text: string): number | undefined {

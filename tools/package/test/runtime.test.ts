@@ -26,6 +26,11 @@ it('every bundle of every app starts with the header', () => {
   expect(bundles.filter((path) => !fs.readFileSync(path, 'latin1').startsWith(headerOf(path)))).toEqual([])
 })
 
+it('the bundles of fleetd are ASCII, which V8 keeps in one byte a character', () => {
+  const texts = filesIn(join(repository, 'apps/fleetd/dist'), '.cjs').map((path) => fs.readFileSync(path, 'utf8'))
+  expect(texts.flatMap((text) => text.split('\n')).filter((line) => /[\u0080-\uffff]/.test(line))).toEqual([])
+})
+
 it('SIGUSR1 opens no inspector, even before the first line of JavaScript', () => {
   // The signal starts the same server as `open`, which waits for the result.
   const open = "const inspector = require('node:inspector'); inspector.open(); console.log(inspector.url())"
