@@ -8,10 +8,21 @@ export type NodeSettings = {
 }
 
 const command: NodeSettings = { flags: [], variables: {} }
-const daemon: NodeSettings = { flags: [], variables: {} }
+
+/** Nothing here limits a heap (docs/decisions/049-memory.md). */
+const daemon: NodeSettings = {
+  flags: [
+    // For `releaseMemoryWhenIdle`, which also uses `node:ffi`, an experimental module.
+    '--expose-gc',
+    '--disable-warning=ExperimentalWarning',
+  ],
+  // malloc_trim(3) cannot shrink the arenas that glibc would add for each thread. Large buffers get mappings of their own.
+  variables: { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '1048576', MALLOC_TRIM_THRESHOLD_: '8388608' },
+}
 
 const byProgram: Readonly<Record<string, NodeSettings>> = {
-  fleetd: daemon,
+  // Baseline machine code takes 4 MB on a member. Hot functions are optimized without it.
+  fleetd: { ...daemon, flags: [...daemon.flags, '--no-sparkplug'] },
   'fleet-dns': daemon,
   kvd: daemon,
   flanneld: daemon,

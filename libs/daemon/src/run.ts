@@ -4,7 +4,7 @@
  */
 import { type Clock, describeError, InvariantError, isClusterError, type Logger } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { releaseMemoryWhenIdle, systemClock } from '@cluster/prelude/system'
 import { DaemonError } from './errors.ts'
 import { redactUrlCredentials } from './printable.ts'
 import { nodeProcessControl, type ProcessControl } from './process-host.ts'
@@ -118,6 +118,8 @@ export async function runDaemon({
       host.exit(1)
     },
   })
+
+  releaseMemoryWhenIdle()
 
   let code = 0
   try {

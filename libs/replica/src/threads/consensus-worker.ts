@@ -1,5 +1,5 @@
 /** Runs Raft in a worker thread. The thread uses its event loop only if it listens for peers. */
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { releaseMemoryWhenIdle, systemClock, systemRandom } from '@cluster/prelude/system'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
 import { noopPeerTransport } from '../transport/peers.ts'
 import { openSocketTransport, type SocketTransportOptions } from '../transport/socket-peers.ts'
@@ -35,6 +35,7 @@ export async function runConsensusWorker(data: ConsensusWorkerData, say: (text: 
     runStageBlocking(part, memory.consensusWord)
     return
   }
+  releaseMemoryWhenIdle()
   try {
     await runStageOnEventLoop(part, memory.consensusWord, {
       onInput: peers.onMessage,

@@ -4,6 +4,7 @@
  *
  * @see docs/decisions/005-one-process-three-threads.md for what a wake-up costs
  */
+import { createMemoryReleaser, memoryCheckIntervalMs } from '@cluster/prelude/system'
 import type { LogFlushWaiter } from './flush-wait.ts'
 import type { PipelineStage } from './part.ts'
 import { sleepUntilWoken, waitForWakeAsync } from './wake.ts'
@@ -11,8 +12,11 @@ import { sleepUntilWoken, waitForWakeAsync } from './wake.ts'
 /** Runs a pipeline stage until it ends, and blocks the thread whenever the stage has no work. */
 export function runStageBlocking(part: PipelineStage, wordMemory: SharedArrayBuffer): void {
   const word = new Int32Array(wordMemory)
+  const releaseMemory = createMemoryReleaser()
   while (!part.isOver) {
-    if (!part.step()) sleepUntilWoken(word, part.hasWork, part.sleepMs())
+    if (part.step()) continue
+    releaseMemory()
+    sleepUntilWoken(word, part.hasWork, Math.min(part.sleepMs(), memoryCheckIntervalMs))
   }
 }
 

@@ -1,0 +1,60 @@
+import { describe, expect, it } from 'vitest'
+import { createMemoryReleaser } from './system-memory.ts'
+
+const mib = 2 ** 20
+
+/** A thread that has grown to 30 MiB, of which a compaction leaves 20. */
+function openThread(given: { readonly usedMib?: number; readonly collectionMs?: number } = {}) {
+  const state = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, ...given }
+  const calls: string[] = []
+  const release = createMemoryReleaser({
+    monotonicMs: () => state.nowMs,
+    cpuMs: () => state.cpuMs,
+    measure: () => ({ usedBytes: state.usedMib * mib, totalBytes: state.totalMib * mib }),
+    collect: () => {
+      calls.push('collect')
+      state.nowMs += state.collectionMs
+    },
+    compact: () => {
+      calls.push('compact')
+      state.totalMib = 20
+    },
+    trim: () => void calls.push('trim'),
+  })
+  /** Lets time pass, and returns what the releaser then does. */
+  const after = (seconds: number, { cpuShare = 0.01, growthMib = 0 } = {}): string => {
+    state.nowMs += seconds * 1000
+    state.cpuMs += seconds * 1000 * cpuShare
+    state.totalMib += growthMib
+    release()
+    return calls.splice(0).join(' ')
+  }
+  /** The seconds at which the thread collects, during an hour. */
+  const collectionsInAnHour = (growthMib: number): readonly number[] =>
+    Array.from({ length: 360 }, (_, at) => 10 * (at + 1)).filter(() => after(10, { growthMib }).includes('collect'))
+  return { after, collectionsInAnHour }
+}
+
+describe('releasing memory', () => {
+  it('gives back what the start took, once', () => {
+    const { after, collectionsInAnHour } = openThread()
+    expect([after(1), after(9)]).toEqual(['', 'collect compact trim'])
+    expect(collectionsInAnHour(0)).toEqual([])
+  })
+
+  it('never pauses a busy process, and gives back what a burst took as soon as it is over', () => {
+    const { after, collectionsInAnHour } = openThread()
+    collectionsInAnHour(10)
+    expect([after(10, { cpuShare: 0.3, growthMib: 50 }), after(10)]).toEqual(['', 'collect compact trim'])
+  })
+
+  it('does not pause for a large heap', () => expect(openThread({ usedMib: 65 }).after(10)).toBe('trim'))
+
+  it('does not compact on a slow machine, and soon stops trying', () => {
+    expect(openThread({ collectionMs: 101 }).after(10)).toBe('collect trim')
+    expect(openThread({ collectionMs: 101 }).collectionsInAnHour(0)).toEqual([10, 30, 70, 150, 310, 630])
+  })
+
+  it('collects ever more rarely while an idle process makes garbage', () =>
+    expect(openThread().collectionsInAnHour(10)).toEqual([10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030]))
+})

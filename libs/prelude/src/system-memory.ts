@@ -1,0 +1,125 @@
+/**
+ * Returns memory to the operating system when a daemon has become idle. V8 shrinks a heap only during a collection, which an
+ * idle thread rarely runs and a blocked one never, and glibc keeps the free pages that lie between used ones.
+ *
+ * @see docs/decisions/049-memory.md
+ */
+
+/** What a releaser needs of the process and of the calling thread. */
+export type MemoryRuntime = {
+  readonly monotonicMs: () => number
+  /** The processor time of all threads so far. */
+  readonly cpuMs: () => number
+  /** The memory of this thread: the objects in its heap, and the whole heap with its buffers. */
+  readonly measure: () => { readonly usedBytes: number; readonly totalBytes: number }
+  /** One full collection. Blocks the thread. */
+  readonly collect: () => void
+  /** Compacts the heap, shrinks its young generation, and drops compiled code. Blocks for about four collections. */
+  readonly compact: () => void
+  /** Returns the free pages of malloc, for the whole process. */
+  readonly trim: () => void
+}
+
+/** How often a thread should call its releaser. */
+export const memoryCheckIntervalMs = 10_000
+
+/** A process that uses more of a core is busy: it needs its memory, and must not pause. */
+const idleCpuShareMax = 0.25
+const growthBytesMin = 6 * 2 ** 20
+/** A larger heap is left to V8, which collects it incrementally. */
+const usedBytesMax = 64 * 2 ** 20
+/** After a slower collection, as on a small board or an overloaded machine, a compaction could delay a heartbeat. */
+const collectionMsMax = 100
+/** The time between two collections doubles up to this, until the process is busy again. */
+const spacingMsMax = 600_000
+
+/**
+ * Returns a function that releases memory if the process is idle and this thread has grown. A call before
+ * `memoryCheckIntervalMs` has passed only reads the clock. By default it does nothing unless Node runs with `--expose-gc`.
+ */
+export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRuntime()): () => void {
+  if (runtime === undefined) return () => undefined
+  let checked = { atMs: runtime.monotonicMs(), cpuMs: runtime.cpuMs() }
+  /** The size after the last release, or a smaller one since. */
+  let lowestBytes = 0
+  let spacingMs = memoryCheckIntervalMs
+  let dueMs = 0
+
+  const releaseHeap = (atMs: number): void => {
+    const { usedBytes, totalBytes } = runtime.measure()
+    lowestBytes = Math.min(lowestBytes, totalBytes)
+    if (atMs < dueMs || totalBytes - lowestBytes < growthBytesMin || usedBytes > usedBytesMax) return
+    spacingMs = Math.min(2 * spacingMs, spacingMsMax)
+    dueMs = atMs + spacingMs - memoryCheckIntervalMs / 2
+    runtime.collect()
+    const isFast = runtime.monotonicMs() - atMs <= collectionMsMax
+    if (isFast) runtime.compact()
+    // A slow collection is repeated a few times, because the machine may only have been overloaded.
+    if (isFast || spacingMs === spacingMsMax) lowestBytes = runtime.measure().totalBytes
+  }
+
+  return () => {
+    const atMs = runtime.monotonicMs()
+    const elapsedMs = atMs - checked.atMs
+    // A timer may fire slightly early.
+    if (elapsedMs < 0.9 * memoryCheckIntervalMs) return
+    const cpuMs = runtime.cpuMs()
+    const isBusy = cpuMs - checked.cpuMs > idleCpuShareMax * elapsedMs
+    checked = { atMs, cpuMs }
+    if (isBusy) {
+      spacingMs = memoryCheckIntervalMs
+      dueMs = 0
+    } else {
+      releaseHeap(atMs)
+      runtime.trim()
+    }
+  }
+}
+
+/** Runs a releaser on this thread's event loop, for the rest of the thread's life. Does not keep the thread alive. */
+export function releaseMemoryWhenIdle(): void {
+  const runtime = nodeRuntime()
+  if (runtime !== undefined) setInterval(createMemoryReleaser(runtime), memoryCheckIntervalMs).unref()
+}
+
+/** The runtime of the calling thread; `undefined` unless Node runs with `--expose-gc`. */
+function nodeRuntime(): MemoryRuntime | undefined {
+  const { gc } = globalThis
+  if (gc === undefined) return undefined
+  let trim: (() => void) | undefined
+  return {
+    monotonicMs: () => performance.now(),
+    cpuMs: () => {
+      const { user, system } = process.cpuUsage()
+      return (user + system) / 1000
+    },
+    measure: () => {
+      const { heapUsed, heapTotal, external } = process.memoryUsage()
+      return { usedBytes: heapUsed, totalBytes: heapTotal + external }
+    },
+    collect: () => gc(),
+    compact: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
+    trim: () => {
+      if (!process.getBuiltinModule('node:worker_threads').isMainThread) return
+      trim ??= findMallocTrim()
+      trim()
+    },
+  }
+}
+
+/** The part of `node:ffi` that is used here. */
+type Ffi = {
+  dlopen(library: string, signatures: object): { readonly functions: { malloc_trim(padBytes: bigint): number } }
+}
+
+/** glibc's malloc_trim(3), or a function that does nothing: before Node 26, or with another C library. */
+function findMallocTrim(): () => void {
+  try {
+    const { functions } = (process.getBuiltinModule('node:ffi') as Ffi).dlopen('libc.so.6', {
+      malloc_trim: { arguments: ['u64'], return: 'i32' },
+    })
+    return () => void functions.malloc_trim(0n)
+  } catch {
+    return () => undefined
+  }
+}
