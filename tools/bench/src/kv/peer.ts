@@ -1,6 +1,6 @@
 /** The two servers that are measured: Debian's etcd 3.4 with its v2 API, and ours; same flags, same disk. */
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import {
   etcdCommand,
   kvdCommand,
@@ -34,6 +34,13 @@ export type ServerCommand = {
   readonly members: number
 }
 
+/** Starts kvd by its header, as users do, so that its flags for Node apply. The header finds this Node in PATH. */
+const launchedKvd = (root: string): readonly string[] => [
+  'env',
+  `PATH=${dirname(process.execPath)}:${process.env['PATH']}`,
+  ...kvdCommand(root).slice(1),
+]
+
 /**
  * The commands that start both servers, the reference first.
  *
@@ -47,8 +54,8 @@ export const serverCommands = (
 ): readonly ServerCommand[] => [
   baseline === undefined
     ? { ...how, name: 'etcd', command: etcdCommand }
-    : { ...how, name: 'baseline', command: kvdCommand(baseline) },
-  { ...how, name: 'kvd', command: kvdCommand(root) },
+    : { ...how, name: 'baseline', command: launchedKvd(baseline) },
+  { ...how, name: 'kvd', command: launchedKvd(root) },
 ]
 
 /** A small key that benchmarks read or write to check that the server responds. */
