@@ -285,6 +285,16 @@ it('a failed backup keeps the last good one, and only a set without a good one m
   expect(cluster.machine(1).backups.orders.get(job)).toMatchObject({ mayCreateRepository: false })
 })
 
+it('an agent does not create the repository that a set on another machine has used', async () => {
+  const { world, cluster, succeed, until, faultsOf } = await openDatabase({}, [{}, slice, slice])
+  faultsOf(2).set('backup', broken)
+  world.files.set('shop/files.service', serviceText('StateDirectory=files', `Backup=daily\nMachineID=${idOf(2)}`))
+  await succeed('apply --yes --no-block shop/')
+  const orders = () => cluster.machine(2).backups.orders.get('fleet-backup-files.service')
+  await until(orders)
+  expect(orders()?.mayCreateRepository).toBe(false)
+})
+
 it('a renamed unit does not create a repository, although it has no backup under its new name', async () => {
   const { world, cluster, succeed, backup, until } = await openDatabase()
   world.files.delete('shop/db.service')

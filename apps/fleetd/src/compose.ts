@@ -37,7 +37,7 @@ import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi 
 import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
-import { hasAgentRole } from './machine-role.ts'
+import { chooseAgentView, hasAgentRole } from './machine-role.ts'
 import type { OverlayOptions } from './overlay.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
@@ -163,7 +163,7 @@ async function startFleetd(
       engineIntervalMs: config.engineReconcileInterval * 1000,
       engineDisabled: config.disableEngine,
       isAgent,
-      agentView: config.agentView,
+      agentView: chooseAgentView(config, isAgent),
       tokenLimit: config.tokenLimit,
       brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,

@@ -150,9 +150,9 @@ const options = {
   }),
   disableEngine: booleanFlag({ help: 'this machine never places units' }),
   agentView: choiceFlag({
-    help: 'what this machine follows: cluster, or slice (only its own units; it never places units; for large clusters)',
-    choices: ['cluster', 'slice'],
-    default: 'cluster',
+    help: 'what this machine follows: cluster, slice (only its own units; it never leads), or auto (slice if it has joined as an agent)',
+    choices: ['auto', 'cluster', 'slice'],
+    default: 'auto',
   }),
   disableWatches: booleanFlag({ help: 'no effect; kept so that old files work' }),
   enableGrpc: booleanFlag({ help: 'no effect; kept so that old files work' }),

@@ -84,7 +84,8 @@ it('reads nothing from the registry in the store, and the certificates once a mi
     await cluster.clock.advance(15_000)
   }
   // The leader also lists blobs and events now and then, to remove old ones. They are beside the registry.
-  const reads = range.mock.calls.filter(([key]) => !key.includes('-data/'))
+  // So are the assignments, and the check of a silent watch reads an empty prefix.
+  const reads = range.mock.calls.map(([key]) => key).filter((key) => !/-data\/|-slices$|\/-$/.test(key))
   expect([reads, cluster.certificates.mock.calls.length]).toEqual([[], 2])
 })
 

@@ -6,9 +6,9 @@ import { createFollower } from './follow.ts'
 const text = '[Service]\nExecStart=/bin/sleep infinity\n'
 
 /** A follower of the first machine, whose clock is wrong by an hour, over a network that the test controls. */
-async function follow(options: TestClusterOptions = { machines: 2 }) {
+async function follow(options: TestClusterOptions = { machines: 2 }, reply?: FleetTransport) {
   const cluster = await createTestCluster(options)
-  const network = { open: 0, received: '', isSilent: false, sleptMs: 0, reply: undefined as FleetTransport | undefined }
+  const network = { open: 0, received: '', isSilent: false, sleptMs: 0, reply }
   const direct = createInProcessTransport((request) => cluster.machine(0).fleet().api(request))
   const transport: FleetTransport = async (request) => {
     const response = await (network.reply ?? direct)(request)
@@ -162,7 +162,7 @@ it('says why it cannot reconnect', async () => {
 })
 
 it('names a fleetd without a watch, and one that ignores the request for details', async () => {
-  await using test = await follow({ machines: [{ config: { agentView: 'slice' } }, {}] })
+  await using test = await follow({ machines: 2 }, replyWith(404))
   await test.becomes('unsupported')
   expect(JSON.stringify(test.follower.connection())).toContain('agent_view = slice')
   const member = createInProcessTransport(test.cluster.machine(1).fleet().api)

@@ -113,7 +113,7 @@ const tooOld: Failure = {
 const withoutWatch: Failure = {
   kind: 'unsupported',
   lines: [
-    'this fleetd has no watch: it is an original fleetd, or it has agent_view = slice',
+    'this fleetd has no watch: it is an original fleetd, or an earlier release with agent_view = slice',
     'open the console on a member of the cluster',
   ],
 }

@@ -41,7 +41,7 @@ export type FleetConfig = {
    * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
-  /** `slice`: this machine watches only its own units, never leads, and serves no `watch`. Default `cluster`. */
+  /** `slice`: this machine watches only its own units, and never leads. Default: `slice` with `isAgent`, otherwise `cluster`. */
   readonly agentView?: 'cluster' | 'slice' | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined

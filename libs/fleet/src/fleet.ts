@@ -24,9 +24,10 @@ import { createStoreAccess } from './agent/store-access.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
-import type { ApiContext } from './api/context.ts'
+import type { ApiContext, Feeds } from './api/context.ts'
 import { createUsageRecorder } from './api/credentials.ts'
 import { createDetailFeed } from './api/detail-feed.ts'
+import { createOnDemandFeeds } from './api/feeds.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
 import { createWorkerPool, type WorkerPool } from './api/worker-pool.ts'
 import type { ApiWorker } from './api/worker-port.ts'
@@ -43,7 +44,7 @@ import { createFleetEvents } from './events.ts'
 import { leaderControllers } from './leader/controllers.ts'
 import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
-import { createObservedCluster } from './observed-cluster.ts'
+import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
 import { type ClusterView, missingMachines } from './registry/cluster-view.ts'
 import { type AccessRules, engineVersion } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
@@ -175,9 +176,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     context.eventWriter,
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
   ]
+  const { closeFeeds, ...apis } = createApis({ ...options, remoteStore }, context, workers)
 
   return {
-    ...createApis({ ...options, remoteStore }, context, workers),
+    ...apis,
     checkStoreAccess: () => storeAccess?.check(),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
@@ -199,6 +201,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         signal,
       )
       workers?.close()
+      closeFeeds?.()
       await withTimeLimit(clock, shutdownTimeoutMs, (deadline) =>
         Promise.allSettled(controllers.map((controller) => controller.close?.(deadline, { isRestarting }))),
       )
@@ -214,7 +217,7 @@ export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
   const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
-  const seesSlice = config.agentView === 'slice'
+  const seesSlice = (config.agentView ?? (isAgent ? 'slice' : 'cluster')) === 'slice'
   const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
   return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
@@ -240,14 +243,16 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     }
   }
   const shared = { kv, keyspace, registry, health, events, clock, random, log }
-  const observed = createObservedCluster({
-    ...shared,
-    machine: id,
-    losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
-    stallTimeoutMs: ttlMs,
-    needsExpiry: needsExpiryOn(id, keyspace),
-    loadedUnits: seesSlice ? loadedUnits : undefined,
-  })
+  const observe = (slice?: typeof loadedUnits) =>
+    createObservedCluster({
+      ...shared,
+      machine: id,
+      losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
+      stallTimeoutMs: ttlMs,
+      needsExpiry: needsExpiryOn(id, keyspace),
+      loadedUnits: slice,
+    })
+  const observed = observe(seesSlice ? loadedUnits : undefined)
   const names = createNameMirror({ ...shared, observed })
   const here = { machine: id, bootId, hostId }
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
@@ -297,8 +302,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     names,
     areRefreshesLogged: registration.areRefreshesLogged,
     zoneFile: options.zoneFile,
-    // A slice of the registry does not have the version.
-    versionFile: seesSlice ? undefined : options.versionFile,
+    versionFile: options.versionFile,
     shutdown: options.shutdown,
     rebooter,
     listStoreMembers: (options.store ?? options.remoteStore)?.list,
@@ -314,6 +318,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     policy,
     units,
     observed,
+    observeAll: () => observe(),
     registration,
     storeAccess,
     runtimeCache,
@@ -325,7 +330,7 @@ function createApis(
   options: FleetOptions,
   context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs'>,
   workers: WorkerPool | undefined,
-): Pick<Fleet, 'api' | 'cachedClient'> {
+): Pick<Fleet, 'api' | 'cachedClient'> & { readonly closeFeeds: (() => void) | undefined } {
   const { config, here, registry, observed, registration, clock } = context
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   let lastSeenAccess: AccessRules | undefined
@@ -345,21 +350,34 @@ function createApis(
   const role = { agent: config.isAgent ? here.machine : undefined, isServing: registration.isCurrent }
   const clusterName = (): string =>
     options.config?.clusterName || /\.(.+)$/.exec(context.machine().hostName ?? '')?.[1] || 'fleet'
-  const isLost = (id: string): boolean => observed.lossConfirmedAtMs(id) <= clock.monotonicMs()
-  const scheduling = {
+  const optionsWith = (cache: ObservedCluster) => ({
+    ...options,
+    ...context,
+    ...role,
+    observed: cache,
     brakePolicy: config.brake,
-    unconfirmedMachines: (view = observed.view()) => missingMachines(view).filter((id) => !isLost(id)),
-  }
-  const feedOptions = { ...options, ...context, ...role, ...scheduling, machine: here.machine, clusterName }
+    unconfirmedMachines: (view = cache.view()) =>
+      missingMachines(view).filter((id) => cache.lossConfirmedAtMs(id, view) > clock.monotonicMs()),
+    machine: here.machine,
+    clusterName,
+  })
+  const createFeeds = (cache: ObservedCluster): Feeds => ({
+    changes: createChangeFeed(cache, clock),
+    details: createDetailFeed(optionsWith(cache)),
+  })
+  const lasting = (feeds: Feeds) => ({ open: async () => feeds, close: undefined })
+  const onFailure = (error: unknown): void =>
+    context.events.apiFailed(error, { method: 'GET', path: '/fleet/v1/watch' })
+  const feeds = config.seesSlice
+    ? createOnDemandFeeds({ observe: context.observeAll, createFeeds, onFailure, clock })
+    : lasting(createFeeds(observed))
   const apiOptions: ApiContext = {
-    ...feedOptions,
+    ...optionsWith(observed),
     readView,
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,
-    feeds: config.seesSlice
-      ? undefined
-      : { changes: createChangeFeed(observed, clock), details: createDetailFeed(feedOptions) },
+    openFeeds: feeds.open,
     describeServer: () => ({ cluster: clusterName(), hostName: context.machine().hostName }),
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
@@ -377,5 +395,6 @@ function createApis(
     return await answer(request)
   }
   const hasWholeView = !config.isAgent && !config.seesSlice
-  return { api, cachedClient: hasWholeView ? createCachedClient(apiOptions, observed) : undefined }
+  const cachedClient = hasWholeView ? createCachedClient(apiOptions, observed) : undefined
+  return { api, cachedClient, closeFeeds: feeds.close }
 }

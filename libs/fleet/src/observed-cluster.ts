@@ -187,8 +187,8 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     view: (): ClusterView | undefined => view,
     losses,
     /** The monotonic time from which an unregistered machine counts as lost; `Infinity` while that is unknown, or it is awaited. */
-    lossConfirmedAtMs: (id: string): number =>
-      view !== undefined && isAwaitedAgent(view, id)
+    lossConfirmedAtMs: (id: string, records = view): number =>
+      records !== undefined && isAwaitedAgent(records, id)
         ? Infinity
         : (losses.confirmedAtMs(id, health.healthySinceMs()) ?? Infinity),
     /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */

@@ -23,7 +23,7 @@ async function keysHeardWithin(cluster: TestCluster, ms: number): Promise<readon
 }
 
 /** Restarts a machine. The returned function makes the watches that it has open at that time deliver nothing more. */
-async function withStallingWatches(machine: ReturnType<TestCluster['machine']>): Promise<() => void> {
+async function withStallingWatches(machine: ReturnType<TestCluster['machine']>, isAgent = false): Promise<() => void> {
   await machine.kill()
   const watch: Kv['watch'] = machine.kv.watch.bind(machine.kv)
   let stalls = 0
@@ -33,7 +33,7 @@ async function withStallingWatches(machine: ReturnType<TestCluster['machine']>):
       for await (const events of watch(...given)) if (stalls === before) yield events
     },
   })
-  await machine.start()
+  await machine.start({ isAgent })
   return () => void stalls++
 }
 
@@ -66,11 +66,11 @@ it("a follower takes over at the leader's loss, although a refresh has changed t
   expect(await cluster.value('lease/engine-leader')).toContain(machineIdAt(1))
 })
 
-it.each([false, true])(
-  'a machine whose watch has stalled resyncs within twelve seconds (refreshes are logged: %s)',
-  async (logsRefreshes) => {
+it.each([{}, { logsRefreshes: true }, { isAgent: true }])(
+  'a machine whose watch has stalled resyncs within twelve seconds: %o',
+  async ({ logsRefreshes = false, isAgent }) => {
     await using cluster = await startCluster({ size: 2, logsRefreshes })
-    const stall = await withStallingWatches(cluster.machine(1))
+    const stall = await withStallingWatches(cluster.machine(1), isAgent)
     await cluster.clock.advance(5000)
     stall()
     await cluster.put('a.service', onMachine1)

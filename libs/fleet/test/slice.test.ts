@@ -1,6 +1,14 @@
-/** Machines that see only their slice do what the others do. The first machine leads, and gets no scheduled units. */
+/** Agents see only their slice, and do what the others do. The first machine leads, and gets no scheduled units. */
+import { KvError } from '@cluster/kv'
 import { createModelKv } from '@cluster/testing'
-import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  machineIdAt,
+  readApiResponse,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
 
@@ -8,9 +16,9 @@ const keyspace = createKeyspace()
 
 /** `a.service` runs on machine 1. */
 async function start(text = sleepServiceText()): Promise<TestCluster> {
-  const cluster = await startCluster({ config: { agentView: 'slice' } })
+  const cluster = await startCluster({ config: { isAgent: true } })
   await cluster.machine(0).stop()
-  await cluster.machine(0).start({ agentView: 'cluster' })
+  await cluster.machine(0).start({ isAgent: false })
   await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})
   await cluster.clock.advance(10_000)
   await cluster.put('a.service', text)
@@ -19,7 +27,7 @@ async function start(text = sleepServiceText()): Promise<TestCluster> {
   return cluster
 }
 
-it('a restart, a new text, a stop and a destroy reach the machine, and no other machine reads anything', async () => {
+it('a restart, a new text, a stop and a destroy reach the machine, and no other machine reads a unit', async () => {
   await using cluster = await start()
   const reads = vi.spyOn(cluster.machine(2).kv, 'range')
   const { systemd } = cluster.machine(1)
@@ -36,7 +44,7 @@ it('a restart, a new text, a stop and a destroy reach the machine, and no other 
     expect(systemd.calls().slice(before)).toContain(`${call} a.service`)
   }
   await cluster.clock.advance(60_000)
-  expect(reads).not.toHaveBeenCalled()
+  expect(new Set(reads.mock.calls.map(([prefix]) => prefix))).toEqual(new Set([keyspace.slice(machineIdAt(2))]))
 })
 
 it('global units follow metadata, and the API of such a machine answers for the whole cluster', async () => {
@@ -48,8 +56,36 @@ it('global units follow metadata, and the API of such a machine answers for the 
   expect(cluster.runsOn('g.service')).toEqual([2])
   const ask = (path: string) => cluster.ask('GET', `/fleet/v1/${path}`, undefined, cluster.machine(2))
   expect((await ask('state')).text).toContain('a.service')
-  expect((await ask('units/a.service/log')).text).toContain('line 0')
-  expect((await ask('watch')).status).toBe(404)
+  expect((await cluster.ask('GET', '/fleet/v1/units/a.service/log')).text).toContain('line 0')
+})
+
+it.each(['', '?details=true'])('an agent follows the whole registry only while it serves a watch%s', async (query) => {
+  await using cluster = await start()
+  const machine = cluster.machine(2)
+  const watches = vi.spyOn(machine.kv, 'watch')
+  const isWatching = () =>
+    watches.mock.calls.some(([prefix, , signal]) => prefix === keyspace.prefix && !signal.aborted)
+  const stop = new AbortController()
+  const response = await machine
+    .fleet()
+    .api({ ...createApiRequest('GET', `/fleet/v1/watch${query}`), signal: stop.signal })
+  const reading = readApiResponse(response)
+  await cluster.clock.advance(1000)
+  await cluster.put('b.service', sleepServiceText(`MachineID=${machineIdAt(0)}`), 'inactive')
+  await cluster.clock.advance(40_000)
+  expect(isWatching()).toBe(true)
+  stop.abort()
+  const { text } = await cluster.wait(reading)
+  expect(['a.service', 'b.service', 'store-away'].map((word) => text.includes(word))).toEqual([true, true, false])
+  await cluster.clock.advance(31_000)
+  expect(isWatching()).toBe(false)
+})
+
+it('an agent learns at once that the cluster version is raised', async () => {
+  await using cluster = await start()
+  await cluster.put('b.service', sleepServiceText('Recover=on-failure'), 'inactive')
+  await cluster.clock.advance(100)
+  expect(cluster.machines.map(({ versionText }) => versionText())).toEqual(['3\n', '3\n', '3\n'])
 })
 
 it.each(['has ended', 'is lost'])('a unit that moves waits until its old instance %s', async (how) => {
@@ -105,11 +141,22 @@ it('a machine that returns from a power cut removes the state of a unit that has
   expect(await cluster.store.get(stateKey)).toBeUndefined()
 })
 
-it('without any assignment a change arrives within ten minutes', async () => {
+it('without a leader, a stop arrives within 35 seconds', async () => {
   await using cluster = await start()
   await cluster.machine(0).powerOff()
   await cluster.store.put(keyspace.targetState('a.service'), 'loaded')
-  await cluster.clock.advance(602_000)
+  await cluster.clock.advance(35_000)
+  expect(cluster.runsOn('a.service')).toEqual([])
+})
+
+it('a destroy arrives although the store has no room for the assignment', async () => {
+  await using cluster = await start()
+  vi.spyOn(cluster.machine(0).kv, 'put').mockImplementation(async (key, value, options) => {
+    if (key.startsWith(keyspace.slices)) throw new KvError('kv/refused', 'no space')
+    return await cluster.store.put(key, value, options)
+  })
+  await cluster.ask('DELETE', '/fleet/v1/units/a.service')
+  await cluster.clock.advance(1000)
   expect(cluster.runsOn('a.service')).toEqual([])
 })
 

@@ -11,6 +11,7 @@ import { urlHostname } from './address.ts'
 import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
 import { type HttpHeaders, rawHeadersToPairs } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
+import { keepAliveOptions } from './limits.ts'
 import { type ServerOwnerPolicy, verifyServerOwner } from './server-owner.ts'
 import type { ClientTls } from './tls.ts'
 
@@ -82,7 +83,7 @@ export type HttpClientOptions = {
 export function createHttpClient({ tls = {}, log, serverOwners }: HttpClientOptions = {}): HttpClient {
   // Without `servername`, Node derives one even for plain HTTP, and spends 5 ms compiling a regular expression for
   // that.
-  const plain = { keepAlive: true, servername: '' }
+  const plain = { ...keepAliveOptions, servername: '' }
   const lookedUp = new Map<string, readonly string[]>()
   const http: Transport = { request: httpRequest, agent: new HttpAgent(plain), lookedUp, serverOwners }
   // Imported lazily: the TLS code adds a few milliseconds to start-up.

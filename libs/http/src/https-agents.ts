@@ -4,6 +4,7 @@ import { Agent, type AgentOptions, request } from 'node:https'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
+import { keepAliveOptions } from './limits.ts'
 import { guardClientSocket, toDerCertificateChain } from './peer-chain.ts'
 import { sourceOptions } from './source-address.ts'
 import type { ClientTls } from './tls.ts'
@@ -37,7 +38,7 @@ export function openHttpsAgents(options: ClientTls, log: Logger | undefined) {
   const tls = new TlsContext(options, log)
   // No TLS session reuse: a resumed session would skip certificate verification.
   const openAgent = (): Agent =>
-    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) }, options)
+    new HardenedAgent({ ...keepAliveOptions, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) }, options)
   let used = tls.context()
   let agent = openAgent()
   /** Replaced pools that still have requests in flight. These finish, unless the server's certificate is revoked. */

@@ -74,3 +74,9 @@ export const processWideListenerLimits = {
   /** The same for HTTP/2, where a response is built whole and many share a connection. The slowest calls are reset. */
   outgoingStreamBytesMax: 256 * mebibyte,
 } as const
+
+/**
+ * How a client keeps its connections. Node's default sends a TCP keep-alive probe after one second of silence, which is
+ * 8 KB a minute for each idle connection and each long poll.
+ */
+export const keepAliveOptions = { keepAlive: true, keepAliveMsecs: 10_000 } as const

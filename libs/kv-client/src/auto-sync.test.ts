@@ -1,7 +1,9 @@
+import type { HttpClient } from '@cluster/http'
 import { seededRandom, silentLogger } from '@cluster/prelude'
+import { createTrigger } from '@cluster/prelude/internal'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { autoSyncEndpoints } from './auto-sync.ts'
+import { autoSyncEndpoints, withChangeNotice } from './auto-sync.ts'
 import { createEndpointPool } from './endpoints.ts'
 
 const [a, b, c] = ['https://a:1', 'https://b:1', 'https://c:1']
@@ -14,9 +16,11 @@ function start(given: string, before?: string) {
   let listed: readonly string[] | undefined
   const list = async () => listed ?? Promise.reject(new Error('away'))
   const keep = async (text: string) => void kept.push(text)
-  void autoSyncEndpoints({ endpoints, before, keep, list, clock, random, log: silentLogger }, stop.signal)
-  const after = async (members: typeof listed) => {
+  const changed = createTrigger(clock)
+  void autoSyncEndpoints({ endpoints, before, keep, list, changed, clock, random, log: silentLogger }, stop.signal)
+  const after = async (members: typeof listed, isNoticed = true) => {
     listed = members
+    if (isNoticed) changed.notify()
     await clock.advance(30_000)
     return endpoints.inOrder()
   }
@@ -43,4 +47,27 @@ it('the members from the start are tried again when one that has named only itse
   expect(await after([a])).toEqual([a])
   expect(await after(undefined)).toEqual([a, b])
   expect(await after([a])).toEqual([a])
+})
+
+it('the members are not listed again while the store does not change', async () => {
+  const { after } = start(a)
+  await after([a, b])
+  expect(await after([c], false)).toEqual([a, b])
+})
+
+it('a new index, a server error and a failed request count as changes of the store', async () => {
+  const answers = [[200, '1'], [200, '1'], [200], [404, '2'], [503], []] as const
+  const noticed: number[] = []
+  let at = 0
+  const fetch: HttpClient['fetch'] = async () => {
+    const [status, index] = answers[at] ?? []
+    if (status === undefined) throw new Error('away')
+    const headers = index === undefined ? [] : [['X-Etcd-Index', index] as const]
+    return { status, headers, body: (async function* () {})(), discard: () => undefined }
+  }
+  const client = withChangeNotice({ fetch, addresses: () => [], async [Symbol.asyncDispose]() {} }, () =>
+    noticed.push(at),
+  )
+  for (; at < answers.length; at++) await client.fetch({ url: a }).catch(() => undefined)
+  expect(noticed).toEqual([0, 3, 4, 5])
 })

@@ -3,7 +3,8 @@
  * always stay in use.
  */
 
-import { describeError } from '@cluster/prelude'
+import { getHeader, type HttpClient } from '@cluster/http'
+import { describeError, type Trigger } from '@cluster/prelude'
 import type { EtcdClientState, SavedMemberList } from './connect-options.ts'
 import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
@@ -12,13 +13,17 @@ type FollowMembersOptions = SavedMemberList &
   Pick<EtcdClientState, 'endpoints' | 'clock' | 'random' | 'log'> & {
     /** The client URLs of all members. */
     readonly list: () => Promise<readonly string[]>
+    /** Notified when the members may have changed: see `withChangeNotice`. */
+    readonly changed: Trigger
   }
 
 const syncIntervalMs = 10_000
+/** The longest further wait while the store does not change, and no request fails. */
+const idleMs = 300_000
 
 /** Adds the members saved by the previous run at once, then polls the member list until the signal aborts. */
 export async function autoSyncEndpoints(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
-  const { endpoints, before = '', keep, list, clock, random, log } = options
+  const { endpoints, before = '', keep, list, changed, clock, random, log } = options
   const given = endpoints.all
   // Accept a member's URL only if a configured endpoint has the same scheme, to prevent a downgrade to http.
   const schemes = given.map((url) => new URL(url).protocol)
@@ -43,6 +48,26 @@ export async function autoSyncEndpoints(options: FollowMembersOptions, signal: A
       log.info('members of the store', { endpoints: members.join() })
     }
     await clock.sleep(syncIntervalMs * (0.5 + random.next() / 2), signal)
+    if (members.length > 0) await changed.wait(idleMs, signal)
+  }
+}
+
+/** Calls `onChange` when a request fails, or an answer has another index than the one before. A new member writes its key. */
+export function withChangeNotice(client: HttpClient, onChange: () => void): HttpClient {
+  let last: string | undefined
+  return {
+    addresses: client.addresses,
+    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    async fetch(request) {
+      const response = await client.fetch(request).catch((error: unknown) => {
+        onChange()
+        throw error
+      })
+      const index = getHeader(response.headers, 'X-Etcd-Index') ?? last
+      if (index !== last || response.status >= 500) onChange()
+      last = index
+      return response
+    },
   }
 }
 

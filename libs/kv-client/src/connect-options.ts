@@ -26,7 +26,7 @@ export type EtcdConnectOptions = {
   readonly usesLocalStore?: boolean | undefined
   /** The current endpoints, if the caller tracks them. Called before each request; must not return an empty list. */
   readonly currentEndpoints?: (() => readonly string[] | undefined) | undefined
-  /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
+  /** Also use the client URLs that the store lists for its members, refreshed every few seconds while it changes. v2 API only. */
   readonly members?: SavedMemberList | undefined
   /** Wraps the HTTP client, for example to refuse some members. v2 API only. */
   readonly guard?: ((client: HttpClient) => HttpClient) | undefined

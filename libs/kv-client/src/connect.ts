@@ -1,7 +1,8 @@
 /** Connects to an etcd by its v2 API. */
 
 import { createHttpClient } from '@cluster/http'
-import { autoSyncEndpoints, listClientUrls } from './auto-sync.ts'
+import { createTrigger } from '@cluster/prelude/internal'
+import { autoSyncEndpoints, listClientUrls, withChangeNotice } from './auto-sync.ts'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpointHealth } from './exchange.ts'
@@ -17,12 +18,14 @@ import { basicAuthorization } from './redirects.ts'
 export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembers {
   const context = createEtcdClientState(options)
   const { guard = (plain) => plain } = options
-  const client = guard(createHttpClient(context))
+  const changed = createTrigger(context.clock)
+  const guarded = guard(createHttpClient(context))
+  const client = options.members === undefined ? guarded : withChangeNotice(guarded, changed.notify)
   const connection = { ...context, client, authorization: basicAuthorization(context) }
   const closing = new AbortController()
   if (options.members !== undefined) {
     const list = () => listClientUrls(connection, closing.signal)
-    void autoSyncEndpoints({ ...context, ...options.members, list }, closing.signal)
+    void autoSyncEndpoints({ ...context, ...options.members, list, changed }, closing.signal)
   }
   return {
     ...createEtcd2Kv(connection),

@@ -43,6 +43,12 @@ type WatchOptions = V2Connection & {
 const pendingMax = 100_000
 
 /**
+ * A poll follows the client's other requests to another endpoint after this many probes. Its server answers probes also
+ * when it is cut off from its cluster, and they would never end.
+ */
+const probesApartMax = 3
+
+/**
  * Yields the events below the prefix, with the client's namespace in their keys. Returns when the signal aborts.
  * @throws KvError `kv/compacted`; `kv/unavailable`, `kv/timeout`, `kv/invalid-answer` or `kv/refused` if all endpoints
  *   fail
@@ -95,7 +101,7 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
     const outcome = await finishPoll(options, opened)
     if (signal.aborted) return
     if (outcome.ok) {
-      endpoints.succeeded(opened.endpoint)
+      if (outcome.value.length > 0) endpoints.succeeded(opened.endpoint)
       failuresInRow = 0
       for (const answer of outcome.value) {
         next = answer.node.modifiedIndex + 1
@@ -178,12 +184,12 @@ async function checkNotRewound(options: WatchOptions, seen: number): Promise<voi
   })
 }
 
-/** Waits for the events of an open poll, and aborts it if the probe finds the server dead. */
+/** Waits for the events of an open poll, and aborts it if the probe finds the server dead. A poll that moves has none. */
 async function finishPoll(
   options: WatchOptions,
   { endpoint, response, cut }: Opened,
 ): Promise<Result<readonly KeysSuccess[], KvError>> {
-  let dead: KvError | undefined
+  let dead: KvError | 'moved' | undefined
   const probing = probe(options, endpoint, cut.signal).then((error) => {
     dead = error
     cut.abort()
@@ -201,7 +207,7 @@ async function finishPoll(
     }
     return ok(answers)
   } catch (error) {
-    return err(dead ?? toKvError(error, endpoint))
+    return dead === 'moved' ? ok([]) : err(dead ?? toKvError(error, endpoint))
   } finally {
     cut.abort()
     await probing
@@ -209,13 +215,22 @@ async function finishPoll(
 }
 
 /** Probes the server until a probe fails, and returns that error; `undefined` when the signal aborts. */
-async function probe(options: WatchOptions, endpoint: Endpoint, signal: AbortSignal): Promise<KvError | undefined> {
-  const { clock, path, probeMs } = options
-  for (;;) {
+async function probe(
+  options: WatchOptions,
+  endpoint: Endpoint,
+  signal: AbortSignal,
+): Promise<KvError | 'moved' | undefined> {
+  const { clock, path, probeMs, endpoints } = options
+  const hasAnswered = (one: Endpoint): boolean => clock.monotonicMs() - endpoints.answeredAtMs(one) < probeMs
+  for (let probesApart = 0; ; ) {
     await clock.sleep(probeMs, signal)
     if (signal.aborted) return undefined
     // A recent response to another request already proves that the server is alive.
-    if (clock.monotonicMs() - options.endpoints.answeredAtMs(endpoint) < probeMs) continue
+    if (hasAnswered(endpoint)) {
+      probesApart = 0
+      continue
+    }
+    if (hasAnswered(endpoints.inOrder()[0] ?? endpoint) && ++probesApart > probesApartMax) return 'moved'
     try {
       const response = await fetchFromEndpoint(options, endpoint, { method: 'HEAD', target: path, signal })
       await readText(response.body)

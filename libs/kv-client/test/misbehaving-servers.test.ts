@@ -344,6 +344,23 @@ describe('a watch', () => {
     expect(revisions(await take(kv.watch('/p', toRevision(7), forever), 1))).toEqual([8])
   })
 
+  it('follows the other requests away from a server that answers only its probes', async () => {
+    const cutOff = await listen((request) => {
+      if (request.method === 'HEAD') return emptyResponse(404, etcdHeaders(7))
+      return request.query.has('wait') ? quiet(request, 7) : refusing(500, 300, 'Raft Internal Error')
+    })
+    const healthy = await listen((request) => {
+      if (!request.query.has('wait')) return good()
+      return request.query.get('waitIndex') === '8' ? event(8) : quiet(request, 8)
+    })
+    // Time stands still, so each answer stays a recent one, and the probes follow each other at once.
+    const clock = { ...systemClock, monotonicMs: () => 0, sleep: () => new Promise<void>(setImmediate) }
+    const kv = connect([cutOff, healthy], { clock })
+    const watching = take(kv.watch('/p', toRevision(7), forever), 1)
+    await kv.get('/a')
+    expect(revisions(await watching)).toEqual([8])
+  })
+
   it('stays with a quiet server that lives', async () => {
     let polls = 0
     let probes = 0

@@ -56,7 +56,9 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
   /** When each member was last followed, if it has not failed since. */
   const followedMs = new Map<string, number>()
   const askedMs = new Map<string, number>()
-  let collected: { readonly timeline: string; readonly untilMs: number; readonly content: string } | undefined
+  let collected:
+    | { readonly timeline: string; readonly index: number; readonly untilMs: number; readonly content: string }
+    | undefined
   const reasons = new Map<string, TrustError>()
 
   const explain = (endpoint: string, reason: TrustError | undefined): void => {
@@ -100,9 +102,15 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
     const content = JSON.stringify([answer.state, answer.statement.certificate, answer.statement.links])
     // Another signature on the same content proves nothing new, and would cost an idle agent a write to its disk.
     const kept = content === collected?.content ? seen.evidence : undefined
-    collected = { timeline: lastTimeline(answer.state.position).id, untilMs: clock.monotonicMs() + lastsMs, content }
+    const { position } = answer.state
+    collected = {
+      timeline: lastTimeline(position).id,
+      index: position.index,
+      untilMs: clock.monotonicMs() + lastsMs,
+      content,
+    }
     const isFirst = saved?.evidence === undefined
-    seen = { position: answer.state.position, evidence: kept ?? answer.statement }
+    seen = { position, evidence: kept ?? answer.statement }
     if (isFirst) await save()
   }
 
@@ -127,7 +135,9 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
       explain(endpoint, undefined)
       // The request does not wait for the disk, which may hang.
       if (isNews || clock.monotonicMs() - savedMs > saveEveryMs) void save()
-      const isRecent = collected?.timeline === lastTimeline(position).id && clock.monotonicMs() < collected.untilMs
+      const isRecent =
+        collected?.timeline === lastTimeline(position).id &&
+        (clock.monotonicMs() < collected.untilMs || collected.index === position.index)
       if (isAlone && !(isRecent && seen.evidence !== undefined)) void collectEvidence(endpoint)
       return verdict
     },

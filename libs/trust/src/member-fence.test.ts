@@ -370,11 +370,18 @@ it('an idle agent seldom reads the history, and the agents of an only member tak
   const { uses } = await startAgent(agent)
   for (let count = 0; count < 40; count++) {
     await uses('m1')
+    data.index += 1
     await clock.advance(3000)
   }
   expect([checked.length, dialled.length]).toEqual([4, 2])
   await start(m1, data)
   await uses('m1')
+  expect([checked.length, dialled.length]).toEqual([5, 3])
+  // While the store does not change, neither is needed again.
+  for (let count = 0; count < 40; count++) {
+    await clock.advance(2000)
+    await uses('m1')
+  }
   expect([checked.length, dialled.length]).toEqual([5, 3])
 })
 
@@ -447,4 +454,36 @@ it('a check that another one of the same member has overtaken is not judged', as
   answers[0]?.(10)
   await slow
   expect(judged).toEqual([11])
+})
+
+it('the history is read again only if the index has moved, and is judged in any case', async () => {
+  const clock = createManualClock()
+  const counts = { index: 7, reads: 0, judged: 0 }
+  const client: HttpClient = {
+    addresses: () => [],
+    async [Symbol.asyncDispose]() {},
+    async fetch({ url }) {
+      if (url.endsWith('/history')) counts.reads += 1
+      const body = (async function* () {
+        yield Buffer.from('{}')
+      })()
+      return { status: 404, headers: [['X-Etcd-Index', String(counts.index)]], body, discard: () => undefined }
+    },
+  }
+  const judge = async () => {
+    counts.judged += 1
+    return 'follow' as const
+  }
+  const guard = createStoreGuard({ prefix, clock, judge })(client)
+  const askForMinutes = async (minutes: number): Promise<void> => {
+    for (let left = minutes; left > 0; left--) {
+      await guard.fetch({ url: 'https://m1:2379/' })
+      await clock.advance(60_000)
+    }
+  }
+  await askForMinutes(3)
+  expect(counts).toMatchObject({ reads: 1, judged: 3 })
+  counts.index = 6
+  await askForMinutes(2)
+  expect(counts).toMatchObject({ reads: 2, judged: 5 })
 })

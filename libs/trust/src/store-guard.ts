@@ -19,7 +19,10 @@ import { positionOf } from './history-record.ts'
 import { parseRecord } from './records.ts'
 import type { judgeStore, StorePosition } from './store-history.ts'
 
-/** Further checks only keep the position recent. One is due after this time and this many answers, or after `msMax`. */
+/**
+ * Further checks only keep the position recent. One is due after this time and this many answers, or after `msMax`. It
+ * needs no read if the member's answers show that its index has not moved.
+ */
 const checkLasts = { ms: 10_000, answers: 10, msMax: 60_000 }
 /** No fleetd restarts within this time without a request failing. */
 const pauseMsMax = 2500
@@ -34,13 +37,26 @@ export type StoreGuardOptions = {
   readonly clock: Pick<Clock, 'monotonicMs'>
 }
 
+/** A member that has passed a check. */
+type Passed = {
+  readonly position: StorePosition | undefined
+  readonly checkedMs: number
+  answeredMs: number
+  answers: number
+  /** The index in its last answer that had one, since the check. */
+  index?: number
+}
+
 const entrySchema = v.object({ node: v.object({ value: v.string(), modifiedIndex: v.number() }) })
 
 /** Returns a function that guards a client. A request to a refused member fails unsent, so the caller tries another. */
 export function createStoreGuard(options: StoreGuardOptions): (client: HttpClient) => HttpClient {
   const { prefix, authorization, judge, onSilent, clock } = options
-  const passed = new Map<string, { readonly checkedMs: number; answeredMs: number; answers: number }>()
+  const passed = new Map<string, Passed>()
   const checking = new Map<string, ReturnType<typeof judge>>()
+
+  const pass = (endpoint: string, position: StorePosition | undefined): void =>
+    void passed.set(endpoint, { position, checkedMs: clock.monotonicMs(), answeredMs: clock.monotonicMs(), answers: 0 })
 
   async function check(client: HttpClient, endpoint: string, timeoutMs: number): ReturnType<typeof judge> {
     passed.delete(endpoint)
@@ -57,16 +73,28 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
     const entry = { value: node?.value ?? '', revision: node?.modifiedIndex ?? 0 }
     // A member that refuses this read says why in its answer to the request itself.
     const isRead = [200, 404].includes(status) && Number.isSafeInteger(index)
-    const verdict = isRead ? await judge(endpoint, positionOf(index, entry)) : 'follow'
-    if (verdict === 'follow')
-      passed.set(endpoint, { checkedMs: clock.monotonicMs(), answeredMs: clock.monotonicMs(), answers: 0 })
+    const position = isRead ? positionOf(index, entry) : undefined
+    const verdict = position === undefined ? 'follow' : await judge(endpoint, position)
+    if (verdict === 'follow') pass(endpoint, position)
     return verdict
   }
 
-  function hasPassed(endpoint: string, isNewConnection: boolean): boolean {
-    const [last, nowMs] = [passed.get(endpoint), clock.monotonicMs()]
-    if (last === undefined || (isNewConnection && nowMs - last.answeredMs >= pauseMsMax)) return false
-    return nowMs - last.checkedMs < (last.answers < checkLasts.answers ? checkLasts.msMax : checkLasts.ms)
+  /** The member's last check, if no failure and no pause has broken its connections since. */
+  function lastPassed(endpoint: string, isNewConnection: boolean): Passed | undefined {
+    const last = passed.get(endpoint)
+    return last && isNewConnection && clock.monotonicMs() - last.answeredMs >= pauseMsMax ? undefined : last
+  }
+
+  const isRecent = ({ checkedMs, answers }: Passed): boolean =>
+    clock.monotonicMs() - checkedMs < (answers < checkLasts.answers ? checkLasts.msMax : checkLasts.ms)
+
+  async function passesUnchanged(endpoint: string, last: Passed): Promise<boolean> {
+    const { position, index } = last
+    if (position === undefined || index !== position.index || (await judge(endpoint, position)) !== 'follow')
+      return false
+    // A request may have failed meanwhile.
+    if (passed.get(endpoint) === last) pass(endpoint, position)
+    return passed.has(endpoint)
   }
 
   function verdictOn(client: HttpClient, endpoint: string, request: FetchRequest): ReturnType<typeof judge> {
@@ -92,7 +120,8 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
     async fetch(request) {
       const { origin, pathname } = new URL(request.url)
       const admit = async (isNewConnection: boolean): Promise<void> => {
-        if (hasPassed(origin, isNewConnection)) return
+        const last = lastPassed(origin, isNewConnection)
+        if (last !== undefined && (isRecent(last) || (await passesUnchanged(origin, last)))) return
         const verdict = await verdictOn(client, origin, request)
         // A member that lags still tells how it is.
         if (verdict === 'gone-back' || (verdict === 'behind' && !['/status', '/health'].includes(pathname))) {
@@ -105,6 +134,8 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
         const response = await client.fetch({ ...request, onNewConnection: () => admit(true) })
         const last = passed.get(origin)
         if (last !== undefined) Object.assign(last, { answeredMs: clock.monotonicMs(), answers: last.answers + 1 })
+        const index = getHeader(response.headers, 'X-Etcd-Index')
+        if (last !== undefined && index !== undefined) last.index = Number(index)
         return response
       } catch (error) {
         if (request.signal?.aborted !== true) passed.delete(origin)

@@ -24,6 +24,11 @@ import type { createEventTable } from './event-table.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
 
+export type Feeds = { readonly changes: ChangeFeed; readonly details: DetailFeed }
+
+/** Resolves to feeds that are kept up to date until the signal fires. */
+export type OpenFeeds = (signal: AbortSignal) => Promise<Feeds>
+
 /** The source of watches with details; see `detail-feed.ts`. */
 export type DetailFeed = {
   /** The events after an ID, as the table gives them; `undefined` while the table is not up to date. */
@@ -101,7 +106,7 @@ export type ApiContext = {
   /** Renders the metrics for `/metrics` in Prometheus' text format. Absent if metrics are off. */
   readonly metricsText?: (() => Promise<string>) | undefined
   /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
-  readonly feeds?: { readonly changes: ChangeFeed; readonly details: DetailFeed } | undefined
+  readonly openFeeds?: OpenFeeds | undefined
   readonly logs?: RemoteLogs | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined

@@ -11,7 +11,7 @@ import { describeError } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate, reauthorizeEveryMs } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
-import type { ApiContext, DetailFeed, RouteHandler } from './context.ts'
+import type { ApiContext, DetailFeed, Feeds, RouteHandler } from './context.ts'
 import { batchIntervalMs } from './detail-feed.ts'
 import { toFleetMachine } from './machines.ts'
 import { customReply, errorReply } from './reply.ts'
@@ -24,8 +24,8 @@ const keepAliveMs = 15_000
 const syncedEveryMs = 5000
 
 export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal, nextTurn }) => {
-  const { feeds, nowMs } = context
-  if (feeds === undefined) return errorReply(404, '')
+  const { openFeeds, nowMs } = context
+  if (openFeeds === undefined) return errorReply(404, '')
   const after = getHeader(request.headers, 'Last-Event-ID') ?? input.after ?? ''
   const withDetails = input.details === 'true'
   if (!withDetails && !/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
@@ -38,14 +38,25 @@ export const watchCluster: RouteHandler<'watch'> = (context, { input, request, s
     const caller = await authenticate(context, request).catch(() => undefined)
     return caller === undefined || decideAccess(caller, { action: 'read' }, fleetAccessRules).kind === 'allow'
   }
-  const storeAway = (): string | undefined => {
-    if (context.isServing() && feeds.changes.view() !== undefined) return undefined
+  const storeAway = ({ changes }: Feeds): string | undefined => {
+    if (context.isServing() && changes.view() !== undefined) return undefined
     const trouble = context.trouble()
     return renderServerSentEvent({ kind: 'store-away', reasons: trouble === undefined ? [] : describeError(trouble) })
   }
-  const client = { ...context, after, mayRead, storeAway, signal, nextTurn }
-  const stream = withDetails ? detailedEvents(feeds.details, client) : events(feeds.changes, client)
-  return customReply(stream, { headers: [['Cache-Control', 'no-store']] })
+  const stream = async function* (): AsyncGenerator<string> {
+    // The feeds must also stop when this stream ends by itself.
+    const ended = new AbortController()
+    if (signal.aborted) return
+    signal.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
+    try {
+      const feeds = await openFeeds(ended.signal)
+      const client = { ...context, after, mayRead, storeAway: () => storeAway(feeds), signal: ended.signal, nextTurn }
+      yield* withDetails ? detailedEvents(feeds.details, client) : events(feeds.changes, client)
+    } finally {
+      ended.abort()
+    }
+  }
+  return customReply(stream(), { headers: [['Cache-Control', 'no-store']] })
 }
 
 type WatchClient = Pick<ApiContext, 'nowMs' | 'clock'> & {
@@ -60,26 +71,19 @@ type WatchClient = Pick<ApiContext, 'nowMs' | 'clock'> & {
 
 async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGenerator<string> {
   const { nowMs, mayRead, storeAway, signal } = client
-  // The feed must also stop when this stream ends by itself.
-  const ended = new AbortController()
-  signal.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
-  try {
-    const trigger = feed.follow(ended.signal)
-    let seen = client.after
-    while (!signal.aborted && (await mayRead())) {
-      await client.nextTurn()
-      const away = storeAway()
-      const batch = away === undefined ? feed.since(seen) : undefined
-      if (away !== undefined) yield away
-      if (batch !== undefined) {
-        const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
-        yield* sendInChunks(all, client)
-        seen = batch.id
-      }
-      await trigger.wait(syncedEveryMs, signal)
+  const trigger = feed.follow(signal)
+  let seen = client.after
+  while (!signal.aborted && (await mayRead())) {
+    await client.nextTurn()
+    const away = storeAway()
+    const batch = away === undefined ? feed.since(seen) : undefined
+    if (away !== undefined) yield away
+    if (batch !== undefined) {
+      const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
+      yield* sendInChunks(all, client)
+      seen = batch.id
     }
-  } finally {
-    ended.abort()
+    await trigger.wait(syncedEveryMs, signal)
   }
 }
 

@@ -23,6 +23,7 @@ import type { Clock, Random } from '@cluster/prelude'
 import { isBackupJob } from './backup-records.ts'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
+import { createSliceCheck, type DeliveredAssignment } from './slice-check.ts'
 import { isValidKeySegment } from './stored-value.ts'
 
 export type FollowMachineKeysOptions = FollowOptions & {
@@ -34,7 +35,7 @@ export type FollowMachineKeysOptions = FollowOptions & {
   readonly random: Random
 }
 
-/** Interval of a full resync. It repairs a stalled watch, and a change that was undone before the leader saw it. */
+/** Interval of a full resync. It repairs a change that was undone before the leader saw it. */
 const readAllEveryMs = 600_000
 const retryMs = 1000
 
@@ -46,6 +47,7 @@ export async function* followMachineKeys(
 ): AsyncGenerator<FollowUpdate> {
   const { machine, signal, clock, random } = options
   const slice = createSliceReader(kv, keyspace, options)
+  const findProblem = createSliceCheck(kv, keyspace, machine, clock)
   const jittered = (ms: number): number => ms * (0.5 + random.next() / 2)
   let isAway = false
   let resync = true
@@ -53,13 +55,19 @@ export async function* followMachineKeys(
     const session = new AbortController()
     const both = AbortSignal.any([signal, session.signal])
     const timer = clock.sleep(jittered(readAllEveryMs), both).then(() => session.abort())
+    let delivered: DeliveredAssignment | undefined
+    const checking = findProblem(() => delivered, both).finally(() => session.abort())
+    // It is awaited when the session has ended.
+    checking.catch(() => undefined)
     try {
       for await (const update of follow(kv, keyspace.slice(machine), { ...options, signal: both })) {
         if (update.kind === 'unavailable') throw update.error
+        delivered = undefined
         const view = await slice.read(update)
         yield { ...view, resync: resync || view.resync }
         isAway = false
         resync = false
+        delivered = { revision: update.entries.get(keyspace.assignment(machine))?.revision }
         // This machine's key has expired. Restart the watch to read it again: the machine will re-register, and the
         // leader may miss the short absence and so trigger no new read.
         if (!view.entries.has(keyspace.machine(machine))) break
@@ -74,6 +82,11 @@ export async function* followMachineKeys(
     } finally {
       session.abort()
       await timer
+    }
+    if ((await checking) === 'stalled') {
+      options.log?.warn('the watch of the store is behind, reading again')
+      resync = true
+      continue
     }
     await clock.sleep(jittered(retryMs), signal)
   }
@@ -112,8 +125,11 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       entries.push(await kv.get(keyspace.machine(meaning.machine), signal))
     }
     const text = object.ok ? await kv.get(keyspace.unitText(object.value.hash), signal) : undefined
-    // The agent needs this record only of sticky units, and most units are not.
-    entries.push(text, text?.value.includes('Sticky') ? await kv.get(keyspace.unitData(name), signal) : undefined)
+    // Only sticky units have this record, and most units are not. It outlives the unit, which may still be stopping.
+    entries.push(
+      text,
+      (text?.value.includes('Sticky') ?? true) ? await kv.get(keyspace.unitData(name), signal) : undefined,
+    )
     return { revision: job.revision, entries: entries.filter((entry) => entry !== undefined) }
   }
 
@@ -124,10 +140,11 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
     return (await Promise.all(keys.map((key) => kv.get(key, signal)))).filter((entry) => entry !== undefined)
   }
 
-  /** The slots matter only to a machine that wants a reboot. */
-  async function readReboot({ revision }: PrefixView): Promise<KvSnapshot> {
+  /** The cluster version, and the machine's reboot. The slots matter only to a machine that wants one. */
+  async function readSingleKeys({ revision }: PrefixView): Promise<KvSnapshot> {
     const request = await kv.get(keyspace.rebootRequest(machine), signal)
-    const entries = [request, request && (await kv.get(keyspace.rebootSlots, signal))]
+    const slots = request && (await kv.get(keyspace.rebootSlots, signal))
+    const entries = [request, slots, await kv.get(keyspace.neededEngineVersion, signal)]
     return { revision, entries: entries.filter((entry) => entry !== undefined) }
   }
   const forget = (): void => {
@@ -159,7 +176,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
         own = await Promise.all([
           kv.range(keyspace.machineKeys(machine), signal),
           kv.range(keyspace.logQuestions(machine), signal),
-          readReboot(update),
+          readSingleKeys(update),
         ])
       }
       const states = new Map<string, KvSnapshot>()

@@ -267,7 +267,7 @@ export const registryKeys = {
     path: '/engine/needed-version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
     writers: ['api', 'engine'],
-    wakes: ['engine'],
+    wakes: ['engine', 'assignments'],
     isRecord: true,
   },
   /** Present while the engine keeps units from moving because too many machines were lost at once. */
@@ -288,7 +288,13 @@ export const registryKeys = {
     isRecord: true,
   },
   /** Name of the application that owns the unit. */
-  owner: { path: '/job/{unit}/app', codec: plainText, writers: ['engine'], wakes: ['rollout'], isRecord: true },
+  owner: {
+    path: '/job/{unit}/app',
+    codec: plainText,
+    writers: ['engine'],
+    wakes: ['assignments', 'rollout'],
+    isRecord: true,
+  },
   /** Hash of the text that a global unit has on one machine during an update, instead of that in its `object`. */
   machineText: {
     path: '/job/{unit}/text-{machine}',
@@ -334,7 +340,7 @@ export const registryKeys = {
     path: '/unit-data/{unit}',
     codec: placementCodecs.unitData,
     writers: ['api', 'engine'],
-    wakes: ['engine'],
+    wakes: ['engine', 'assignments'],
     isRecord: true,
   },
   /** The backups of a set, and its latest move or restore, under the name of the backup's service. */

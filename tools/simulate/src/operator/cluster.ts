@@ -47,6 +47,8 @@ export function createCluster(
   onSaved: (machine: string, units: readonly string[]) => void,
 ) {
   const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
+  // As in fleetd, the agents of members see their slice, and those on an external store the whole cluster.
+  const agentView = (view ?? (Number(memberCount) > 0 ? 'slice' : 'cluster')) === 'slice' ? 'slice' : 'cluster'
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock })
   const processes: Process[] = []
@@ -79,7 +81,7 @@ export function createCluster(
       repository,
       hostName: name,
       metadata: { pool: 'a' },
-      config: { isAgent, agentTtlSeconds: Number(ttl), ...(isAgent && view === 'slice' && { agentView: view }) },
+      config: { isAgent, agentTtlSeconds: Number(ttl), ...(isAgent && { agentView }) },
       health: ({ unit }) =>
         processes.findLast((each) => each.unit === unit && each.machine === name && isListening(each))
           ? undefined

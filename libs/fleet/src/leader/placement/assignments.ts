@@ -6,15 +6,18 @@
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
 
-import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf, isTransferring } from '@cluster/rollout/internal'
+import { isClusterError } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { groupOf, isTransferring, knowsRepository } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
+import { clusterVersionOf } from '../../registry/cluster-version.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { encodeMachineAssignment, type MachineAssignment } from '../../registry/codec.ts'
 import type { EngineWrites } from '../../registry/engine-writes.ts'
 import { atRevision } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
+import type { ParsedKey } from '../../registry/keyspace.ts'
 import { unitOnMachine } from '../../registry/machine-view.ts'
 import { readyInstancesOf, startAfterOf } from '../../registry/ready-instances.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
@@ -86,7 +89,12 @@ function writeAssignments(leader: LeaderContext, tracked: { readonly changes: Ch
     await forEachLimited(due, writesAtOnce, async (id) => {
       const value = wanted.get(id)
       const onlyIf = atRevision(stored.get(id)?.revision)
-      const written = await registry.engine.keys.assignment(id).set(value, { onlyIf, signal })
+      const key = registry.engine.keys.assignment(id)
+      const written = await key.set(value, { onlyIf, signal }).catch(async (error: unknown) => {
+        // A store over its quota still deletes. A machine without an assignment polls its units, and so sees a destroy.
+        if (isClusterError(error, 'kv/refused') && stored.delete(id)) await key.delete({ signal })
+        throw error
+      })
       if (!written.ok) checkAtMs = 0
       else if (value === undefined) stored.delete(id)
       else stored.set(id, { value, revision: written.value })
@@ -98,12 +106,25 @@ function writeAssignments(leader: LeaderContext, tracked: { readonly changes: Ch
   return reconcile({ round, onChange })
 }
 
+/** The keys that concern a machine, and whose changes `RegistryChange.units` and `.machines` do not show. */
+const kindsBesideUnits = new Set<ParsedKey['kind']>([
+  'order',
+  'unit-state',
+  'ended',
+  'job-runs',
+  'owner',
+  'unit-data',
+  'backup',
+  'log-question',
+  'reboot-request',
+])
+
 /** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */
 function newsOfResync(change: RegistryChange, before: ClusterView | undefined, view: ClusterView): RegistryChange {
   const { states, records } = view
-  const keys = change.keys.filter(({ kind }) =>
-    ['order', 'unit-state', 'log-question', 'reboot-request', 'backup'].includes(kind),
-  )
+  const keys = change.keys.filter(({ kind }) => kindsBesideUnits.has(kind))
+  if (before !== undefined && clusterVersionOf(before) !== clusterVersionOf(view))
+    keys.push({ kind: 'needed-engine-version' })
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
   for (const machine of change.machines) keys.push({ kind: 'machine', machine })
   for (const path of new Set([...(before?.records.machineText.keys() ?? []), ...records.machineText.keys()])) {
@@ -151,6 +172,7 @@ function noteChanges(
       setOrDelete(states, `${key.unit}/${key.machine}`, isAwaited && isThere ? view.revision : undefined)
       hasAwaitedChanged ||= isAwaited
     } else if (key.kind === 'reboot-slots') for (const id of touchedMachines) machines.add(id)
+    else if (key.kind === 'needed-engine-version') for (const id of view.machines.keys()) machines.add(id)
     else if ('unit' in key) units.add(key.unit)
     else if ('machine' in key) machines.add(key.machine)
   }
@@ -195,6 +217,15 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
     for (const id of [...holders, ...(isTransferring(transfer) ? [transfer.from, transfer.to] : [])]) {
       const slice = slices.get(id ?? '')
       slice?.set(job, Math.max(slice.get(job) ?? 0, units.get(job) ?? since))
+    }
+  }
+  // The sets of an application share a repository. A set's machine must know whether it exists, or who creates it first.
+  for (const sets of groupBy([...view.records.backup], ([, { set }]) => set.application).values()) {
+    const witness = sets.find(([, record]) => knowsRepository(record))
+    for (const [job] of sets.filter(([, record]) => !knowsRepository(record))) {
+      const slice = slices.get(view.units.get(job)?.machine ?? '')
+      for (const [other] of witness === undefined ? sets : [witness])
+        slice?.set(other, Math.max(slice.get(other) ?? 0, units.get(other) ?? since))
     }
   }
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.
