@@ -61,8 +61,9 @@ agents     what idle machines of a large cluster ask of the store and of systemd
   --machines N    machines in the cluster (1000)
   --units N       units in the cluster (10000)
   --seconds N     how long to count (5; use 60 for exact figures)
-scale      a large cluster of whole daemons: start, idle, a lost machine, a power cut of all
-  --only PART     virtual (time), real (time, on kvd), whole (virtual, a tenth of the size, without slices)
+scale      a large cluster as the package sets it up: start, idle, a lost machine, a power cut of all
+  --only PART     cost (of an instance), virtual (time), real (time), whole (virtual, a tenth of the size, without slices)
+  --agents N      the size of the larger cluster in cost; the smaller one has a tenth (200)
   --machines N, --units N   as above
   --ttl N         agent_ttl in seconds; raise it on a slow or busy computer (5)
 reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
@@ -108,6 +109,7 @@ type Numbers = Readonly<
     | 'units'
     | 'members'
     | 'ttl'
+    | 'agents'
     | 'minutes'
     | 'changes'
     | 'instances',
@@ -170,10 +172,13 @@ const benches: Readonly<Record<string, Bench>> = {
       benchAgents({ parts: chosen(agentBenchCases, only), machines, units, seconds }, context),
   },
   scale: {
-    title: 'scale: a large cluster of whole daemons',
+    title: 'scale: a large cluster',
     parts: scaleBenchCases,
-    run: (only, { machines, units, ttl }, context) =>
-      benchScale({ parts: chosen(scaleBenchCases, only), machines, units, ttl }, context),
+    run: (only, { machines, units, ttl, agents }, context) =>
+      benchScale(
+        { parts: chosen(scaleBenchCases, only), machines, units, ttl: ttl === 5 ? undefined : ttl, agents },
+        context,
+      ),
   },
   reaction: {
     title: 'reaction: starts and failovers on systemd machines',
@@ -244,6 +249,7 @@ async function main(): Promise<number> {
       machines: { type: 'string', default: '1000' },
       units: { type: 'string', default: '10000' },
       ttl: { type: 'string', default: '5' },
+      agents: { type: 'string', default: '200' },
       members: { type: 'string', default: '1' },
       minutes: { type: 'string', default: '10' },
       changes: { type: 'string', default: '1800000' },
@@ -275,6 +281,7 @@ async function main(): Promise<number> {
     machines: Number(values.machines),
     units: Number(values.units),
     ttl: Number(values.ttl),
+    agents: Number(values.agents),
     members: Number(values.members),
     minutes: Number(values.minutes),
     changes: Number(values.changes),

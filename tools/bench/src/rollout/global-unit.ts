@@ -3,9 +3,9 @@ import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { assert } from '@cluster/prelude/internal'
 import { type Application, commitProposal, type Revision } from '@cluster/rollout'
 import { encodeRevision, sha256Hex } from '@cluster/rollout/internal'
+import { memberCount } from '../scale/machines.ts'
 import { openVirtualTestbed } from '../scale/sites.ts'
 
-const engines = 3
 const giveUpMs = 3_600_000
 
 /** All writes of all machines, events included, except the heartbeats and the lease that an idle cluster writes too. */
@@ -13,9 +13,9 @@ export async function countGlobalUpdate(machines: number): Promise<{ writes: num
   await using site = openVirtualTestbed()
   const keyspace = createKeyspace()
   const { keys } = createRegistry(site.kv, keyspace).api
-  const boot = { agentTtlSeconds: undefined, bootId: 'boot', withinMs: 1000 }
-  site.boot('engines', { ...boot, first: 0, count: engines, agentView: 'cluster' })
-  site.boot('agents', { ...boot, first: engines, count: machines - engines, agentView: 'slice' })
+  await site.startMembers('boot', undefined)
+  const agents = { first: memberCount, count: machines - memberCount, config: { isAgent: true } }
+  await site.bootAgents({ ...agents, bootId: 'boot', withinMs: 1000 })
   await site.pass(7000)
 
   async function apply(version: number): Promise<void> {

@@ -1,19 +1,34 @@
 /**
- * Runs a group of machines in a separate process. Each message is the number of machines to power off; the reply is a
- * `Census`.
+ * Runs a group of agents in a separate process. The first message describes them. Each further one is the number of
+ * machines to power off, and its reply is a `GroupStatus`.
  */
-
-import { connectEtcd2 } from '@cluster/kv-client'
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
 import { systemClock } from '@cluster/prelude/system'
-import { bootGroup } from './machines.ts'
+import { connectJoinedAgent, type JoinOptions } from './joined-agent.ts'
+import { bootGroup, type MachineGroup, type MachineGroupOptions } from './machines.ts'
 
-const [endpoint = '', plan = ''] = process.argv.slice(2)
-// A thousand machines share this event loop, so answers wait in it for longer than fleetd's default of one second.
-const connect = () => connectEtcd2({ endpoints: [endpoint], requestTimeoutMs: 10_000, probeMs: 2500 })
-const group = bootGroup(JSON.parse(plan), connect, systemClock)
+const sockets = new Set<Socket>()
+let closedBytes = 0
+const bytesOf = (socket: Socket): number => socket.bytesRead + socket.bytesWritten
+// These are the TCP sockets below TLS, so their counters include its records and handshakes.
+subscribe('net.client.socket', (message) => {
+  const { socket } = message as { readonly socket: Socket }
+  if ('encrypted' in socket) return
+  sockets.add(socket)
+  socket.once('close', () => {
+    closedBytes += bytesOf(socket)
+    sockets.delete(socket)
+  })
+})
 
-process.on('message', async (count: number) => {
-  if (count > 0) await group.powerOff(count)
-  process.send?.(await group.census())
+let group: MachineGroup | undefined
+process.on('message', async (message: number | (MachineGroupOptions & JoinOptions)) => {
+  if (typeof message !== 'number') group = bootGroup(message, connectJoinedAgent(message), systemClock)
+  else {
+    if (message > 0) await group?.powerOff(message)
+    const tlsBytes = [...sockets].reduce((sum, socket) => sum + bytesOf(socket), closedBytes)
+    process.send?.({ ...(await group?.census()), tlsBytes })
+  }
 })
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))

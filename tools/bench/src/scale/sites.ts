@@ -1,100 +1,155 @@
-/** Where a large cluster runs: in virtual time on the model of a store, or in real time on kvd. */
+/** Where a large cluster runs: in virtual time on the model of a store, or in real time on three members. */
 import { type ChildProcess, fork } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { kvdCommand, startServer } from '@cluster/conformance/server-process'
+import type { FleetClient } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import type { Kv } from '@cluster/kv'
-import { connectEtcd2 } from '@cluster/kv-client'
-import { systemClock } from '@cluster/prelude/system'
+import { assert } from '@cluster/prelude/internal'
+import { systemClock, waitForPendingYields } from '@cluster/prelude/system'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import type { BenchContext } from '../bench.ts'
-import { bootGroup, type GroupStatus, type MachineGroup, type MachineGroupOptions } from './machines.ts'
+import { bootGroup, type GroupStatus, type MachineGroup, type MachineGroupOptions, memberCount } from './machines.ts'
+import { createMembers } from './members.ts'
 
 export type Testbed = AsyncDisposable & {
-  /** A store client, usable until `cutPower` is called. */
-  readonly kv: Kv
-  /** The highest rate of unit starts. It limits how fast units are submitted and how fast machines reboot. */
+  /** The API of the first member. */
+  readonly client: FleetClient
+  /** How this differs from a cluster that docs/getting-started.md builds. */
+  readonly differences: readonly string[]
+  /** The highest rate of unit starts. It limits how fast machines reboot. */
   readonly startsPerSecondMax: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
-  readonly boot: (name: string, plan: MachineGroupOptions) => MachineGroup
-  /** Ends all machines and the store, and brings the store back. */
+  /** Resolves when the members serve. @param ttl `agent_ttl` in seconds; `undefined` for fleetd's default */
+  readonly startMembers: (bootId: string, ttl: number | undefined) => Promise<void>
+  readonly bootAgents: (plan: MachineGroupOptions) => Promise<readonly MachineGroup[]>
+  /** Ends all machines. */
   readonly cutPower: () => Promise<void>
   /** The PIDs to measure, by their label in the report. */
-  readonly processes: () => ReadonlyMap<string, number>
+  readonly processes: () => ReadonlyMap<string, readonly number[]>
 }
 
-export function openVirtualTestbed(): Testbed {
-  const clock = createManualClock()
+const commonDifferences = [
+  'systemd is a fake on the agents: a unit starts at once, and its health check passes without a connection',
+  'the members are cordoned, so all instances run on agents',
+  'there is no overlay network and no name server; agents follow the names, but write no zone file',
+  'the instances have no files and no secrets',
+]
+
+export function openVirtualTestbed(): Testbed & { readonly kv: Kv } {
+  const clock = createManualClock(undefined, waitForPendingYields)
   const kv = createModelKv({ clock })
-  const groups: MachineGroup[] = []
+  const groups: ReturnType<typeof bootGroup>[] = []
+  const boot = (plan: MachineGroupOptions): MachineGroup => {
+    const connect = async ({ index }: { readonly index: number }) => ({
+      kv: kv.connect(),
+      address: `10.0.${1 + Math.floor(index / 250)}.${1 + (index % 250)}`,
+    })
+    const group = bootGroup(plan, connect, clock)
+    groups.push(group)
+    return group
+  }
+  const pass = async (ms: number): Promise<void> => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 50) {
+      await clock.advance(50)
+      await setImmediate()
+    }
+  }
   const cutPower = async (): Promise<void> => {
     await Promise.all(groups.splice(0).map((group) => group.powerOff(Number.POSITIVE_INFINITY)))
     await clock.advance(600_000)
   }
+  const transport = createInProcessTransport((request) => {
+    const fleet = groups[0]?.firstFleet()
+    assert(fleet !== undefined, 'the members run')
+    return fleet.api(request)
+  })
   return {
     kv,
+    client: createFleetClient('the first member', transport, { clock }),
+    differences: [
+      'time is virtual, and all machines share one process',
+      'the store is a model in memory: there is no network, TLS, Raft or disk, and no rights or quotas',
+      ...commonDifferences,
+    ],
     startsPerSecondMax: Number.POSITIVE_INFINITY,
     nowMs: clock.monotonicMs,
-    async pass(ms) {
-      for (let passedMs = 0; passedMs < ms; passedMs += 50) {
-        await clock.advance(50)
-        // Long tasks yield with `setImmediate`, which the manual clock does not drive.
-        for (let turn = 0; turn < 100; turn++) await setImmediate()
-      }
+    pass,
+    async startMembers(bootId, agentTtlSeconds) {
+      boot({ first: 0, count: memberCount, config: { agentTtlSeconds }, bootId, withinMs: 0 })
+      await pass(500)
     },
-    boot(_name, plan) {
-      const group = bootGroup(plan, () => kv.connect(), clock)
-      groups.push(group)
-      return group
-    },
+    bootAgents: async (plan) => [boot(plan)],
     cutPower,
-    processes: () => new Map([['everything', process.pid]]),
+    processes: () => new Map([['everything', [process.pid]]]),
     [Symbol.asyncDispose]: cutPower,
   }
 }
 
-export async function openRealTestbed({ root, folder: parent }: BenchContext): Promise<Testbed> {
+/** More agents in one event loop would wait in it for longer than fleetd's request timeout. */
+const agentsPerProcess = 100
+
+export function openRealTestbed({ root, folder: parent }: BenchContext): Testbed {
   const folder = mkdtempSync(join(parent, 'bench-scale-'))
-  const command = kvdCommand(root)
-  let server = await startServer({ command, folder })
-  const kv = connectEtcd2({ endpoints: [server.clientUrl], requestTimeoutMs: 60_000 })
-  const children = new Map<string, ChildProcess>()
+  // All of 127.0.0.0/8 is this computer. A network of its own keeps two runs apart.
+  const network = `127.${randomInt(1, 255)}`
+  const members = createMembers({ root, folder, network })
+  const children: ChildProcess[] = []
+  let token: string | undefined
   const killAll = async (): Promise<void> => {
-    for (const child of children.values()) child.kill('SIGKILL')
-    children.clear()
-    await server.stop('SIGKILL')
+    for (const child of children.splice(0)) child.kill('SIGKILL')
+    await members.kill()
   }
+  const forkGroup = (plan: MachineGroupOptions): MachineGroup => {
+    const child = fork(join(root, 'tools/bench/dist/scale-group.js'))
+    children.push(child)
+    child.send({ ...plan, folder, network, token })
+    const ended = new AbortController()
+    child.once('exit', () => ended.abort(new Error('a process of agents has ended')))
+    const ask = async (powerOff: number): Promise<GroupStatus> => {
+      child.send(powerOff)
+      return (await once(child, 'message', { signal: ended.signal }))[0]
+    }
+    return { census: () => ask(0), powerOff: async (count) => void (await ask(count)) }
+  }
+  const pidsOf = (all: Iterable<ChildProcess>) => Array.from(all, ({ pid = 0 }) => pid)
   return {
-    kv,
-    // One CPU does the work of all machines. A higher rate would delay their heartbeats too much.
+    client: members.client,
+    differences: [
+      'all machines share this computer: its processors, one disk, and loopback as their network',
+      "the members are the built fleetd on the Node in PATH, which need not be the package's, with unit_manager = process",
+      `the agents are fleetd's libraries, wired as in fleetd, ${agentsPerProcess} to a process; they serve no API, and do not ask each member for revocations every five minutes`,
+      ...commonDifferences,
+    ],
+    // One computer does the work of all machines. A higher rate would delay their heartbeats too much.
     startsPerSecondMax: 50,
     nowMs: systemClock.monotonicMs,
     pass: systemClock.sleep,
-    boot(name, plan) {
-      const child = fork(join(root, 'tools/bench/dist/scale-group.js'), [server.clientUrl, JSON.stringify(plan)])
-      children.set(name, child)
-      const ended = new AbortController()
-      child.once('exit', () => ended.abort(new Error(`the process of ${name} has ended`)))
-      const ask = async (powerOff: number): Promise<GroupStatus> => {
-        child.send(powerOff)
-        return (await once(child, 'message', { signal: ended.signal }))[0]
-      }
-      return { census: () => ask(0), powerOff: async (count) => void (await ask(count)) }
+    startMembers: (_, ttl) => members.start(ttl),
+    async bootAgents({ first, count, ...plan }) {
+      token ??= await members.createToken('agent', count)
+      return Array.from({ length: Math.ceil(count / agentsPerProcess) }, (_, at) => {
+        const before = at * agentsPerProcess
+        return forkGroup({ ...plan, first: first + before, count: Math.min(agentsPerProcess, count - before) })
+      })
     },
     async cutPower() {
       await killAll()
       await systemClock.sleep(15_000)
-      server = await startServer({ command, folder, cluster: { peerUrls: [server.peerUrl], at: 0 } })
     },
     processes: () =>
-      new Map([['kvd', server.pid], ...Array.from(children, ([name, { pid = 0 }]) => [name, pid] as const)]),
+      new Map([
+        ['members', pidsOf(members.daemons.values())],
+        ['agents', pidsOf(children)],
+      ]),
     async [Symbol.asyncDispose]() {
-      await kv[Symbol.asyncDispose]()
+      await members.client[Symbol.asyncDispose]()
       await killAll()
-      rmSync(folder, { recursive: true, force: true })
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
     },
   }
 }

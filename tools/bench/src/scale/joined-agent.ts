@@ -1,0 +1,70 @@
+/** An agent's way to the store, as fleetd has it: its own certificate from a join, mutual TLS, and the loops of trust. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createKeyspace } from '@cluster/fleet'
+import { readReloadableTlsFiles } from '@cluster/http'
+import { connectEtcd } from '@cluster/kv-client'
+import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
+import { joinCluster, readJoinToken } from '@cluster/trust'
+import {
+  createFileCredentialStorage,
+  createMachineCsr,
+  openTrustManager,
+  resolveTrustDirectoryPaths,
+  writeMachineCredentials,
+} from '@cluster/trust/files'
+import {
+  createHistoryTransport,
+  createStoreGuard,
+  openAgentHistory,
+  openSeenHistoryFile,
+} from '@cluster/trust/internal'
+import type { ConnectMachine } from './machines.ts'
+
+export type JoinOptions = {
+  readonly folder: string
+  readonly token: string
+  /** The first two bytes of all addresses. */
+  readonly network: string
+}
+
+/** What fleetd derives from an `agent_ttl` of 5 s or more. */
+const probeMs = 2167
+const lifetimeMs = 30 * 24 * 3_600_000
+
+/** A machine joins at its first boot, and keeps its certificate through a power cut. */
+export const connectJoinedAgent =
+  ({ folder, token, network }: JoinOptions): ConnectMachine =>
+  async ({ index, id: machine, log }, signal) => {
+    const address = `${network}.${1 + Math.floor(index / 250)}.${1 + (index % 250)}`
+    const [directory, hostName] = [join(folder, `agent${index}`), `agent${index}`]
+    const [files, endpointsFile] = [resolveTrustDirectoryPaths(directory), join(directory, 'endpoints')]
+    if (!existsSync(endpointsFile)) {
+      const key = await createMachineCsr(machine, files)
+      const target = { ...readJoinToken(token), localAddress: address }
+      const joined = await joinCluster(target, { machine, hostName, request: key.request })
+      await writeMachineCredentials(files, joined, key)
+      writeFileSync(endpointsFile, joined.members.flatMap(({ clientUrl }) => clientUrl ?? []).join())
+    }
+    const prefix = createKeyspace().trust
+    const history = await openAgentHistory({
+      storage: createFileCredentialStorage(files),
+      file: openSeenHistoryFile(join(directory, 'store-history')),
+      send: createHistoryTransport(address).send,
+      onObstacle: () => undefined,
+      clock,
+      log,
+    })
+    const kv = connectEtcd({
+      endpoints: readFileSync(endpointsFile, 'utf8').split(','),
+      tls: { ...(await readReloadableTlsFiles(files)), sourceAddress: address },
+      guard: createStoreGuard({ ...history, prefix, clock }),
+      members: { before: undefined, keep: async () => undefined },
+      probeMs,
+      log,
+    })
+    signal.addEventListener('abort', () => void kv[Symbol.asyncDispose]())
+    const manager = await openTrustManager(directory, { machine, hostName, lifetimeMs, clock, random, log })
+    void manager.run({ kv, prefix }, signal)
+    return { kv, address }
+  }

@@ -1,0 +1,94 @@
+/** Three members on loopback addresses: the built fleetd, set up by the commands of docs/getting-started.md. */
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, mkdirSync, openSync } from 'node:fs'
+import { join } from 'node:path'
+import { connectFleet } from '@cluster/fleet-api'
+import { systemClock } from '@cluster/prelude/system'
+import { endProcessSupervisor } from '@cluster/supervisor'
+import { fleetdSocket } from '../fleetd-process.ts'
+import { machineIdOf, memberCount } from './machines.ts'
+
+export type MembersOptions = {
+  readonly root: string
+  readonly folder: string
+  /** The first two bytes of all addresses. */
+  readonly network: string
+}
+
+const firstPort = 23_790
+const giveUpMs = 120_000
+
+export function createMembers({ root, folder, network }: MembersOptions) {
+  const homeOf = (index: number): string => join(folder, `member${index}`)
+  const identityOf = (index: number) => [
+    '--config',
+    join(homeOf(index), 'fleet.conf'),
+    '--machine-id',
+    machineIdOf(index),
+  ]
+  const client = connectFleet({ endpoint: `unix://${fleetdSocket(homeOf(0))}`, timeoutMs: 60_000 })
+  const daemons = new Map<string, ChildProcess>()
+  let isSetUp = false
+
+  function setUp(index: number, command: readonly string[], token = ''): void {
+    mkdirSync(homeOf(index))
+    const place = [`${network}.0.${index + 1}`, '--port', `${firstPort}`, '--dir', homeOf(index), ...identityOf(index)]
+    const program = join(root, 'apps/fleetctl/dist/fleetctl.cjs')
+    execFileSync(process.execPath, [program, 'cluster', ...command, ...place], { input: token, stdio: 'pipe' })
+  }
+
+  function startDaemon(index: number, ttl: number | undefined): void {
+    const home = homeOf(index)
+    const settings = [
+      ...['--listen', `unix://${fleetdSocket(home)}`, '--store-socket', join(home, 'store.sock')],
+      ...['--unit-manager', 'process', '--process-dir', join(home, 'units'), '--state-dir', home],
+      ...(ttl === undefined ? [] : ['--agent-ttl', `${ttl}s`]),
+    ]
+    const log = openSync(join(home, 'fleetd.log'), 'a')
+    // The program's own header gives Node the flags that the package uses.
+    const program = join(root, 'apps/fleetd/dist/fleetd.cjs')
+    daemons.set(
+      `member ${index + 1}`,
+      spawn(program, [...identityOf(index), ...settings], { stdio: ['ignore', log, log] }),
+    )
+    closeSync(log)
+  }
+
+  async function awaitVoters(count: number): Promise<void> {
+    const isReady = async (): Promise<boolean> =>
+      (await client.listMachines()).length >= count &&
+      (await client.store()).members.filter(({ votes, behind }) => votes && behind !== undefined).length === count
+    for (const untilMs = systemClock.monotonicMs() + giveUpMs; !(await isReady().catch(() => false)); ) {
+      if (systemClock.monotonicMs() > untilMs) throw new Error(`the members do not start: see ${folder}/*/fleetd.log`)
+      await systemClock.sleep(250)
+    }
+  }
+
+  const createToken = async (role: 'member' | 'agent', uses: number): Promise<string> =>
+    (await client.createJoinToken({ role, uses, minutes: 24 * 60 })).token
+
+  return {
+    client,
+    daemons,
+    createToken,
+    /** Founds the cluster at the first call. Resolves when all members vote. */
+    async start(ttl: number | undefined): Promise<void> {
+      for (let index = 0; index < memberCount; index++) {
+        if (!isSetUp && index === 0) setUp(index, ['init'])
+        else if (!isSetUp) setUp(index, ['join', '--store'], await createToken('member', 1))
+        startDaemon(index, ttl)
+        if (!isSetUp) await awaitVoters(index + 1)
+      }
+      isSetUp = true
+      await awaitVoters(memberCount)
+    },
+    async kill(): Promise<void> {
+      const running = [...daemons.values()].filter((daemon) => daemon.kill('SIGKILL'))
+      daemons.clear()
+      await Promise.all(running.map((daemon) => once(daemon, 'exit')))
+      for (let index = 0; index < memberCount; index++)
+        await endProcessSupervisor({ directory: join(homeOf(index), 'units') })
+    },
+  }
+}
