@@ -48,7 +48,7 @@ export class LeaderState {
   #ticksSinceRound = 0
   /** The number of the latest heartbeat round. */
   #round = 0
-  /** The latest round that the timer has begun, and whether an append has been sent since. */
+  /** The latest round that has restarted the timer, and whether an append has been sent since. */
   #timedRound = 0
   #hasReplicated = false
   /** Whether the followers have been told that the next heartbeat comes only after `idleHeartbeatTicks`. */
@@ -102,7 +102,10 @@ export class LeaderState {
   send(): void {
     this.#replicate()
     // All reads queued since the last call share one heartbeat round.
-    if (this.#reads.lastRound === this.#round + 1) this.#beginRound()
+    if (this.#reads.lastRound !== this.#round + 1) return
+    // In the second half of a pause, it replaces the round that would end the pause.
+    if (this.#isPausing && 2 * this.#ticksSinceRound > this.#settings.idleHeartbeatTicks) this.#beginTimedRound()
+    else this.#beginRound()
   }
 
   // Replication
@@ -303,7 +306,7 @@ export class LeaderState {
 
   #beginRound(): void {
     this.#replicate()
-    // A read does not prolong a pause. The followers would otherwise notice a failure later under a stream of reads.
+    // An early read does not prolong a pause. The followers would otherwise notice a failure later under a stream of reads.
     if (!this.#isPausing) this.#ticksSinceRound = 0
     const pauseTicks = Math.max(0, this.#ticksUntilRound - this.#settings.heartbeatTicks)
     this.#round += 1

@@ -168,7 +168,7 @@ export class Raft {
   get #campaignTicks(): number {
     if (this.#pauseTicks === undefined) return this.#electionTimeout
     const { electionTicks } = this.#settings
-    return electionTicks + this.#pauseTicks + Math.floor(0.4 * (this.#electionTimeout - electionTicks))
+    return electionTicks + this.#pauseTicks + Math.floor(0.3 * (this.#electionTimeout - electionTicks))
   }
 
   /** A sole voter waits for its own vote to become durable, because campaigning again would only queue more writes. */

@@ -33,15 +33,21 @@ it('an idle leader beats every fifth tick, and at its usual rate after a proposa
   expect([raft.ticksUntilDue, beats(7)]).toEqual([1, 'xx....x'])
 })
 
-it('a read does not prolong a pause', () => {
-  const { cluster, raft, beats } = idleCluster()
-  beats(3)
-  raft.readIndex()
-  cluster.work()
-  expect(cluster.inFlight[0]).toMatchObject({ type: 'heartbeat', pauseTicks: 1 })
-  cluster.settle()
-  expect(beats(3)).toBe('.x.')
-})
+it.each([
+  [2, 2, '..x..'],
+  [3, 4, '....x'],
+])(
+  'a read after %d ticks announces a pause of %d: only a late one replaces the next heartbeat',
+  (ticks, pauseTicks, next) => {
+    const { cluster, raft, beats } = idleCluster()
+    beats(ticks)
+    raft.readIndex()
+    cluster.work()
+    expect(cluster.inFlight[0]).toMatchObject({ type: 'heartbeat', pauseTicks })
+    cluster.settle()
+    expect(beats(5)).toBe(next)
+  },
+)
 
 it.each([
   ['does not answer', () => undefined],

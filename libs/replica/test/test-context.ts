@@ -10,11 +10,13 @@ export function createTestCluster() {
     const raft = new Raft({ id, random: { next: () => 0 }, snapshot: firstSnapshot(ids) })
     const sent: PeerMessage[] = []
     const notified: ConsensusToApplyMessage[] = []
+    const notifiedQuietly: ConsensusToApplyMessage[] = []
     const time = { ticks: 0 }
     const context: ConsensusThreadDeps = {
       raft,
       send: (message) => void sent.push(message),
       notify: (message) => void notified.push(message),
+      notifyQuietly: (message) => void notifiedQuietly.push(message),
       ticks: () => time.ticks,
       monotonicMs: () => time.ticks * 100,
     }
@@ -25,7 +27,7 @@ export function createTestCluster() {
         component.tick()
       }
     }
-    return { raft, context, sent, notified, tick }
+    return { raft, context, sent, notified, notifiedQuietly, tick }
   }
   const [leader, follower] = [open('a'), open('b')]
   const rafts = [leader.raft, follower.raft, open('c').raft]

@@ -31,7 +31,7 @@ async function openIdleCluster(count: number) {
 
 it.each([
   [1, 2, 0],
-  [3, 17, 12],
+  [3, 16, 11],
 ])('of %d idle members, the leader runs at most %d times a second, and a follower %d times', async (count, ...most) => {
   const { leader, followers, pass } = await openIdleCluster(count)
   const counts = () => [leader, ...followers].map((member) => member.turnCount())
@@ -57,9 +57,9 @@ it.each([
   expect(roles()).toEqual(before)
 })
 
-it('an idle cluster has a new leader within 1.8 s of a power cut', async () => {
+it('an idle cluster has a new leader within 1.7 s of a power cut', async () => {
   const { leader, followers, pass } = await openIdleCluster(3)
   leader.losePower()
-  await pass(1800)
+  await pass(1700)
   expect(followers.filter((member) => member.replica()?.status.isLeader)).toHaveLength(1)
 })

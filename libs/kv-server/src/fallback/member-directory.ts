@@ -23,18 +23,21 @@ export function createMemberDirectory({ ownPeerUrl, seeds, client, signal }: Mem
     URL.canParse(url) &&
     (ownPeerUrl.startsWith('https:') ? /^https:/ : /^https?:/).test(url) &&
     (isLoopback(ownPeerUrl) || !isLoopback(url))
+  let otherClientUrls: readonly string[] = []
   return {
     /** Reads the list again. Never rejects: without an answer, the last list is kept. */
     async refresh(local: Pick<StoreMembersApi, 'list'> | undefined): Promise<readonly ListedMember[]> {
       const peerUrls = (members?.flatMap((member) => member.peerUrls) ?? seeds).filter((url) => url !== ownPeerUrl)
       const ask = async (url: string) => (await fetchMembersFromPeer(url, client, signal)).members
+      const before = members
       members = await (local?.list() ?? Promise.any(peerUrls.map(ask)).catch(() => members))
+      if (members !== before)
+        otherClientUrls = (members ?? [])
+          .flatMap(({ peerUrls, clientUrls }) => (peerUrls.includes(ownPeerUrl) ? [] : clientUrls))
+          .filter(isUsable)
       return members ?? []
     },
     /** The client URLs of the other members, as of the last `refresh`. */
-    otherClientUrls: (): readonly string[] =>
-      (members ?? [])
-        .flatMap(({ peerUrls, clientUrls }) => (peerUrls.includes(ownPeerUrl) ? [] : clientUrls))
-        .filter(isUsable),
+    otherClientUrls: (): readonly string[] => otherClientUrls,
   }
 }

@@ -505,6 +505,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   #housekeeping(): void {
+    // The consensus thread does not wake this one for reports without news.
+    if (this.#options.pipeline.committed.reader.hasNext() && !this.#isRestoring) this.#drain()
+    if (this.#hasEnded) return
     const { clockReset, measure, loopDelaySeconds } = this.#options
     const { applier, health, link, membership, proposals, skews, timeExchange } = this.#parts
     measure?.()

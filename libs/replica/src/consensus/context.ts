@@ -9,6 +9,8 @@ export type ConsensusThreadDeps = {
   readonly send: (message: PeerMessage) => void
   /** Queues a message for the apply thread. It is never lost. */
   readonly notify: (message: ConsensusToApplyMessage) => void
+  /** Like `notify`, but the apply thread is not woken: it may read the message a second later. */
+  readonly notifyQuietly: (message: ConsensusToApplyMessage) => void
   /** The number of Raft ticks since the start. */
   readonly ticks: () => number
   readonly monotonicMs: () => number

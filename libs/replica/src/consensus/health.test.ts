@@ -7,7 +7,7 @@ function open(inputs: Partial<ConsensusHealthInputs> = {}) {
   const { follower } = createTestCluster()
   const healthy = {
     isLeaderUnreachable: false,
-    peerFindings: {},
+    findPeerProblems: () => ({}),
     oldestWriteTick: undefined,
     fetchingIndex: undefined,
     snapshotRecipients: [],

@@ -9,7 +9,8 @@ import type { ElectionTiming } from './timing.ts'
 
 /** The state of the transport, the log writer and snapshot transfers, from which health problems are derived. */
 export type ConsensusHealthInputs = {
-  readonly peerFindings: ProblemsByTopic | undefined
+  /** A function, because the other inputs are read at every tick, and this one is costly. */
+  readonly findPeerProblems: () => ProblemsByTopic
   /** Whether the last attempt to connect to the leader has failed. */
   readonly isLeaderUnreachable: boolean
   /** The tick at which the oldest write that is not durable yet was queued. */
@@ -88,7 +89,7 @@ export class ConsensusHealth {
 
   noteHeard(member: MemberId): void {
     if (this.#heardTicks.has(member)) this.#heardTicks.set(member, this.#context.ticks())
-    if (this.#silent.includes(member)) this.#reportSilent()
+    if (this.#silent.includes(member)) this.#reportSilent(this.#inspect().findPeerProblems())
   }
 
   noteRoleChange(): void {
@@ -118,26 +119,21 @@ export class ConsensusHealth {
   }
 
   report(): void {
-    const { notify, monotonicMs } = this.#context
+    const { raft, notify, notifyQuietly, monotonicMs } = this.#context
     this.#nextReportMs = monotonicMs() + reportEveryMs
-    const findings = this.#findings()
+    if (raft.role.kind === 'leader') notifyQuietly({ type: 'followers', followers: this.#heartbeats.all })
+    const peerFindings = this.#inspect().findPeerProblems()
+    const findings = this.#findings(peerFindings)
     if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })
-    this.#reportSilent()
+    this.#reportSilent(peerFindings)
     // A member that has become the only one no longer ticks.
     this.#updateStall()
   }
 
-  /** Gives the apply thread the heartbeat statistics, if this member has followers. */
-  reportFollowers(): void {
-    const followers = this.#heartbeats.all
-    if (Object.keys(followers).length > 0) this.#context.notify({ type: 'followers', followers })
-  }
-
-  #reportSilent(): void {
+  #reportSilent(peerFindings: ProblemsByTopic): void {
     const { raft, notify, ticks } = this.#context
     const others = membersOf(raft.status.configuration).filter((member) => member !== raft.id)
     for (const member of others) if (!this.#heardTicks.has(member)) this.#heardTicks.set(member, ticks())
-    const { peerFindings = {} } = this.#inspect()
     // A peer with a failed connection counts as down at once, so that a removal right after its death cannot cost the
     // quorum.
     const silent = others.filter(
@@ -149,9 +145,9 @@ export class ConsensusHealth {
     this.#silent = silent
   }
 
-  #findings(): ProblemsByTopic {
+  #findings(peerFindings: ProblemsByTopic): ProblemsByTopic {
     const { raft, ticks } = this.#context
-    const { peerFindings, oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
+    const { oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
     const { configuration, lastIndex } = raft.status
     const found = { ...peerFindings }
     if (this.#isLeaderless) {

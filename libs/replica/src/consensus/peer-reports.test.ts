@@ -6,7 +6,7 @@ function open() {
   const { follower } = createTestCluster()
   const reports = new PeerReportExchange(follower.context)
   const exchange = (applied = 5): readonly string[] => {
-    reports.exchange({ applied, skewMs: 0 }, ['a', 'c'])
+    reports.publish({ applied, skewMs: 0 }, ['a', 'c'])
     return follower.sent.splice(0).map(({ to }) => to)
   }
   return { ...follower, reports, exchange }
@@ -32,13 +32,12 @@ it.each([
   [{ skewMs: 30 }, 1],
   [{ skewMs: 300 }, 2],
   [{ hash: { version: 1, index: 4, value: 7 } }, 2],
-])("passes a peer's report with %j on at once only if it is news, and else within a second", (change, atOnce) => {
-  const { reports, exchange, notified } = open()
+])("wakes the apply thread for a peer's report with %j only if that is news", (change, wakeUps) => {
+  const { reports, notified, notifiedQuietly } = open()
   reports.hear(alive)
   reports.hear({ ...alive, ...change })
-  expect(notified).toHaveLength(atOnce)
-  exchange()
-  expect(notified.slice(1)).toMatchObject([change])
+  expect(notified).toHaveLength(wakeUps)
+  expect([...notified, ...notifiedQuietly]).toMatchObject([{ skewMs: 0 }, change])
 })
 
 it.each([

@@ -19,9 +19,8 @@ export class PeerReportExchange {
   #own: Report | undefined
   /** The members whose report waits for the next heartbeat or its reply. */
   readonly #unsent = new Set<MemberId>()
-  /** For each member, its report that the apply thread got last, and a later one that says the same. */
-  readonly #passed = new Map<MemberId, StateHashAndSkewReport>()
-  readonly #repeated = new Map<MemberId, StateHashAndSkewReport>()
+  /** The latest report of each member. */
+  readonly #heard = new Map<MemberId, StateHashAndSkewReport>()
   /** The member whose latest report has confirmed this member's cluster time, and when. */
   #confirmed: { readonly by: MemberId; readonly atMs: number } | undefined
 
@@ -40,8 +39,8 @@ export class PeerReportExchange {
     return confirmed !== undefined && confirmed.by === raft.role.leader && monotonicMs() - confirmed.atMs <= 1500
   }
 
-  /** Sends this member's report, and gives the apply thread those of the others. Call it once a second. */
-  exchange(report: Report, others: readonly MemberId[]): void {
+  /** Sends this member's report. Call it once a second. */
+  publish(report: Report, others: readonly MemberId[]): void {
     const { kind, leader } = this.#context.raft.role
     const isNews = report.applied !== this.#own?.applied || !isSameReport(report, this.#own)
     this.#own = report
@@ -50,7 +49,6 @@ export class PeerReportExchange {
       if (mayWait) this.#unsent.add(to)
       else this.#send(to)
     }
-    for (const [from, repeated] of this.#repeated) this.#pass(from, repeated)
   }
 
   /** Call it when a heartbeat or its reply is sent. A waiting report then shares its TLS record. */
@@ -59,12 +57,13 @@ export class PeerReportExchange {
   }
 
   hear({ from, hash, skewMs, timeMs }: Alive): void {
-    const { raft, monotonicMs } = this.#context
+    const { raft, monotonicMs, notify, notifyQuietly } = this.#context
     if (from === raft.role.leader)
       this.#confirmed = isClose(timeMs, this.#timeMs) ? { by: from, atMs: monotonicMs() } : undefined
     const report = { hash, skewMs }
-    if (isSameReport(report, this.#passed.get(from))) this.#repeated.set(from, report)
-    else this.#pass(from, report)
+    const pass = isSameReport(report, this.#heard.get(from)) ? notifyQuietly : notify
+    this.#heard.set(from, report)
+    pass({ type: 'peer-report', from, ...report })
   }
 
   get #timeMs(): number | undefined {
@@ -76,12 +75,6 @@ export class PeerReportExchange {
     this.#unsent.delete(to)
     const timeMs = raft.role.kind === 'leader' ? this.#timeMs : undefined
     send({ type: 'alive', from: raft.id, to, ...this.#own, timeMs })
-  }
-
-  #pass(from: MemberId, report: StateHashAndSkewReport): void {
-    this.#repeated.delete(from)
-    this.#passed.set(from, report)
-    this.#context.notify({ type: 'peer-report', from, ...report })
   }
 }
 

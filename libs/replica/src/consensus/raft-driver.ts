@@ -76,6 +76,7 @@ export class RaftDriver {
       raft,
       send: (message) => peers.send(message),
       notify: (message) => toApply.send(message),
+      notifyQuietly: (message) => toApply.sendQuietly(message),
       ticks: () => this.#ticks,
       monotonicMs,
     }
@@ -92,7 +93,7 @@ export class RaftDriver {
     this.#snapshotReceiver = new SnapshotReceiver(context)
     this.#snapshotSender = new SnapshotSender(context, retained)
     this.#health = new ConsensusHealth(context, timing, () => ({
-      peerFindings: peers.problems?.(),
+      findPeerProblems: () => peers.problems?.() ?? {},
       isLeaderUnreachable: peers.isUnreachable?.(context.raft.role.leader ?? '') === true,
       oldestWriteTick: log.oldestPending?.tick,
       fetchingIndex: this.#snapshotReceiver.fetchingIndex,
@@ -333,8 +334,7 @@ export class RaftDriver {
       case 'health':
         this.#health.problems = message.problems
         this.#health.peerProblems = message.peerProblems
-        this.#reports.exchange({ applied: this.#commits.appliedIndex, ...message.report }, this.#membership.others)
-        this.#health.reportFollowers()
+        this.#reports.publish({ applied: this.#commits.appliedIndex, ...message.report }, this.#membership.others)
         // A single member does not tick, so its health report is triggered here.
         if (this.#membership.isAlone) this.#health.report()
         return

@@ -25,3 +25,17 @@ it('an outbox keeps its order and counts the queued bytes while the consumer is 
   expect([outbox.waitingBytes, outbox.isEmpty]).toEqual([0, true])
   expect(read).toEqual(Array.from({ length: count }, (_, at) => at))
 })
+
+it('an outbox publishes a quiet message, and wakes the consumer only for another one', () => {
+  const memory = createRingMemory(4096, 'local')
+  let wakeUps = 0
+  const outbox = new RingOutbox<{ type: string }>(new RingWriter(memory, { signal: () => void wakeUps++ }))
+  const reader = new RingReader(memory, { signal: () => undefined })
+  const wakeUpsAfter = (...sends: readonly ('send' | 'sendQuietly')[]): number => {
+    for (const send of sends) outbox[send]({ type: 'report' })
+    outbox.flush()
+    return wakeUps
+  }
+  expect([wakeUpsAfter('sendQuietly'), reader.hasNext()]).toEqual([0, true])
+  expect([wakeUpsAfter('send', 'sendQuietly'), wakeUpsAfter('sendQuietly')]).toEqual([1, 1])
+})

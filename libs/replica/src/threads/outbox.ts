@@ -24,12 +24,16 @@ const outgoingBytes = 200
 const goneMax = 4096
 
 export class RingOutbox<Message extends InterThreadMessage = never> {
+  readonly #writer: RingWriter
   readonly #sender: MessageSender
   #waiting: (Outgoing | undefined)[] = []
   #at = 0
   #bytes = 0
+  /** Whether a record has been queued, since the queue was last empty, for which the consumer must be woken. */
+  #isUrgent = false
 
   constructor(writer: RingWriter) {
+    this.#writer = writer
     this.#sender = new MessageSender(writer)
   }
 
@@ -47,6 +51,13 @@ export class RingOutbox<Message extends InterThreadMessage = never> {
     this.#push({ what: 'message', kind: ringRecordKind.control, message: encodeControlMessage(message) })
   }
 
+  /** Like `send`, but the consumer is not woken for this message. It must read the ring periodically. */
+  sendQuietly(message: Message): void {
+    const wasUrgent = this.#isUrgent
+    this.send(message)
+    this.#isUrgent = wasUrgent
+  }
+
   sendEntry(entry: Entry): void {
     this.#push({ what: 'entry', entry })
   }
@@ -62,12 +73,14 @@ export class RingOutbox<Message extends InterThreadMessage = never> {
   }
 
   #push(outgoing: Outgoing): void {
+    this.#isUrgent = true
     this.#waiting.push(outgoing)
     this.#bytes += sizeOf(outgoing)
   }
 
   /** Writes and publishes as many records as fit. Returns true if it made progress. */
   flush(): boolean {
+    if (this.isEmpty) return false
     // Finishing a partly sent record counts as progress, because the caller may be waiting for `isEmpty`.
     let sent = this.#sender.isBusy ? 1 : 0
     if (!this.#sender.resume()) return false
@@ -83,7 +96,9 @@ export class RingOutbox<Message extends InterThreadMessage = never> {
       this.#waiting = this.#waiting.slice(this.#at)
       this.#at = 0
     }
-    this.#sender.publish()
+    if (this.#isUrgent) this.#writer.publish()
+    else this.#writer.publishQuietly()
+    if (this.isEmpty) this.#isUrgent = false
     return sent > 0
   }
 

@@ -122,9 +122,14 @@ export class RingWriter {
   /** Makes the committed records visible, and wakes the consumer. Does nothing if there are no new ones. */
   publish(): void {
     if (this.#published === this.#position) return
+    this.publishQuietly()
+    this.#consumer.signal()
+  }
+
+  /** Makes the committed records visible. The consumer reads them when it next wakes for another reason. */
+  publishQuietly(): void {
     this.#published = this.#position
     Atomics.store(this.#control, publishedWord, this.#position)
-    this.#consumer.signal()
   }
 }
 

@@ -25,6 +25,9 @@ const stepsPerTurn = 16
 /** How long a stage without timers may block its thread before the event loop runs again. */
 const blockingMsMax = 10
 
+/** After this long without a turn, the thread counts as idle. */
+const idleMs = 20
+
 type EventLoopOptions = {
   /** Registers the callback for input that arrives through the event loop. */
   readonly onInput: (callback: () => void) => void
@@ -43,6 +46,7 @@ export function runStageOnEventLoop(
     let isScheduled = false
     /** `Atomics.waitAsync` cannot be cancelled, so one wait stays pending while sockets and timers run other steps. */
     let isWaiting = false
+    let lastTurnMs = 0
     let timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined
 
     /** Schedules one turn with `setImmediate`, so that input from all readable sockets is handled together. */
@@ -50,6 +54,13 @@ export function runStageOnEventLoop(
       if (isScheduled) return
       isScheduled = true
       setImmediate(onImmediate)
+    }
+    /** An idle thread has no other input to wait for, and saves the second pass of the event loop. */
+    const scheduleInput = (): void => {
+      if (isScheduled) return
+      isScheduled = true
+      if (performance.now() - lastTurnMs > idleMs) process.nextTick(onImmediate)
+      else setImmediate(onImmediate)
     }
     const onImmediate = (): void => {
       isScheduled = false
@@ -91,6 +102,7 @@ export function runStageOnEventLoop(
 
     const turn = (): void => {
       if (hasEnded) return
+      lastTurnMs = performance.now()
       try {
         if (!isWaiting) runBlocking(part, word)
         // Step until one step is idle before sleeping, because a step can leave work that `hasWork` does not see.
@@ -107,7 +119,7 @@ export function runStageOnEventLoop(
       }
     }
 
-    onInput(schedule)
+    onInput(scheduleInput)
     turn()
   })
 }
