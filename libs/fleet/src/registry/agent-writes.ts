@@ -42,8 +42,12 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
       keys.heartbeat(unit).delete({ onlyIf: { kind: 'value', value: machine }, signal }),
 
     async publishState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
-      if (hasLegacyStates) await keys.legacyUnitState(unit).put(withoutReport(state), leased(ttlSeconds, signal))
-      await putState(unit, state, ttlSeconds, signal)
+      // No reader needs both keys, so they share a flush. Both writes end before the next state is written.
+      const outcomes = await Promise.allSettled([
+        hasLegacyStates && keys.legacyUnitState(unit).put(withoutReport(state), leased(ttlSeconds, signal)),
+        putState(unit, state, ttlSeconds, signal),
+      ])
+      for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
     },
     /** Renews the TTL of an unchanged state, or writes it again if it has expired. */
     async refreshState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
