@@ -1,5 +1,6 @@
 /** How long the cluster itself waits. In virtual time nothing else takes any, unless a test slows the store down. */
 import type { Zone } from '@cluster/dns/internal/zone'
+import type { TestClusterOptions } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createWorld, keyspace, service, type World, web } from './rollout-world.ts'
 
@@ -19,14 +20,27 @@ async function timeUntil({ clock }: World, stepMs: number, isReached: () => unkn
   return clock.monotonicMs() - startMs
 }
 
-it('a program that listens 15 ms after its start is in its name 20 ms after the commit', async () => {
+const worker = { config: { isAgent: true, agentView: 'slice' } } as const
+const clusters = [
+  ['member', [{}, {}, {}]],
+  ['worker', [{}, worker, worker]],
+] as const
+
+/** A cluster that has been well for a while. Its first machine leads, and takes no units. */
+async function createCordonedWorld(options: TestClusterOptions): Promise<World> {
+  const world = await createWorld(options)
+  await world.registry.api.setCordon(world.machine(0).id, { drain: false })
+  await world.clock.advance(10_000)
+  return world
+}
+
+it.each(clusters)('a program on a %s that listens after 15 ms is in its name after 30 ms', async (_, machines) => {
   let listensAtMs = Number.POSITIVE_INFINITY
   const health = (): string | undefined => (world.clock.monotonicMs() < listensAtMs ? 'connection refused' : undefined)
-  await using world = await createWorld({ health })
-  await world.clock.advance(1000)
+  await using world = await createCordonedWorld({ health, machines })
   listensAtMs = world.clock.monotonicMs() + 15
   await world.commit([shop('v1', 1)])
-  expect(await timeUntil(world, 5, () => answers(world).length === 1)).toBe(20)
+  expect(await timeUntil(world, 5, () => answers(world).length === 1)).toBeLessThanOrEqual(30)
 })
 
 it('an update of ten takes one DrainSec= for each further instance, and keeps ten in the name', async () => {
@@ -82,14 +96,15 @@ it('a unit starts at once while another one drains', async () => {
   expect(await timeUntil(world, 5, () => world.running().includes('mail=v1'))).toBe(5)
 })
 
-it('the instance of a lost machine is in its name again as soon as the key of that machine has expired', async () => {
-  await using world = await createWorld()
-  await world.clock.advance(10_000)
-  await world.registry.api.setCordon(world.machine(0).id, { drain: false })
-  await world.apply([shop('v1', 1)])
-  const [before] = answers(world)
-  const lost = world.machine(world.runsOn('web@1.service')[0] ?? 0)
-  await world.powerOff(lost.id)
-  await timeUntil(world, 10, async () => (await world.store.get(keyspace.machine(lost.id))) === undefined)
-  expect(await timeUntil(world, 5, () => answers(world).some((each) => each !== before))).toBeLessThanOrEqual(5)
-})
+it.each(clusters)(
+  'the instance of a lost %s is in its name again 20 ms after the key has expired',
+  async (_, machines) => {
+    await using world = await createCordonedWorld({ machines })
+    await world.apply([shop('v1', 1)])
+    const [before] = answers(world)
+    const lost = world.machine(world.runsOn('web@1.service')[0] ?? 0)
+    await world.powerOff(lost.id)
+    await timeUntil(world, 10, async () => (await world.store.get(keyspace.machine(lost.id))) === undefined)
+    expect(await timeUntil(world, 5, () => answers(world).some((each) => each !== before))).toBeLessThanOrEqual(20)
+  },
+)

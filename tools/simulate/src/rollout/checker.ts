@@ -92,7 +92,14 @@ export function createChecker(world: World, shape: Shape) {
     const allowed = budget === '50%' ? Math.max(1, Math.floor(instances.length / 2)) : Number(budget)
     const spares = all.filter((instance) => numberOf(instance.unit) > count && hasPassed(instance))
     const away = instances.filter((instance) => !isReady(instance))
-    if (away.length <= Math.max(allowed, Math.min(spares.length, shape.maxSurge))) return
+    const standIns = Math.min(spares.length, shape.maxSurge)
+    // In an update, an instance that serves the new text may still be in its step, if a spare covers its failure.
+    const serveAgain = away.filter((instance) => {
+      const state = stateOf(view, instance)
+      const isUpdated = step.kind === 'update' && instance.unit !== step.unit && state?.hash === step.hash
+      return state !== undefined && isUpdated && isUnitReady(state)
+    })
+    if (away.length - serveAgain.length <= Math.max(allowed, standIns) && away.length <= allowed + standIns) return
     const names = away.map(({ unit, machine }) => `${unit} on ${machine}`).join(', ')
     violated(
       'no step exceeds a budget',
