@@ -41,6 +41,13 @@ describe('the leader', () => {
     expect(table.renew([['a', 5000, true]], 66_001).index).toBe(0)
   })
 
+  it('waits for a lease of a month in steps that fit into a timer', () => {
+    const [table, dayMs] = [new LeaseTable(0), 86_400_000]
+    table.track([['a', 30 * dayMs, 30 * dayMs, 1]], 0)
+    expect([table.scanAtMs, table.takeDue(dayMs), table.scanAtMs]).toEqual([dayMs, [], 2 * dayMs])
+    expect(table.takeDue(30 * dayMs)).toEqual([['a', 1]])
+  })
+
   it('reports a mass expiry in parts, earliest first', () => {
     const table = new LeaseTable(0)
     table.track(

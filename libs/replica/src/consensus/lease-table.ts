@@ -21,6 +21,8 @@ type Row = {
 const retryMs = 1000
 const duePerScanMax = 500
 const scanPauseMsMin = 100
+/** `setTimeout` fires at once if its delay is above 24 days, so a later deadline is awaited in several steps. */
+const waitMsMax = 86_400_000
 /** A scan reads every row, so a larger table pauses longer between scans: half a second for a million leases. */
 const rowsPerPauseMs = 2000
 
@@ -46,7 +48,7 @@ export class LeaseTable {
   track(leases: readonly TrackedLease[], nowMs: number): void {
     for (const [id, ttlMs, graceMs, version] of leases) {
       this.#rows.set(id, { ttlMs, graceMs, version, deadlineMs: nowMs + ttlMs, retryAtMs: 0, expiryIndex: 0 })
-      this.#earliestMs = Math.min(this.#earliestMs, nowMs + ttlMs)
+      this.#earliestMs = Math.min(this.#earliestMs, nowMs + Math.min(ttlMs, waitMsMax))
     }
   }
 
@@ -122,7 +124,7 @@ export class LeaseTable {
       if (expiryIndex > 0) continue
       const dueMs = Math.max(deadlineMs, retryAtMs)
       if (dueMs <= nowMs) due.push(entry)
-      else earliestMs = Math.min(earliestMs, dueMs)
+      else earliestMs = Math.min(earliestMs, dueMs, nowMs + waitMsMax)
     }
     const taken = due.sort(([, one], [, other]) => one.deadlineMs - other.deadlineMs).slice(0, duePerScanMax)
     for (const [, row] of taken) row.retryAtMs = nowMs + retryMs
