@@ -26,9 +26,11 @@ const eventually = (machine: string, script: string, pattern: RegExp): Promise<s
     is: (text) => pattern.test(text),
   })
 
+const lastRoute = 'journalctl -u fleetd | grep " using " | tail -1'
+
 /** Waits until the last change of route in the log of m1 is this one. */
 const routeBecomes = (route: 'the other members' | "this machine's store again") =>
-  eventually('m1', 'journalctl -u fleetd | grep " using " | tail -1', new RegExp(`using ${route}`))
+  eventually('m1', lastRoute, new RegExp(`using ${route}`))
 
 /** Writes through m1 for longer than a machine's key and a claim last. */
 const outlastsTtls = (): Promise<string> =>
@@ -77,7 +79,13 @@ it.each([
   ['is slow', 2500, /slow disk|the disk hangs/],
 ])('no unit stops or runs twice while the disk of a member %s', async (_, flushMs, problem) => {
   await setFlushMs(flushMs)
-  await routeBecomes('the other members')
+  // An idle member does not flush, so only a write shows the fault.
+  const write = 'timeout 5 kvctl set /write 1 || :'
+  await until(() => cluster.sh('m2', write).then(() => cluster.sh('m1', lastRoute)), {
+    what: 'm1 uses the other members',
+    timeoutMs: 90_000,
+    is: (line) => line.includes('using the other members'),
+  })
   await outlastsTtls()
   await eventually('m1', 'fleetctl status', problem)
   if (flushMs > 5000)

@@ -13,8 +13,8 @@ import {
   keyOf,
   livesOf,
   machineNames,
-  prefix,
   service,
+  stayTheSame,
   theLab,
   untilPlaces,
 } from './scenario.ts'
@@ -118,20 +118,6 @@ describe('a machine that freezes', () => {
   })
 })
 
-/** Waits for the machine's next beat: its presence key has longer to live than a moment ago. */
-async function justHeardFrom(machine: string): Promise<void> {
-  const key = `${prefix}/machines/${idOf(machine)}/object`
-  let before = Number.POSITIVE_INFINITY
-  await until(async () => (await theLab().keys.list(key)).at(0)?.ttl ?? 0, {
-    what: `a beat of ${machine}`,
-    is: (ttl) => {
-      const isLonger = ttl > before
-      before = ttl
-      return isLonger
-    },
-  })
-}
-
 async function missedBeats(machine: string): Promise<number> {
   const { text } = await unixRequest(theLab().pathInto(machine, fleetSocket), { path: '/metrics' })
   return Number(/^fleet_beat_failure_count_total (\d+)/m.exec(text)?.[1] ?? 0)
@@ -169,8 +155,8 @@ describe('a machine that is cut off', () => {
       await theLab().cut(lost)
       await until(() => missedBeats(lost), { what: 'a missed beat', everyMs: 200, is: (count) => count > missed })
       await theLab().restore(lost)
-      await justHeardFrom(lost)
-      expect(await livesOf([...pair, 'every.service'])).toEqual(before)
+      // A leased key does not show its renewals. The last beat was 10 s before the missed one, so this outlasts its TTL.
+      await stayTheSame([...pair, 'every.service'], before, 21_000)
       expect(await keyOf('job/one@1.service/target')).toBe(idOf(lost))
     } finally {
       await sh('systemctl unset-environment FLEET_AGENT_TTL; systemctl restart fleetd')
