@@ -12,6 +12,9 @@ import type { LifecycleAndLoggers } from './listeners.ts'
 import { explainMissingQuorum, probeMembers } from './member-probe.ts'
 import { readRememberedPeerUrls, type StorePeers } from './store-peers.ts'
 
+/** Clients that ask for the status cause at most one write in this time. */
+const diskProbeMs = 5000
+
 /** Creates the clients without connecting. They are closed at shutdown. */
 export async function connectOtherMembers(
   config: FleetdConfig,
@@ -70,9 +73,15 @@ export async function connectOtherMembers(
     ): StoreMembers & { readonly listPeers: EmbeddedStore['members']['list'] } {
       const healthy = () => (store.usesOthers() ? undefined : store.local()?.members)
       const listPeers = async () => await directory.refresh(healthy())
+      let probedAtMs = Number.NEGATIVE_INFINITY
       return {
         listPeers,
         localProblem: store.problem,
+        probeDisks() {
+          if (clock.monotonicMs() - probedAtMs < diskProbeMs) return
+          probedAtMs = clock.monotonicMs()
+          void store.local()?.commitNoOp(diskProbeMs)
+        },
         async list() {
           const probing = listPeers().then((listed) => probe(listed))
           const isComplete = probing.then(({ failed }) => failed.size === 0)

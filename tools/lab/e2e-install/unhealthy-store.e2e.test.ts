@@ -79,8 +79,8 @@ it.each([
   ['is slow', 2500, /slow disk|the disk hangs/],
 ])('no unit stops or runs twice while the disk of a member %s', async (_, flushMs, problem) => {
   await setFlushMs(flushMs)
-  // An idle member does not flush, so only a write shows the fault.
-  const write = 'timeout 5 kvctl set /write 1 || :'
+  // An idle member does not flush, so only a write shows the fault. `status` makes one.
+  const write = 'timeout 5 fleetctl status || :'
   await until(() => cluster.sh('m2', write).then(() => cluster.sh('m1', lastRoute)), {
     what: 'm1 uses the other members',
     timeoutMs: 90_000,

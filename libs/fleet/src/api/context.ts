@@ -52,6 +52,8 @@ export type StoreMembers = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
   /** Why this machine's own member is down, while it works through the others. */
   readonly localProblem?: () => string | undefined
+  /** Starts a write that changes nothing, without waiting for it. An idle member notices a fault of its disk only then. */
+  readonly probeDisks?: () => void
   /** Adds a member with this peer URL, which can then be started. */
   readonly add: (peerUrl: string) => Promise<void>
   /** Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. */

@@ -10,8 +10,11 @@ import { type ErrorReply, errorReply } from './reply.ts'
 const noMembers = (): ErrorReply =>
   errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export const getStoreStatus: RouteHandler<'store'> = async (context) =>
-  (await readStoreMembership(context)) ?? noMembers()
+export const getStoreStatus: RouteHandler<'store'> = async (context) => {
+  const membership = await readStoreMembership(context)
+  context.store?.probeDisks?.()
+  return membership ?? noMembers()
+}
 
 /** `undefined` if the store is embedded without peers. */
 export async function readStoreMembership(

@@ -104,6 +104,7 @@ export function createConsensusStage(
       log.hasDurable,
     pendingWrites: { oldest: () => log.oldestPending?.number, isOldestDurable: () => log.hasDurable },
     sleepMs: () => driver?.sleepMs ?? Number.POSITIVE_INFINITY,
+    mayBlock: () => driver?.isSoleLeader ?? true,
     get isOver() {
       return (recovery.isLogClosed && toApply.isEmpty) || isStopped()
     },

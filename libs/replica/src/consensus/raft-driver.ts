@@ -137,7 +137,11 @@ export class RaftDriver {
 
   /** The time of the next tick. Infinite for the leader of a one-member cluster, which has no timeouts. */
   get #tickMs(): number {
-    return this.#membership.isAlone && this.#raft.role.kind === 'leader' ? Number.POSITIVE_INFINITY : this.#nextTickMs
+    return this.isSoleLeader ? Number.POSITIVE_INFINITY : this.#nextTickMs
+  }
+
+  get isSoleLeader(): boolean {
+    return this.#membership.isAlone && this.#raft.role.kind === 'leader'
   }
 
   /** The thread sleeps through the ticks before this one, and makes up for them when it wakes. */

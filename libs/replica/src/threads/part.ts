@@ -6,5 +6,7 @@ export interface PipelineStage {
   hasWork(): boolean
   /** The longest time that the driver may sleep before the next step. */
   sleepMs(): number
+  /** Whether no peer waits for this stage, so that it may block its thread. Default: while it has no deadline. */
+  mayBlock?(): boolean
   readonly isOver: boolean
 }

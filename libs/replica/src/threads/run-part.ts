@@ -125,12 +125,12 @@ export function runStageOnEventLoop(
 }
 
 /**
- * Runs the stage with blocking waits in a one-member cluster, which has no timers or peers. Its work comes from another
+ * Runs the stage with blocking waits in a one-member cluster, which has no ticks or peers. Its work comes from another
  * thread, and a blocking wait costs one system call where the event loop makes three.
  */
 function runBlocking(part: PipelineStage, word: Int32Array): void {
   let untilMs: number | undefined
-  while (part.sleepMs() === Number.POSITIVE_INFINITY && !part.isOver) {
+  while ((part.mayBlock?.() ?? part.sleepMs() === Number.POSITIVE_INFINITY) && !part.isOver) {
     const nowMs = performance.now()
     untilMs ??= nowMs + blockingMsMax
     if (nowMs >= untilMs) return
