@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createMemoryReleaser } from './system-memory.ts'
+import { createMemoryReleaser, findMallocTrim } from './system-memory.ts'
 
 const mib = 2 ** 20
 
@@ -38,14 +38,15 @@ function openThread(given: { readonly usedMib?: number; readonly collectionMs?: 
 describe('releasing memory', () => {
   it('gives back what the start took, once', () => {
     const { after, collectionsInAnHour } = openThread()
-    expect([after(1), after(9)]).toEqual(['', 'collect compact trim'])
+    expect([after(10, { cpuShare: 0.3 }), after(1), after(9)]).toEqual(['', '', 'collect compact trim'])
     expect(collectionsInAnHour(0)).toEqual([])
   })
 
-  it('never pauses a busy process, and gives back what a burst took as soon as it is over', () => {
+  it('never pauses a busy process, and gives back what a burst took after half a minute of rest', () => {
     const { after, collectionsInAnHour } = openThread()
     collectionsInAnHour(10)
-    expect([after(10, { cpuShare: 0.3, growthMib: 50 }), after(10)]).toEqual(['', 'collect compact trim'])
+    expect(after(10, { cpuShare: 0.11, growthMib: 50 })).toBe('')
+    expect([after(10), after(10), after(10)]).toEqual(['trim', 'trim', 'collect compact trim'])
   })
 
   it('does not pause for a large heap', () => expect(openThread({ usedMib: 65 }).after(10)).toBe('trim'))
@@ -57,4 +58,10 @@ describe('releasing memory', () => {
 
   it('collects ever more rarely while an idle process makes garbage', () =>
     expect(openThread().collectionsInAnHour(10)).toEqual([10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030]))
+})
+
+it('calls malloc_trim if this Node has node:ffi, whose interface may still change', () => {
+  const trim = findMallocTrim()
+  trim?.()
+  expect(trim !== undefined).toBe(process.getBuiltinModule('node:ffi') !== undefined)
 })

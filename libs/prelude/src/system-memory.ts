@@ -23,8 +23,10 @@ export type MemoryRuntime = {
 /** How often a thread should call its releaser. */
 export const memoryCheckIntervalMs = 10_000
 
-/** A process that uses more of a core is busy: it needs its memory, and must not pause. */
-const idleCpuShareMax = 0.25
+/** A process that uses more of a core is busy: it needs its memory, and must not pause. A start is no load. */
+const idleCpuShareMax = { starting: 0.25, running: 0.1 }
+/** A compaction drops optimized code, which the next burst of work would need again. */
+const afterBusyMs = 30_000
 const growthBytesMin = 6 * 2 ** 20
 /** A larger heap is left to V8, which collects it incrementally. */
 const usedBytesMax = 64 * 2 ** 20
@@ -44,6 +46,7 @@ export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRu
   let lowestBytes = 0
   let spacingMs = memoryCheckIntervalMs
   let dueMs = 0
+  let phase: keyof typeof idleCpuShareMax = 'starting'
 
   const releaseHeap = (atMs: number): void => {
     const { usedBytes, totalBytes } = runtime.measure()
@@ -64,14 +67,15 @@ export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRu
     // A timer may fire slightly early.
     if (elapsedMs < 0.9 * memoryCheckIntervalMs) return
     const cpuMs = runtime.cpuMs()
-    const isBusy = cpuMs - checked.cpuMs > idleCpuShareMax * elapsedMs
+    const isBusy = cpuMs - checked.cpuMs > idleCpuShareMax[phase] * elapsedMs
     checked = { atMs, cpuMs }
-    if (isBusy) {
-      spacingMs = memoryCheckIntervalMs
-      dueMs = 0
-    } else {
+    if (!isBusy) {
+      phase = 'running'
       releaseHeap(atMs)
       runtime.trim()
+    } else if (phase === 'running') {
+      spacingMs = memoryCheckIntervalMs
+      dueMs = atMs + afterBusyMs - memoryCheckIntervalMs / 2
     }
   }
 }
@@ -101,7 +105,7 @@ function nodeRuntime(): MemoryRuntime | undefined {
     compact: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
     trim: () => {
       if (!process.getBuiltinModule('node:worker_threads').isMainThread) return
-      trim ??= findMallocTrim()
+      trim ??= findMallocTrim() ?? (() => undefined)
       trim()
     },
   }
@@ -112,14 +116,14 @@ type Ffi = {
   dlopen(library: string, signatures: object): { readonly functions: { malloc_trim(padBytes: bigint): number } }
 }
 
-/** glibc's malloc_trim(3), or a function that does nothing: before Node 26, or with another C library. */
-function findMallocTrim(): () => void {
+/** glibc's malloc_trim(3), or `undefined`: before Node 26, or with another C library. */
+export function findMallocTrim(): (() => void) | undefined {
   try {
     const { functions } = (process.getBuiltinModule('node:ffi') as Ffi).dlopen('libc.so.6', {
       malloc_trim: { arguments: ['u64'], return: 'i32' },
     })
     return () => void functions.malloc_trim(0n)
   } catch {
-    return () => undefined
+    return undefined
   }
 }

@@ -5,6 +5,11 @@
  */
 export { systemClock, timerMsMax } from './system-clock.ts'
 export { allowManyListeners } from './system-listeners.ts'
-export { createMemoryReleaser, memoryCheckIntervalMs, releaseMemoryWhenIdle } from './system-memory.ts'
+export {
+  createMemoryReleaser,
+  type MemoryRuntime,
+  memoryCheckIntervalMs,
+  releaseMemoryWhenIdle,
+} from './system-memory.ts'
 export { systemRandom } from './system-random.ts'
 export { waitForPendingYields, yieldToEventLoop } from './system-yield.ts'

@@ -102,6 +102,24 @@ read().then((before) => setTimeout(async () => console.log((await read()) - befo
   })
 })
 
+it('an idle member stays within its memory budget, names included, and its units do not inherit the tuning', async () => {
+  // Anonymous memory, because the machines share the pages of files. m1 may still have the thread that planned the apply.
+  const script = `for unit in fleetd fleet-dns; do grep RssAnon /proc/$(systemctl show -P MainPID $unit)/status; done`
+  const anonymousMegabytes = async (machine: string): Promise<number> =>
+    ((await cluster.sh(machine, script)).match(/\d+/g) ?? []).reduce((sum, kib) => sum + Number(kib) * 0.001024, 0)
+  await until(() => Promise.all(['m2', 'm3'].map(anonymousMegabytes)), {
+    what: 'at most 105 MB for fleetd and fleet-dns',
+    is: (sizes) => sizes.every((size) => size > 0 && size <= 105),
+    timeoutMs: 90_000,
+  })
+  const [machine = ''] = await machinesWithWeb()
+  const environment = await cluster.sh(
+    machine,
+    `cat /proc/$(systemctl show -P MainPID 'web@*' | sort -n | tail -1)/environ`,
+  )
+  expect(environment.match(/CREDENTIALS_DIRECTORY|MALLOC\w+/g)).toEqual(['CREDENTIALS_DIRECTORY'])
+})
+
 it('an update reaches every instance', async () => {
   await apply('v2')
   await untilServed('v2')

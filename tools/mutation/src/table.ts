@@ -8,6 +8,7 @@ import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
 import { invariantBugs } from './bugs/invariants.ts'
 import { leaseBugs } from './bugs/leases.ts'
+import { memoryBugs } from './bugs/memory.ts'
 import { oldImageBugs } from './bugs/old-images.ts'
 import { operatorBugs } from './bugs/operator.ts'
 import { replicationBugs } from './bugs/replication.ts'
@@ -37,6 +38,7 @@ export const plantedBugs = Object.entries({
   'old-images': oldImageBugs,
   hosts: hostBugs,
   idle: idleBugs,
+  memory: memoryBugs,
   addresses: addressBugs,
   status: statusBugs,
   restic: resticBugs,
