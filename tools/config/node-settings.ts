@@ -23,7 +23,7 @@ const daemon: NodeSettings = {
 const byProgram: Readonly<Record<string, NodeSettings>> = {
   // Baseline machine code takes 4 MB on a member. Hot functions are optimized without it.
   fleetd: { ...daemon, flags: [...daemon.flags, '--no-sparkplug'] },
-  'fleet-dns': daemon,
+  'fleet-dns': { ...daemon, flags: [...daemon.flags, '--no-sparkplug', '--v8-pool-size=1'] },
   kvd: daemon,
   flanneld: daemon,
 }
