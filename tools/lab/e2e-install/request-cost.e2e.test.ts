@@ -37,6 +37,8 @@ it('a minute of the costliest requests never keeps the main thread for 100 ms, a
   const token = await sh(
     'm1',
     `cat download/probe.js >> "$(find /usr/lib/cluster -name fleetd.cjs)"
+     # Saving the code cache takes one long turn, which is not the cost of a request.
+     until [ -s /var/cache/cluster/v8/main-fleetd.cjs.v8 ]; do sleep 0.2; done
      systemctl restart fleetd
      mkdir ${application}
      printf '${service}Replicas=1\\n' > ${application}/w@.service
