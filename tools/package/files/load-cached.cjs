@@ -37,9 +37,12 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
   const folder = attempt(openCacheFolder)
   if (folder === undefined || crc32 === undefined) return require(entry)
 
+  const changedAt = (path) => attempt(() => fs.statSync(path).mtimeMs)
   const unsaved = new Map()
   function saveAll(write) {
-    for (const [path, { script, sourceSum }] of unsaved) {
+    for (const [path, { script, sourceSum, seen }] of unsaved) {
+      // Threads share a bundle. One that blocks, such as that of the log, gets here only at its end, and has run little.
+      if (changedAt(path) !== seen) continue
       attempt(() => {
         const data = script.createCachedData()
         const sum = Buffer.alloc(4)
@@ -53,7 +56,7 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
   const writeInBackground = (path, content) => fs.writeFile(path, content, { flush: true }, () => undefined)
   function saveLater(path, compiled) {
     if (unsaved.size === 0) setTimeout(() => saveAll(writeInBackground), saveAfterMs).unref()
-    unsaved.set(path, compiled)
+    unsaved.set(path, { ...compiled, seen: changedAt(path) })
   }
   if (savesAtExit) process.on('exit', () => saveAll(fs.writeFileSync))
 

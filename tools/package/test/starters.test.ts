@@ -28,7 +28,7 @@ function createProgram(name: string) {
   const starter = starterOf(name, { node: 'node', snapshot: undefined, loader }) ?? ''
 
   /** @param until whether the program exits at once, or runs until its timers have fired */
-  function run(until: 'exit' | 'timers', files: object = {}) {
+  function run(until: 'exit' | 'timers', files: object = {}, meanwhile?: () => void) {
     const result = { said: '', cachesUsed: 0 }
     const callbacks = { exit: [] as (() => void)[], timers: [] as (() => void)[] }
     class CountingScript extends Script {
@@ -58,6 +58,7 @@ function createProgram(name: string) {
       },
     }
     compileFunction(starter, Object.keys(scope))(...Object.values(scope))
+    meanwhile?.()
     for (const callback of callbacks[until]) callback()
     return result
   }
@@ -82,6 +83,12 @@ describe('the code cache', () => {
     run('exit')
     write('new')
     expect(run('exit')).toEqual({ said: 'new', cachesUsed: 1 })
+  })
+
+  it('is left alone if another thread has saved it in the meantime', () => {
+    const { run, cache } = createProgram('fleetd-store-worker')
+    run('timers', {}, () => fs.writeFileSync(cache, 'of the first thread'))
+    expect(fs.readFileSync(cache, 'utf8')).toBe('of the first thread')
   })
 
   it.each([
