@@ -285,14 +285,17 @@ it('a failed backup keeps the last good one, and only a set without a good one m
   expect(cluster.machine(1).backups.orders.get(job)).toMatchObject({ mayCreateRepository: false })
 })
 
-it('an agent does not create the repository that a set on another machine has used', async () => {
-  const { world, cluster, succeed, until, faultsOf } = await openDatabase({}, [{}, slice, slice])
-  faultsOf(2).set('backup', broken)
-  world.files.set('shop/files.service', serviceText('StateDirectory=files', `Backup=daily\nMachineID=${idOf(2)}`))
+it('agents with the first sets of an application take turns at creating its repository', async () => {
+  const { world, cluster, succeed, until } = await openBackupWorld([{}, slice, slice])
+  world.files.delete('shop/db.service')
+  for (const at of [1, 2]) {
+    cluster.machine(at).backups.faults.set('backup', broken)
+    world.files.set(`shop/d${at}.service`, serviceText(`StateDirectory=d${at}`, `Backup=daily\nMachineID=${idOf(at)}`))
+  }
   await succeed('apply --yes --no-block shop/')
-  const orders = () => cluster.machine(2).backups.orders.get('fleet-backup-files.service')
-  await until(orders)
-  expect(orders()?.mayCreateRepository).toBe(false)
+  const ordersOn = (at: number) => cluster.machine(at).backups.orders.get(`fleet-backup-d${at}.service`)
+  await until(() => ordersOn(1) && ordersOn(2))
+  expect([1, 2].map((at) => ordersOn(at)?.createAfterMs)).toEqual([0, 20_000])
 })
 
 it('a renamed unit does not create a repository, although it has no backup under its new name', async () => {

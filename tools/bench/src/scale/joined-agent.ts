@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { createKeyspace } from '@cluster/fleet'
 import { readReloadableTlsFiles } from '@cluster/http'
 import { connectEtcd } from '@cluster/kv-client'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { joinCluster, readJoinToken } from '@cluster/trust'
 import {
@@ -32,6 +33,9 @@ export type JoinOptions = {
 const probeMs = 2167
 const lifetimeMs = 30 * 24 * 3_600_000
 
+/** On a slow computer, joins that overlap would all time out. */
+const inTurn = createSerialQueue()
+
 /** A machine joins at its first boot, and keeps its certificate through a power cut. */
 export const connectJoinedAgent =
   ({ folder, token, network }: JoinOptions): ConnectMachine =>
@@ -42,7 +46,7 @@ export const connectJoinedAgent =
     if (!existsSync(endpointsFile)) {
       const key = await createMachineCsr(machine, files)
       const target = { ...readJoinToken(token), localAddress: address }
-      const joined = await joinCluster(target, { machine, hostName, request: key.request })
+      const joined = await inTurn(() => joinCluster(target, { machine, hostName, request: key.request }))
       await writeMachineCredentials(files, joined, key)
       writeFileSync(endpointsFile, joined.members.flatMap(({ clientUrl }) => clientUrl ?? []).join())
     }

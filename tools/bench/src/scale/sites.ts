@@ -109,7 +109,8 @@ export function openRealTestbed({ root, folder: parent }: BenchContext): Testbed
     children.push(child)
     child.send({ ...plan, folder, network, token })
     const ended = new AbortController()
-    child.once('exit', () => ended.abort(new Error('a process of agents has ended')))
+    for (const event of ['exit', 'error'])
+      child.on(event, () => ended.abort(new Error('a process of agents has ended')))
     const ask = async (powerOff: number): Promise<GroupStatus> => {
       child.send(powerOff)
       return (await once(child, 'message', { signal: ended.signal }))[0]

@@ -219,13 +219,11 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
       slice?.set(job, Math.max(slice.get(job) ?? 0, units.get(job) ?? since))
     }
   }
-  // The sets of an application share a repository. A set's machine must know whether it exists, or who creates it first.
+  // The sets of an application share a repository. Until it exists, their machines take turns at creating it.
   for (const sets of groupBy([...view.records.backup], ([, { set }]) => set.application).values()) {
-    const witness = sets.find(([, record]) => knowsRepository(record))
     for (const [job] of sets.filter(([, record]) => !knowsRepository(record))) {
       const slice = slices.get(view.units.get(job)?.machine ?? '')
-      for (const [other] of witness === undefined ? sets : [witness])
-        slice?.set(other, Math.max(slice.get(other) ?? 0, units.get(other) ?? since))
+      for (const [other] of sets) slice?.set(other, Math.max(slice.get(other) ?? 0, units.get(other) ?? since))
     }
   }
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.
