@@ -90,8 +90,12 @@ export function createBackupSchedule(options: BackupScheduleOptions): BackupSche
   const pass = async (): Promise<boolean> => {
     const atMs = (await list().catch(() => [])).at(-1)?.atMs
     const isCurrent = atMs !== undefined && periodOf(atMs, intervalMs) === periodOf(clock.nowMs(), intervalMs)
-    if (keep > 0 && !isCurrent) await backUp()
-    else await report(keep === 0 ? 'off' : { intervalMs, atMs })
+    if (keep === 0 || isCurrent) await report(keep === 0 ? 'off' : { intervalMs, atMs })
+    else {
+      await backUp()
+      // The first listing after a change writes the directory's access time. Now it shares the flush of the backup's report.
+      await list().catch(() => [])
+    }
     return true
   }
 
