@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Column, Figures, Rollout } from '../src/peers/figures.ts'
-import { peersBenchCases, planStages } from '../src/peers/measure.ts'
+import { type Part, peersBenchCases, planStages } from '../src/peers/measure.ts'
 import { renderReport } from '../src/peers/report.ts'
 import { countRequestsDuring, type Service, type Timer, timeUntilServing } from '../src/peers/serving.ts'
 
@@ -70,13 +70,23 @@ it('a request is lost if its instance does not answer, or if none is listed', as
   expect(requests).toMatchObject({ sent: 40, losses: { length: 15 } })
 })
 
-it('only the rollouts run at the same time, and only they are repeated with tuned settings', () => {
-  const stages = planStages({ parts: peersBenchCases, instances: 100, settings: ['defaults', 'tuned'] })
-  expect(stages.map((stage) => stage.map(({ name, settings }) => `${name}: ${settings}`).join(', '))).toEqual([
-    ...['idle', 'commands', 'one', 'restart', 'hundred'].map((name) => `${name}: defaults`),
-    'rollouts of ten: defaults, rollouts of ten: tuned, rollouts of three: defaults, rollouts of three: tuned',
-    'power-cuts: defaults',
-  ])
+describe('the stages', () => {
+  const plan = (parts: readonly Part[], hasCostlyChecks: boolean): readonly string[] =>
+    planStages({ parts, instances: 100, settings: ['defaults', 'tuned'], hasCostlyChecks }).map((stage) =>
+      stage.map(({ name, settings }) => `${name}: ${settings}`).join(', '),
+    )
+
+  it('only the rollouts run at the same time, and only they are repeated with tuned settings', () => {
+    expect(plan(peersBenchCases, false)).toEqual([
+      ...['idle', 'commands', 'one', 'restart', 'hundred'].map((name) => `${name}: defaults`),
+      'rollouts of ten: defaults, rollouts of ten: tuned, rollouts of three: defaults, rollouts of three: tuned',
+      'power-cuts: defaults',
+    ])
+  })
+
+  it('costly health checks of the tuned rollouts do not slow down those with the defaults', () => {
+    expect(plan(['bad-version'], true)).toEqual(['rollouts of three: defaults', 'rollouts of three: tuned'])
+  })
 })
 
 describe('the report', () => {

@@ -27,7 +27,7 @@ export function requireDone({ kind, seconds }: Wait, what: string): void {
   if (kind === 'over') throw new BenchError('bench/not-ready', `${what}: not within ${seconds} s`)
 }
 
-export function requireSuccess({ words }: Command, { code, stdout, stderr }: CommandResult): void {
+function requireSuccess({ words }: Command, { code, stdout, stderr }: CommandResult): void {
   if (code === 0) return
   const said = `${stdout}${stderr}`.trim().split('\n').slice(-6).join('\n')
   throw new BenchError('bench/program-failed', `${words.slice(0, 3).join(' ')} ended with code ${code}: ${said}`)

@@ -1,6 +1,7 @@
 /** The four machines of a comparison: commands in them, and what the host can read about them without their help. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { ensureDirectory } from '@cluster/fs'
 import { type CommandResult, type Lab, type MachineCounters, machinePids, readCounters } from '@cluster/lab'
 import { assert } from '@cluster/prelude/internal'
 import type { Command } from './system.ts'
@@ -52,7 +53,7 @@ export function openMachines(lab: Lab, signal: AbortSignal): Machines {
     prepare({ name }, { words, files = {} }, limitSeconds) {
       for (const [path, text] of Object.entries(files)) {
         const file = lab.pathInto(name, `/root/${path}`)
-        mkdirSync(dirname(file), { recursive: true })
+        ensureDirectory(dirname(file))
         writeFileSync(file, text)
       }
       const options = { timeoutMs: (limitSeconds + 10) * 1000 }

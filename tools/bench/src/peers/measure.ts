@@ -38,6 +38,7 @@ export type Plan = {
   readonly parts: readonly Part[]
   readonly instances: number
   readonly settings: readonly Settings[]
+  readonly hasCostlyChecks: boolean
 }
 
 /** Takes figures as soon as they are known, so that a later failure loses none. */
@@ -68,9 +69,10 @@ export const procedure = {
 
 /**
  * The measurements of a plan, in stages. Those of one stage run at the same time. That is so only for the rollouts: they
- * wait for timers nearly all the time, and one after another they would take half an hour.
+ * wait for timers nearly all the time, and one after another they would take half an hour. Where health checks are
+ * costly, the tuned rollouts get a stage of their own.
  */
-export function planStages({ parts, instances, settings }: Plan): readonly (readonly Measurement[])[] {
+export function planStages({ parts, instances, settings, hasCostlyChecks }: Plan): readonly (readonly Measurement[])[] {
   const alone = (name: Part, run: Measurement['run']): readonly Measurement[] =>
     parts.includes(name) ? [{ name, settings: 'defaults', run }] : []
   const hasUpdates = parts.includes('updates')
@@ -88,16 +90,17 @@ export function planStages({ parts, instances, settings }: Plan): readonly (read
         run: (cluster, record) => measureRollouts(cluster, record, first, steps),
       }
     })
+  const all = [
+    ...rollouts('ten', 10, hasUpdates ? [{ figure: 'updateOfTen', version: 'v2' }] : []),
+    ...rollouts('three', 3, rolloutsOfThree),
+  ]
   return [
     alone('idle', measureIdle),
     alone('commands', measureList),
     alone('one', measureStartOfOne),
     alone('restart', measureRestart),
     alone('hundred', (cluster, record) => measureMany(cluster, record, instances)),
-    [
-      ...rollouts('ten', 10, hasUpdates ? [{ figure: 'updateOfTen', version: 'v2' }] : []),
-      ...rollouts('three', 3, rolloutsOfThree),
-    ],
+    ...(hasCostlyChecks ? settings.map((one) => all.filter((rollout) => rollout.settings === one)) : [all]),
     alone('power-cuts', measurePowerCuts),
   ].filter((stage) => stage.length > 0)
 }

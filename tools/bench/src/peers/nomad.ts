@@ -6,6 +6,7 @@ import { type Application, type Command, type HealthCheck, type System, serverAr
 export const nomad: System = {
   title: 'Nomad',
   settings: ['defaults', 'tuned'],
+  hasCostlyChecks: false,
   findDownloads: async () => [execFileSync('sh', ['-c', 'command -v nomad'], { encoding: 'utf8' }).trim()],
   async start(machines) {
     const { all, worker, sh } = machines

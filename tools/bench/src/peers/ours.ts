@@ -9,6 +9,7 @@ const nameServer = '169.254.53.53'
 export const createOurs = (title: string, findPackage: () => Promise<string>): System => ({
   title,
   settings: ['defaults'],
+  hasCostlyChecks: false,
   findDownloads: async () => [await findPackage()],
   async start(machines) {
     const { all, servers, worker, sh } = machines
@@ -60,7 +61,10 @@ export const createOurs = (title: string, findPackage: () => Promise<string>): S
   },
   daemon: 'fleetd.service',
   listMachines: { words: ['fleetctl', 'list-machines'] },
-  write: (value) => ({ words: ['fleetctl', 'machine', 'label', '--yes', 'node4', `probe=${value}`] }),
+  write: (value) => ({
+    words: ['fleetctl', 'submit', `probe${value}.service`],
+    files: { [`probe${value}.service`]: '[Service]\nExecStart=/bin/true\n' },
+  }),
   submit: (application) => apply(application, '--no-block'),
   deploy: (application) => apply(application),
   update: (application) => apply(application),

@@ -34,8 +34,9 @@ export type PeersOptions = {
   readonly hostCommand: string | undefined
 }
 
+/** The columns of one system, which fill up while it is measured. */
 type Results = {
-  readonly settings: readonly Settings[]
+  readonly columns: readonly Column[]
   readonly record: (settings: Settings, figures: Figures) => void
   readonly fail: (settings: Settings, part: string, error: unknown) => void
 }
@@ -66,26 +67,12 @@ export async function benchPeers(options: PeersOptions, context: BenchContext): 
     for (const { kind, system } of systems) {
       if (interruption.signal.aborted) break
       const say = (line: string): void => context.say(`${system.title}: ${line}`)
-      const own = system.settings
-        .filter((settings) => settings === 'defaults' || !options.isDefaultsOnly)
-        .map((settings) => {
-          const title = settings === 'tuned' ? `${system.title}, tuned` : system.title
-          return { title, system: kind, settings, figures: {}, failures: new Array<Column['failures'][number]>() }
-        })
-      const columnOf = (settings: Settings) => own.find((column) => column.settings === settings)
-      const results: Results = {
-        settings: own.map(({ settings }) => settings),
-        record: (settings, figures) => void Object.assign(columnOf(settings)?.figures ?? {}, figures),
-        fail(settings, part, error) {
-          const message = interruption.signal.aborted ? 'interrupted' : describeError(error).join('\n')
-          columnOf(settings)?.failures.push({ part, message })
-          say(`${part}: ${message}`)
-        },
-      }
+      const settings = options.isDefaultsOnly ? (['defaults'] as const) : system.settings
+      const results = createResults({ title: system.title, system: kind }, settings, say, interruption.signal)
       await runSystem(system, options, results, { ...context, say }, interruption.signal).catch((error) =>
         results.fail('defaults', 'the machines', error),
       )
-      columns.push(...own)
+      columns.push(...results.columns)
       writeJson()
     }
   } finally {
@@ -95,6 +82,32 @@ export async function benchPeers(options: PeersOptions, context: BenchContext): 
   return {
     text: renderReport(columns, options.instances),
     exitCode: interruption.signal.aborted ? 130 : Number(hasFailed),
+  }
+}
+
+function createResults(
+  { title, system }: Pick<Column, 'title' | 'system'>,
+  allSettings: readonly Settings[],
+  say: (line: string) => void,
+  signal: AbortSignal,
+): Results {
+  const columns = allSettings.map((settings) => {
+    const failures: Column['failures'][number][] = []
+    return { title: settings === 'tuned' ? `${title}, tuned` : title, system, settings, figures: {}, failures }
+  })
+  const columnOf = (settings: Settings) => {
+    const column = columns.find((one) => one.settings === settings)
+    assert(column !== undefined, 'only settings with a column are measured')
+    return column
+  }
+  return {
+    columns,
+    record: (settings, figures) => void Object.assign(columnOf(settings).figures, figures),
+    fail(settings, part, error) {
+      const message = signal.aborted ? 'interrupted' : describeError(error).join('\n')
+      columnOf(settings).failures.push({ part, message })
+      say(`${part}: ${message}`)
+    },
   }
 }
 
@@ -153,7 +166,8 @@ async function runSystem(
       results.record('defaults', await system.start(machines))
       await untilHealthy(cluster)
     })
-    for (const stage of planStages({ parts, instances, settings: results.settings })) {
+    const settings = results.columns.map((column) => column.settings)
+    for (const stage of planStages({ parts, instances, settings, hasCostlyChecks: system.hasCostlyChecks })) {
       signal.throwIfAborted()
       await timed([...new Set(stage.map(({ name }) => name))].join(', '), () =>
         runStage(cluster, stage, results, signal),

@@ -95,7 +95,7 @@ and network are those of the whole machine. Memory is what the system has added 
 All else is measured once. "over" means that the wait was cut off.
 - A client on the worker asks each system's own service discovery before each request. It neither retries nor reads the results of health checks.
 - In updates, every instance has an HTTP check each ${procedure.checkEverySeconds} s, and a bad version gets ${procedure.badVersionSeconds} s to pass it. \
-Elsewhere only ours checks health. The updates of a system run at the same time, as separate applications.
+Elsewhere only ours checks health. The application of ten is updated while that of three gets its update and the bad versions; Nomad's tuned ones run then, too.
 - **Tuned** changes only updates. Nomad gets a canary, and \`shutdown_delay\` and \`min_healthy_time\` of 5 s. Swarm gets \`start-first\`. \
 Heartbeats are the defaults everywhere.
 - Nomad runs \`raw_exec\`, with two helper processes for each task, and no TLS. Swarm runs containers on an overlay network, with \`dnsrr\`.`

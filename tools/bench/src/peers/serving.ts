@@ -20,6 +20,8 @@ export type Span = { readonly sinceMs: number; readonly limitSeconds: number }
 
 const requestEveryMs = 100
 
+const keyOf = ({ host, port }: Endpoint): string => `${host}:${port}`
+
 /**
  * Polls until `isDone` says so; a rejection means "not yet". The pause is a fiftieth of the time so far, from 20 to 500 ms:
  * that keeps the error near 2 %, and the polls do not slow down a long wait.
@@ -49,7 +51,6 @@ export function timeUntilServing(
   { instances, version }: { readonly instances: number; readonly version: string },
 ): Promise<Wait> {
   const answers = new Map<string, string>()
-  const keyOf = ({ host, port }: Endpoint): string => `${host}:${port}`
   return timeUntil(timer, span, async (pauseMs) => {
     const listed = await service.findInstances()
     const open = listed.filter((endpoint) => answers.get(keyOf(endpoint)) !== version)
@@ -83,9 +84,8 @@ export async function countRequestsDuring<Outcome>(
   let listed = await service.findInstances()
   const send = async (turn: number): Promise<void> => {
     listed = await service.findInstances().catch(() => listed)
-    const endpoint = listed.toSorted((one, other) => one.host.localeCompare(other.host) || one.port - other.port)[
-      turn % listed.length
-    ]
+    const sorted = listed.toSorted((one, other) => keyOf(one).localeCompare(keyOf(other)))
+    const endpoint = sorted[turn % sorted.length]
     if (endpoint === undefined) throw new Error('no instance is listed')
     await service.ask(endpoint)
   }

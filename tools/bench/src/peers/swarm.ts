@@ -25,6 +25,7 @@ export function createSwarm(): System {
   return {
     title: 'Swarm',
     settings: ['defaults', 'tuned'],
+    hasCostlyChecks: true,
     findDownloads: async () => [],
     async start(machines) {
       const { lab, all, servers, worker, sh } = machines

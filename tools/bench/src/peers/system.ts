@@ -32,6 +32,8 @@ export type Command = { readonly words: readonly string[]; readonly files?: Read
 export type System = {
   readonly title: string
   readonly settings: readonly Settings[]
+  /** Whether each health check starts a process. Many of those at once would slow the system's updates down. */
+  readonly hasCostlyChecks: boolean
   /** The files of the host that the machines need in /root/download. */
   readonly findDownloads: () => Promise<readonly string[]>
   /** Installs the system, and makes a cluster of three servers that also run work, and one worker. */
