@@ -231,25 +231,25 @@ it('the leader deletes the events of a unit that has been gone for 14 days, and 
   ])
 })
 
-it.each([0, 20])(
-  'a unit that Recover=move takes off a machine has no failure on the next (store: %i ms)',
-  async (ms) => {
-    await using cluster = await startCluster({ size: 2 })
-    const text = sleepServiceText('Recover=move')
-    await cluster.put('a.service', text)
-    for (const { kv } of cluster.machines) kv.setSlow(ms)
-    for (let second = 0; second < 120 && !cluster.runsOn('a.service').includes(1); second++) {
-      await cluster.clock.advance(1000)
-      if (cluster.runsOn('a.service').includes(0)) cluster.machine(0).systemd.crash('a.service')
-    }
-    for (const { kv } of cluster.machines) kv.setSlow(0)
-    await cluster.clock.advance(3000)
-    expect(await textsOf(cluster, { unit: 'a.service', machineId: machineIdAt(1) })).toEqual([
-      expect.stringMatching(/^moved from m0 to m1/),
-      'ready',
-    ])
-  },
-)
+it('a unit that Recover=move takes off a machine has no failure on the next, also if that loads it slowly', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  await cluster.put('a.service', sleepServiceText('Recover=move'))
+  // The leader deletes the record of the unit's end while the next machine loads the unit as one that has ended.
+  const { systemd, stopForRestart, start } = cluster.machine(1)
+  const units = systemd.open()
+  await stopForRestart()
+  Object.assign(systemd, { open: () => ({ ...units, reload: () => cluster.clock.sleep(300).then(units.reload) }) })
+  await start()
+  for (let second = 0; second < 120 && !cluster.runsOn('a.service').includes(1); second++) {
+    await cluster.clock.advance(1000)
+    if (cluster.runsOn('a.service').includes(0)) cluster.machine(0).systemd.crash('a.service')
+  }
+  await cluster.clock.advance(3000)
+  expect(await textsOf(cluster, { unit: 'a.service', machineId: machineIdAt(1) })).toEqual([
+    expect.stringMatching(/^moved from m0 to m1/),
+    'ready',
+  ])
+})
 
 it('a unit that has ended elsewhere runs when that record goes, also if fleetd was away meanwhile', async () => {
   await using cluster = await startCluster({ size: 2 })
