@@ -273,6 +273,8 @@ it('docs/jobs.md: a job runs, holds up a drain, is cut off, and runs again', asy
   const { systemd } = world.cluster.machine(await jobs.machine())
   void world.cluster.clock.sleep(5000).then(() => systemd.finish('report.service'))
   expect(await typeBlock('jobs:drain')).toContain('Waiting for report.service: the job report.service is running')
+  // The leader gathers events for a moment before it stores them.
+  await world.cluster.clock.advance(1000)
   expect(await typeBlock('jobs:look')).toMatch(/success.*ended with success/s)
 
   await jobs.elapse()
