@@ -5,12 +5,15 @@ const mib = 2 ** 20
 
 /** A thread that has grown to 30 MiB, of which a compaction leaves 20. */
 function openThread(given: { readonly usedMib?: number; readonly collectionMs?: number } = {}) {
-  const state = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, ...given }
+  const state = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, canMeasure: true, ...given }
   const calls: string[] = []
   const release = createMemoryReleaser({
     monotonicMs: () => state.nowMs,
     cpuMs: () => state.cpuMs,
-    measure: () => ({ usedBytes: state.usedMib * mib, totalBytes: state.totalMib * mib }),
+    measure: () => {
+      if (!state.canMeasure) throw new Error('EMFILE: too many open files, uv_resident_set_memory')
+      return { usedBytes: state.usedMib * mib, totalBytes: state.totalMib * mib }
+    },
     collect: () => {
       calls.push('collect')
       state.nowMs += state.collectionMs
@@ -32,7 +35,7 @@ function openThread(given: { readonly usedMib?: number; readonly collectionMs?: 
   /** The seconds at which the thread collects, during an hour. */
   const collectionsInAnHour = (growthMib: number): readonly number[] =>
     Array.from({ length: 360 }, (_, at) => 10 * (at + 1)).filter(() => after(10, { growthMib }).includes('collect'))
-  return { after, collectionsInAnHour }
+  return { state, after, collectionsInAnHour }
 }
 
 describe('releasing memory', () => {
@@ -47,6 +50,14 @@ describe('releasing memory', () => {
     collectionsInAnHour(10)
     expect(after(10, { cpuShare: 0.11, growthMib: 50 })).toBe('')
     expect([after(10), after(10), after(10)]).toEqual(['trim', 'trim', 'collect compact trim'])
+  })
+
+  it('does not end a process that has no file descriptor left, and tries again', () => {
+    const { state, after } = openThread()
+    state.canMeasure = false
+    expect(after(10)).toBe('trim')
+    state.canMeasure = true
+    expect(after(10)).toBe('collect compact trim')
   })
 
   it('does not pause for a large heap', () => expect(openThread({ usedMib: 65 }).after(10)).toBe('trim'))

@@ -10,7 +10,7 @@ export type MemoryRuntime = {
   readonly monotonicMs: () => number
   /** The processor time of all threads so far. */
   readonly cpuMs: () => number
-  /** The memory of this thread: the objects in its heap, and the whole heap with its buffers. */
+  /** The memory of this thread: the objects in its heap, and the whole heap with its buffers. May throw. */
   readonly measure: () => { readonly usedBytes: number; readonly totalBytes: number }
   /** One full collection. Blocks the thread. */
   readonly collect: () => void
@@ -71,7 +71,11 @@ export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRu
     checked = { atMs, cpuMs }
     if (!isBusy) {
       phase = 'running'
-      releaseHeap(atMs)
+      try {
+        releaseHeap(atMs)
+      } catch {
+        // Node opens a file in /proc to measure memory, which fails while the process has no file descriptor left.
+      }
       runtime.trim()
     } else if (phase === 'running') {
       spacingMs = memoryCheckIntervalMs
