@@ -39,3 +39,14 @@ it('an outbox publishes a quiet message, and wakes the consumer only for another
   expect([wakeUpsAfter('sendQuietly'), reader.hasNext()]).toEqual([0, true])
   expect([wakeUpsAfter('send', 'sendQuietly'), wakeUpsAfter('sendQuietly')]).toEqual([1, 1])
 })
+
+it('an outbox wakes the consumer when an entry must wait for the room that quiet messages take', () => {
+  let wakeUps = 0
+  const writer = new RingWriter(createRingMemory(4096, 'local'), { signal: () => void wakeUps++ })
+  const outbox = new RingOutbox<{ type: string }>(writer)
+  for (let count = 0; count < 4; count++) outbox.sendQuietly({ type: 'x'.repeat(900) })
+  outbox.flush()
+  expect(wakeUps).toBe(0)
+  outbox.sendEntry({ index: 1, term: 1, kind: 'command', data: new Uint8Array(900) })
+  expect([outbox.flush(), wakeUps]).toEqual([false, 1])
+})

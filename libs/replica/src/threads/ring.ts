@@ -55,6 +55,8 @@ export class RingWriter {
   readonly #consumer: ThreadWaker
   #position = 0
   #published = 0
+  /** The position up to which the consumer has been woken. */
+  #signalled = 0
   #freed = 0
   #isWaiting = false
 
@@ -119,9 +121,10 @@ export class RingWriter {
     this.#position = (this.#position + headBytes + padded(sizeBytes)) | 0
   }
 
-  /** Makes the committed records visible, and wakes the consumer. Does nothing if there are no new ones. */
+  /** Makes the committed records visible, and wakes the consumer, unless it has been woken for all of them. */
   publish(): void {
-    if (this.#published === this.#position) return
+    if (this.#signalled === this.#position) return
+    this.#signalled = this.#position
     this.publishQuietly()
     this.#consumer.signal()
   }
