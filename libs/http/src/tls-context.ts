@@ -48,7 +48,7 @@ export type VerifyPeerOptions = {
   readonly opensslError?: string | undefined
 }
 
-/** The minimum time between file checks. It is below 1 s, so a caller that polls every second always triggers one. */
+/** The minimum time between file checks. It is below 1 s, so that a poll triggers one unless the poll before was late. */
 const reloadIntervalMs = 900
 
 /**
