@@ -77,20 +77,24 @@ it.each(apiNames)('%s: a leader without a quorum confirms no renewal', async (na
   expect(await apis[name].renew(leader).catch(() => false)).toBe(false)
 })
 
-it('a leased key expires on time after an election, although the new leader has not seen its renewal', async () => {
-  const { apis, leader, follower, other, cutOff, network, pass, timeUntil } = await open()
-  await apis.v2.grant(leader)
-  await pass(3000)
-  await apis.v2.renew(leader)
-  await pass(1500)
-  cutOff(follower)
-  await apis.v2.renew(leader)
-  const { memberId: leaderId } = leader.status
-  network.passes = ({ type, from, to }) =>
-    from !== leaderId && to !== leaderId && !(type === 'request-pre-vote' && from === other.status.memberId)
-  expect(await timeUntil(() => !apis.v2.exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
-  expect(follower.status.isLeader).toBe(true)
-})
+it.each(['leader', 'other'] as const)(
+  'a key that was renewed at the %s expires on time after an election, although the new leader has not seen that',
+  async (asked) => {
+    const cluster = await open()
+    const { apis, leader, follower, other, cutOff, network, pass, timeUntil } = cluster
+    await apis.v2.grant(leader)
+    await pass(3000)
+    await apis.v2.renew(leader)
+    await pass(1500)
+    cutOff(follower)
+    await apis.v2.renew(cluster[asked])
+    const { memberId: leaderId } = leader.status
+    network.passes = ({ type, from, to }) =>
+      from !== leaderId && to !== leaderId && !(type === 'request-pre-vote' && from === other.status.memberId)
+    expect(await timeUntil(() => !apis.v2.exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
+    expect(follower.status.isLeader).toBe(true)
+  },
+)
 
 it('a new leader gives a lease of v3 its full TTL, and tells every member how much is left', async () => {
   const { apis, leader, follower, other, cutOff, pass, settle, timeUntil, until } = await open()

@@ -10,6 +10,7 @@ import type { PeerMessage } from '../transport/peers.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import type {
   DueLease,
+  Renewal,
   RenewalRequest,
   RenewalResponse,
   SharedRenewal,
@@ -78,16 +79,36 @@ export class Lessor {
   }
 
   /** A member has one batch at a time, and repeats it until it is answered. */
-  renew(from: MemberId, { origin, number, renewals }: RenewalRequest): void {
+  renew(from: MemberId, { origin, number, term, renewals }: RenewalRequest): void {
     const { raft, monotonicMs } = this.#context
     if (!this.#leads()) return
     const waiting = this.#unconfirmed.get(from)?.response
     if (waiting?.origin === origin && waiting.number >= number) return
     const nowMs = monotonicMs()
-    const shared = renewals.flatMap(([id, ttlMs, isShared]): SharedRenewal[] => (isShared ? [[id, ttlMs]] : []))
+    const shared = sharedOf(renewals)
     this.#table.noteShared(shared, nowMs)
     const response = { origin, number, term: this.#term, ...this.#table.renew(renewals, nowMs) }
-    this.#unconfirmed.set(from, { read: raft.readIndex(), response, shared })
+    const commit = term === this.#term ? this.#commitConfirmedBy(from) : undefined
+    if (commit === undefined) this.#unconfirmed.set(from, { read: raft.readIndex(), response, shared })
+    else this.#respond(from, { ...response, index: Math.max(response.index, commit) })
+  }
+
+  /**
+   * The read index, if this leader and the follower are a majority. The follower's request then confirms the leader as
+   * a heartbeat reply would: it was sent in this term, after its renewals were asked for.
+   */
+  #commitConfirmedBy(follower: MemberId): number | undefined {
+    const { raft } = this.#context
+    const { commit, configuration } = raft.status
+    const { voters, outgoing } = configuration
+    const isPair = follower !== raft.id && voters.includes(follower) && voters.includes(raft.id)
+    const isMajority = isPair && voters.length <= 3 && outgoing.length === 0
+    return isMajority && raft.termAt(commit) === this.#term ? commit : undefined
+  }
+
+  /** Call it before a request is sent to the leader, which may count this member as one that remembers its renewals. */
+  noteRequest({ renewals }: RenewalRequest): void {
+    this.#table.noteShared(sharedOf(renewals), this.#context.monotonicMs())
   }
 
   onReads(reads: Ready['reads']): void {
@@ -119,3 +140,6 @@ export class Lessor {
     this.#table.noteVote(vote, this.#context.monotonicMs())
   }
 }
+
+const sharedOf = (renewals: readonly Renewal[]): readonly SharedRenewal[] =>
+  renewals.flatMap(([id, ttlMs, isShared]): SharedRenewal[] => (isShared ? [[id, ttlMs]] : []))

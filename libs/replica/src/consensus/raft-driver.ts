@@ -110,8 +110,11 @@ export class RaftDriver {
     this.#renewals = new RenewalForwarder(context, {
       origin: options.origin,
       retryMs: timing.electionMs / 2,
-      request: (to, request) =>
-        to === from ? this.#lessor.renew(from, request) : peers.send({ type: 'renew-leases', from, to, ...request }),
+      request: (to, request) => {
+        if (to === from) return this.#lessor.renew(from, request)
+        this.#lessor.noteRequest(request)
+        peers.send({ type: 'renew-leases', from, to, ...request })
+      },
     })
     this.#nextTickMs = monotonicMs() + timing.heartbeatMs
     this.#setView(options.view)

@@ -32,8 +32,8 @@ export const leaseBugs: readonly PlantedBug[] = [
     about: 'A leader confirms a renewal without asking a majority.',
     promise: early,
     file: lessor,
-    find: 'this.#unconfirmed.set(from, { read: raft.readIndex(), response, shared })',
-    replace: 'this.#respond(from, response)',
+    find: 'follower !== raft.id && ',
+    replace: '',
     test: [test, 'a leader without a quorum confirms no renewal'],
   },
   {
@@ -43,7 +43,16 @@ export const leaseBugs: readonly PlantedBug[] = [
     file: lessor,
     find: 'if (renewals !== undefined) this.#table.noteShared',
     replace: 'if (renewals?.length === 0) this.#table.noteShared',
-    test: [test, 'a leased key expires on time after an election'],
+    test: [test, 'expires on time after an election'],
+  },
+  {
+    name: 'forwarded-renewals-forgotten',
+    about: 'A follower does not remember the renewals that its own request confirms.',
+    promise: early,
+    file: 'libs/replica/src/consensus/raft-driver.ts',
+    find: 'this.#lessor.noteRequest(request)',
+    replace: '',
+    test: [test, 'expires on time after an election'],
   },
   {
     name: 'restarted-voter-trusted',

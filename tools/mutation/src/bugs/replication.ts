@@ -409,8 +409,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'read-joins-round',
     about: 'a quorum read joins a ReadIndex round that began before it',
     file: 'libs/replica/src/apply/reads.ts',
-    find: 'this.#next.push({ startMs: monotonicMs(), settle })',
-    replace: 'void (this.#current ?? this.#next).push({ startMs: monotonicMs(), settle })',
+    find: 'this.#next.push({ startMs: monotonicMs(), request, settle })',
+    replace: 'void (this.#current ?? this.#next).push({ startMs: monotonicMs(), request, settle })',
   },
   {
     name: 'leader-reads-locally',
