@@ -9,7 +9,7 @@
 import type { Lease, Revision } from '@cluster/kv'
 import { lacksVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { baseEngineVersion, unpublishedClusterVersion } from '../registry/codec.ts'
+import { baseEngineVersion, encodeLease, unpublishedClusterVersion } from '../registry/codec.ts'
 import type { CandidateContext } from './context.ts'
 
 /** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
@@ -90,7 +90,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
         // The lease is this machine's own, from before a restart or from a write with an unknown outcome, or its holder
         // is lost. A refresh may have changed its revision without an event.
         const current = await registry.readLease(signal)
-        if (current === undefined || current.machine === lease.machine)
+        if (current === undefined || encodeLease(current) === encodeLease(lease))
           await replace(current?.revision, ttlSeconds, signal)
       }
     },
