@@ -117,16 +117,16 @@ export function createRegistration(options: RegistrationOptions) {
 
   /**
    * After a power cut of the whole cluster, the store gives the key of the previous boot another TTL, and its expiry
-   * would look like the loss of this machine. So this machine replaces it, and then waits for longer than a heartbeat:
-   * if it is itself a clone with the original's address, the original takes its key back.
+   * would look like the loss of this machine. So this machine writes that value again, and replaces it unless a heartbeat
+   * follows: it may itself be a clone with the address of a live original.
    */
   const takeOver = async (found: KvEntry, self: MachineObject, signal: AbortSignal): Promise<void> => {
-    const written = await agent.writeMachine(self, ttlSeconds, { kind: 'revision', revision: found.revision }, signal)
-    if (!written.ok) return refuse(found)
+    const marked = await agent.rewriteMachine(found, ttlSeconds + 1, signal)
+    if (!marked.ok) return refuse(found)
     await clock.sleep(ttlMs / 2, signal)
     const askedMs = clock.monotonicMs()
-    const kept = await agent.writeMachine(self, ttlSeconds, agent.keys.machine(ownId).holds(self), signal)
-    if (kept.ok) hold(kept.value, { self, askedMs }, 'new')
+    const written = await agent.writeMachine(self, ttlSeconds, { kind: 'revision', revision: marked.value }, signal)
+    if (written.ok) hold(written.value, { self, askedMs }, 'new')
     else refuse(found)
   }
 

@@ -2,7 +2,7 @@
  * The agent's writes: the machine key, and the states and heartbeats of its units. These keys have a TTL. An unchanged
  * one is renewed with a refresh, which wakes no watcher. Source: docs/rules/fleet.md §6.4, §7.
  */
-import type { Kv, Precondition } from '@cluster/kv'
+import type { Kv, KvEntry, Precondition } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import { decodeUnitState, type MachineObject, type UnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
@@ -34,6 +34,9 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     /** Writes the machine key. Returns a conflict if the precondition fails. */
     writeMachine: (machine: MachineObject, ttlSeconds: number, onlyIf: Precondition, signal?: AbortSignal) =>
       keys.machine(machine.id).put(machine, { onlyIf, ttlSeconds, signal }),
+    /** Gives a machine key a new revision and TTL. After that, a refresh with another TTL changes the revision again. */
+    rewriteMachine: ({ key, value, revision }: KvEntry, ttlSeconds: number, signal?: AbortSignal) =>
+      kv.put(key, value, { onlyIf: { kind: 'revision', revision }, ttlSeconds, signal }),
     /** Renews the TTL of the machine key. Returns a conflict if the key is gone or has another value. */
     refreshMachine: (machine: MachineObject, ttlSeconds: number, signal?: AbortSignal) =>
       keys.machine(machine.id).refresh(machine, ttlSeconds, signal),
