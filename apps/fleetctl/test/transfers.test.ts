@@ -208,7 +208,7 @@ it('a restore at the home keeps the old data, and the unit stays down while the 
 })
 
 it('a unit is not renamed while its data may be half replaced, and a forced successor waits for the restore', async () => {
-  const shop = await openDatabase()
+  const shop = await openDatabase({}, [{}, slice, slice])
   const { cluster, faultsOf, diskOf, world, run, succeed, until } = shop
   faultsOf(1).set('install', 'hang')
   await shop.restore()
@@ -220,11 +220,38 @@ it('a unit is not renamed while its data may be half replaced, and a forced succ
   )
   await succeed('apply --yes --name shop --prune --force --no-block shop/')
   await until(() => cluster.machine(1).systemd.textOf('pg.service'))
+  // The machine's key expires, so it has no assignment until a leader writes it a new one.
+  await cluster.machine(1).kill()
+  await advance(world, 20_000)
+  await cluster.machine(0).stopForRestart()
+  await cluster.machine(1).start()
+  await advance(world, 1000)
+  await cluster.machine(0).start()
   await advance(world, 10_000)
-  expect(cluster.runsOn('pg.service')).toEqual([])
+  expect(cluster.machine(1).systemd.calls()).not.toContain('start pg.service')
   faultsOf(1).clear()
   await until(() => cluster.runsOn('pg.service').includes(1))
   expect(diskOf(1).get(place)).toBe('rows 1')
+})
+
+it('an agent starts no other unit on half replaced data, also when the units of the set have left it', async () => {
+  const shop = await openDatabase({}, [{}, slice])
+  const { cluster, faultsOf, world, succeed, until } = shop
+  const { systemd } = cluster.machine(1)
+  faultsOf(1).set('install', 'hang')
+  await shop.restore()
+  await reach(shop, 'install')
+  await cluster.powerOff(1)
+  faultsOf(1).set('install', broken)
+  await cluster.powerOn(1)
+  await reach(shop, 'failed')
+  await cluster.client.setTargetState('db.service', 'inactive')
+  await until(() => systemd.textOf('db.service') === undefined && systemd.textOf(job) === undefined)
+  world.files.set('reader.service', serviceText('StateDirectory=shop/logs', `MachineID=${idOf(1)}\nSticky=no`))
+  await succeed('start --no-block reader.service')
+  await until(() => systemd.textOf('reader.service'))
+  await advance(world, 1000)
+  expect(systemd.calls()).not.toContain('start reader.service')
 })
 
 it('a move is refused while another unit uses its data', async () => {

@@ -251,6 +251,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
       stallTimeoutMs: ttlMs,
       needsExpiry: needsExpiryOn(id, keyspace),
       loadedUnits: slice,
+      storeGeneration: options.storeGeneration,
     })
   const observed = observe(seesSlice ? loadedUnits : undefined)
   const names = createNameMirror({ ...shared, observed })

@@ -49,6 +49,8 @@ export type ObservedClusterOptions = {
   readonly needsExpiry: (key: Key, view: ClusterView | undefined) => boolean
   /** If given, the view has only these units and those that the engine leader lists for this machine. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
+  /** Changes with a restore or a recovery. A slice is then read again. */
+  readonly storeGeneration?: (() => number | undefined) | undefined
 }
 
 /** A registry update with more changed keys than this is decoded in steps that yield to the event loop. */
@@ -171,10 +173,11 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     const dog = loadedUnits === undefined ? watchForStall(both).finally(() => session.abort()) : undefined
     try {
       const following = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
+      const slice = { ...following, machine, storeGeneration: options.storeGeneration }
       const updates =
         loadedUnits === undefined
           ? follow(kv, keyspace.prefix, { ...following, ...registryRangeOptions })
-          : followMachineKeys(kv, keyspace, { ...following, machine, loadedUnits: () => loadedUnits(both) })
+          : followMachineKeys(kv, keyspace, { ...slice, loadedUnits: () => loadedUnits(both) })
       for await (const update of updates) await handle(update)
     } finally {
       session.abort()

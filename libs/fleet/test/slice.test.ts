@@ -1,6 +1,6 @@
 /** Agents see only their slice, and do what the others do. The first machine leads, and gets no scheduled units. */
 import { KvError } from '@cluster/kv'
-import { createModelKv } from '@cluster/testing'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import {
   createApiRequest,
   machineIdAt,
@@ -11,6 +11,7 @@ import {
 } from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
+import { followMachineKeys } from '../src/registry/follow-slice.ts'
 
 const keyspace = createKeyspace()
 
@@ -169,6 +170,25 @@ it('a store that has lost everything stops nothing', async () => {
   await machine.start()
   await cluster.clock.advance(20_000)
   expect(machine.systemd.upNames()).toEqual(['a.service'])
+})
+
+it('after a recovery, a machine reads its units again, although the revision has not gone back', async () => {
+  const [clock, stop] = [createManualClock(), new AbortController()]
+  await using kv = createModelKv({ clock })
+  const [key, assignment] = [keyspace.targetState('a.service'), '{"machine":1,"units":{"a.service":1}}']
+  await kv.put(keyspace.machine('m'), '{}')
+  await kv.put(key, 'launched')
+  await kv.put(keyspace.assignment('m'), assignment)
+  let generation = 0
+  const ports = { clock, random: { next: () => 0 }, signal: stop.signal, loadedUnits: async () => [] }
+  const updates = followMachineKeys(kv, keyspace, { ...ports, machine: 'm', storeGeneration: () => generation })
+  await updates.next()
+  generation = 1
+  await kv.put(key, 'loaded')
+  await kv.put(keyspace.assignment('m'), assignment)
+  const { value } = await updates.next()
+  stop.abort()
+  expect([value.resync, value.entries.get(key)?.value]).toEqual([true, 'loaded'])
 })
 
 it('a change that the leader has missed reaches the machine when the leader is back', async () => {

@@ -30,6 +30,8 @@ export type FollowMachineKeysOptions = FollowOptions & {
   readonly machine: string
   /** Names of the units that the machine has. */
   readonly loadedUnits: () => Promise<Iterable<string>>
+  /** Changes with a restore or a recovery, after which revisions cannot be compared with earlier ones. */
+  readonly storeGeneration?: (() => number | undefined) | undefined
   readonly signal: AbortSignal
   readonly clock: Clock
   readonly random: Random
@@ -92,13 +94,15 @@ export async function* followMachineKeys(
   }
 }
 
-function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, signal }: FollowMachineKeysOptions) {
+function createSliceReader(kv: Kv, keyspace: Keyspace, options: FollowMachineKeysOptions) {
+  const { machine, loadedUnits, storeGeneration, signal } = options
   const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
   const units = new Map<string, KvSnapshot>()
   /** The states that `StartAfter=` waits for, by `UNIT/MACHINE`, each with its machine's key. */
   let awaited = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
   let assigned: readonly string[] = []
+  let generation: number | undefined
 
   async function readUnit(name: string): Promise<KvSnapshot> {
     const job = await kv.range(keyspace.job(name), signal)
@@ -125,7 +129,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       entries.push(await kv.get(keyspace.machine(meaning.machine), signal))
     }
     const text = object.ok ? await kv.get(keyspace.unitText(object.value.hash), signal) : undefined
-    // Only sticky units have this record, and most units are not. It outlives the unit, which may still be stopping.
+    // The agent needs this record only of sticky units. Most units are not. It outlives the unit, which may still be stopping.
     entries.push(
       text,
       (text?.value.includes('Sticky') ?? true) ? await kv.get(keyspace.unitData(name), signal) : undefined,
@@ -159,7 +163,9 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
      * one at a time, because a thousand machines may do so at once.
      */
     async read(update: PrefixView): Promise<PrefixView> {
-      const isRewound = update.resync && update.revision < mirror.revision()
+      const before = generation
+      generation = storeGeneration?.() ?? before
+      const isRewound = generation !== before || (update.resync && update.revision < mirror.revision())
       if (isRewound) forget()
       const assignment = decodeMachineAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
       const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
@@ -172,13 +178,15 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
           throw new KvError('kv/compacted', 'the store went back to an older revision while it was read')
         units.set(name, part)
       }
-      if (update.resync || !own.every((part) => isCurrent(part, assignment?.machine))) {
+      if (update.resync || isRewound || !own.every((part) => isCurrent(part, assignment?.machine))) {
         own = await Promise.all([
           kv.range(keyspace.machineKeys(machine), signal),
           kv.range(keyspace.logQuestions(machine), signal),
           readSingleKeys(update),
         ])
       }
+      // Only the assignment names the transfers that keep a unit stopped. Without one, any record may be such a transfer.
+      const backups = assignment === undefined && names.size > 0 ? [await kv.range(keyspace.backups, signal)] : []
       const states = new Map<string, KvSnapshot>()
       for (const [path, changedAt] of assignment?.states ?? []) {
         const part = awaited.get(path)
@@ -189,7 +197,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       for (const name of units.keys()) if (!names.has(name)) units.delete(name)
       assigned = [...(assignment?.units.keys() ?? [])]
 
-      const parts = [...units.values(), ...own, ...awaited.values()]
+      const parts = [...units.values(), ...own, ...backups, ...awaited.values()]
       // Two parts may have the same key, and the newer entry must win.
       const entries = parts.flatMap((part) => part.entries).sort((one, other) => one.revision - other.revision)
       const newest = new Map(entries.map((entry) => [entry.key, entry]))

@@ -441,6 +441,7 @@ export const registryDirectories = {
   homes: { path: '/homes' },
   allDataLocations: { path: '/data-locations' },
   allUnitData: { path: '/unit-data' },
+  backups: { path: '/backups' },
   /** All keys of a unit except its unit file, published states and `AtMostOne` locks. */
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },

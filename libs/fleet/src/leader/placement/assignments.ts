@@ -8,7 +8,7 @@
 
 import { isClusterError } from '@cluster/prelude'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { groupOf, isTransferring, knowsRepository } from '@cluster/rollout/internal'
+import { groupOf, isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'
@@ -214,6 +214,8 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
   // A transfer concerns its new machine before any unit is there, and keeps units stopped before their backup's service exists.
   for (const [job, { set, transfer }] of view.records.backup) {
     const holders = set.units.map((name) => view.units.get(name)?.machine)
+    // After a failed restore, other units with the same data stay stopped too.
+    if (transfer?.from !== undefined && isPausedOn(transfer, transfer.from)) holders.push(transfer.from)
     for (const id of [...holders, ...(isTransferring(transfer) ? [transfer.from, transfer.to] : [])]) {
       const slice = slices.get(id ?? '')
       slice?.set(job, Math.max(slice.get(job) ?? 0, units.get(job) ?? since))
