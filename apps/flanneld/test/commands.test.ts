@@ -163,6 +163,7 @@ describe('where no daemon runs', () => {
       connectStore: async () =>
         Object.assign(kv.connect(), {
           api: () => 'v2' as const,
+          clusterId: () => undefined,
           addresses: () => [],
           endpoints: () => [],
           check: async () => undefined,

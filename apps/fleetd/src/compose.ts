@@ -191,7 +191,7 @@ async function startFleetd(
       config.unitManager === 'process' || config.systemdUser
         ? undefined
         : createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')]),
-    ...historyPorts,
+    ...(historyPorts ?? { storeId: store.id }),
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,
@@ -301,6 +301,8 @@ type OpenedKv = Partial<Pick<FencedStore, 'local' | 'hasLostLog'>> & {
   readonly remoteMembers?: Pick<StoreMembers, 'list'> | undefined
   /** Lists the same members from the local replica, without asking them for their state. */
   readonly listPeers?: StoreMembersApi['list'] | undefined
+  /** The store's cluster ID, once it is known. */
+  readonly id: () => string | undefined
   /** The content of the embedded store, for a backup. */
   readonly dump?: (() => Promise<StoreDump>) | undefined
 }
@@ -352,6 +354,7 @@ async function openKv(
   onClose('store', async () => kv[Symbol.asyncDispose]())
   return {
     kv,
+    id: kv.clusterId,
     addresses: kv.addresses,
     external: {
       api: kv.api,

@@ -175,6 +175,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     kv: store.kv,
     failed,
     local: store.local,
+    id: () => store.local()?.branch(),
     hasLostLog: () => hasLostLog,
     members,
     listPeers: members?.listPeers,

@@ -86,6 +86,8 @@ export type FleetOptions = Pick<
   readonly units: UnitManager
   /** How many restores and recoveries precede the store; `undefined` while that is not known. */
   readonly storeGeneration?: (() => number | undefined) | undefined
+  /** For a store without generations: its cluster ID, which a restore changes. */
+  readonly storeId?: (() => string | undefined) | undefined
   /** Runs the probes of `HealthCheck=`. Without it, a unit with a health check never becomes ready. */
   readonly prober?: HealthProber | undefined
   /** Holds the files that travel with units. Without it, a unit with `File=` does not start on this machine. */
@@ -251,7 +253,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
       stallTimeoutMs: ttlMs,
       needsExpiry: needsExpiryOn(id, keyspace),
       loadedUnits: slice,
-      storeGeneration: options.storeGeneration,
+      storeGeneration: options.storeGeneration ?? options.storeId,
     })
   const observed = observe(seesSlice ? loadedUnits : undefined)
   const names = createNameMirror({ ...shared, observed })
@@ -310,6 +312,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     fileSetStorage: options.fileSetStorage,
     dataJobs: options.dataJobs,
     storeGeneration: options.storeGeneration,
+    storeId: options.storeId,
     secretSets,
     audit: options.audit,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),

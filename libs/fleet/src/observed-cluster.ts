@@ -50,7 +50,7 @@ export type ObservedClusterOptions = {
   /** If given, the view has only these units and those that the engine leader lists for this machine. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
   /** Changes with a restore or a recovery. A slice is then read again. */
-  readonly storeGeneration?: (() => number | undefined) | undefined
+  readonly storeGeneration?: (() => number | string | undefined) | undefined
 }
 
 /** A registry update with more changed keys than this is decoded in steps that yield to the event loop. */

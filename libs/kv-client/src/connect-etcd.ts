@@ -118,6 +118,7 @@ export function connectEtcd({ memory, onMemberChange, ...given }: ConnectEtcdOpt
     },
     memberStates: v2.memberStates,
     api: () => (found ?? v2).api(),
+    clusterId: () => found?.clusterId(),
     endpoints: () => (found ?? v2).endpoints(),
     check: async (endpoint) => (await store(undefined)).check(endpoint),
     addresses: () => (found ?? v2).addresses(),

@@ -60,6 +60,8 @@ export type EtcdStore = Kv &
     readonly api: () => 'v2' | 'v3'
     /** The endpoints in the order in which the next request would try them. */
     readonly endpoints: () => readonly string[]
+    /** The ID of the cluster that has answered the last read, in hex. A restored store has a new one. */
+    readonly clusterId: () => string | undefined
     /** Checks the health of one endpoint. Throws the same errors as `Kv.get`. */
     readonly check: (endpoint: string) => Promise<void>
   }

@@ -53,7 +53,7 @@ const leasedKeysMax = 1000
 const [keyNotFound, compareFailed, notAFile, notADirectory, keyExists, unauthorized] = [100, 101, 102, 104, 105, 110]
 
 /** Creates a `Kv` on a v2 connection. */
-export function createEtcd2Kv(connection: V2Connection): Kv {
+export function createEtcd2Kv(connection: V2Connection): Kv & { readonly clusterId: () => string | undefined } {
   const { root } = connection
   const canRefresh = createTtlRefreshSupportCheck(connection)
   let clusterId: string | undefined
@@ -150,6 +150,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
   }
 
   return {
+    clusterId: () => clusterId,
     range: async (prefix, signal, { omitValuesAboveBytes: valueBytesMax } = {}): Promise<KvSnapshot> => {
       checkPrefix(prefix)
       validateAbortSignal(signal)

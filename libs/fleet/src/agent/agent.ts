@@ -45,6 +45,7 @@ export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStep
     readonly secretSets: SecretSets
     readonly policy: Policy
     readonly storeGeneration?: (() => number | undefined) | undefined
+    readonly storeId?: (() => string | undefined) | undefined
     readonly registrationStatus: () => RegistrationStatus
     readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
     /** Time between two rounds when nothing triggers one. */
@@ -76,7 +77,7 @@ export function createAgent(options: AgentOptions) {
       onActed()
     },
   })
-  const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeGeneration)
+  const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeGeneration, options.storeId)
   const trackDataWriters = createDataWriterTracker()
   let refusedBefore: ReadonlySet<string> = new Set()
 

@@ -27,6 +27,8 @@ const checkpointSchema = v.object({
   seenRevision: v.optional(v.number()),
   /** How many restores and recoveries preceded the store that was last read. Absent for 0. */
   storeGeneration: v.optional(v.number()),
+  /** The cluster ID of the store that was last read. */
+  storeId: v.optional(v.string()),
   /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
   /** Those of `launched` that have never run here, and count as launched because another machine has reported their end. */

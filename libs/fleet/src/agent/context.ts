@@ -27,6 +27,7 @@ export type AgentContext = DaemonContext & {
   readonly fileSetStorage?: FileSetStorage | undefined
   readonly dataJobs?: DataJobs | undefined
   readonly storeGeneration?: (() => number | undefined) | undefined
+  readonly storeId?: (() => string | undefined) | undefined
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
   readonly rebooter: MachineRebooter

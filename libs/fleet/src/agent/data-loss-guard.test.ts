@@ -25,10 +25,15 @@ const submitted = { [keyspace.jobObject('a.service')]: encodeJobObject({ name: '
 const wanted = { ...submitted, [keyspace.targetState('a.service')]: 'launched' }
 const placed = { ...wanted, [keyspace.target('a.service')]: 'm2' }
 
-async function live(store = createMemoryCheckpointStorage()) {
+async function live(store = createMemoryCheckpointStorage(), storeId?: () => string) {
   const checkpointer = await openCheckpointer(store, { machine: 'm1', bootId: 'b' }, silentLogger)
   const told: string[] = []
-  const dataLossGuard = createDataLossGuard(checkpointer, { storeLostData: ({ units }) => void told.push(units) })
+  const dataLossGuard = createDataLossGuard(
+    checkpointer,
+    { storeLostData: ({ units }) => void told.push(units) },
+    undefined,
+    storeId,
+  )
   return { store, checkpointer, told, ...dataLossGuard }
 }
 
@@ -50,6 +55,22 @@ it('running units are protected after the store was wiped, also after a restart 
   third.observe(viewWith(9), true)
   expect([third.told, third.protects('a.service')]).toEqual([[], true])
 })
+
+it.each([
+  ['another cluster ID', 'restored', true],
+  ['the same cluster ID', 'first', false],
+])(
+  'a unit that is missing at a higher revision of a store with %s is judged by that ID',
+  async (_, laterId, isKept) => {
+    let id = 'first'
+    const agent = await live(undefined, () => id)
+    agent.checkpointer.update({ launched: { 'a.service': hash } })
+    agent.observe(viewWith(40, placed), true)
+    id = laterId
+    agent.observe(viewWith(45), true)
+    expect(agent.protects('a.service')).toBe(isKept)
+  },
+)
 
 it('a unit is kept while it is submitted again, and given up when it has a machine', async () => {
   const agent = await live()

@@ -10,11 +10,15 @@ import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { type Checkpointer, lastKnownRevision } from './checkpoint.ts'
 
-/** @param generation changes with a restore, after which the revision may be higher by the time this machine returns */
+/**
+ * After a restore, the revision may be higher by the time this machine returns, because an idle store's does not grow.
+ * `generation` or `storeId` then changes.
+ */
 export function createDataLossGuard(
   checkpointer: Checkpointer,
   events: Pick<FleetEvents, 'storeLostData'>,
   generation?: () => number | undefined,
+  storeId?: () => string | undefined,
 ) {
   /** The last revision that this machine has seen, including before a restart of fleetd. */
   let latest = lastKnownRevision(checkpointer.record())
@@ -26,7 +30,10 @@ export function createDataLossGuard(
       const { kept: before, launched, storeGeneration: known = 0 } = checkpointer.record()
       const storeGeneration = generation?.() ?? known
       if (storeGeneration !== known) checkpointer.update({ storeGeneration })
-      const hasGoneBack = resync && (view.revision < latest || storeGeneration !== known)
+      const [id, knownId] = [storeId?.(), checkpointer.record().storeId]
+      if (resync && id !== undefined && id !== knownId) checkpointer.update({ storeId: id })
+      const isOtherStore = id !== undefined && id !== (knownId ?? id)
+      const hasGoneBack = isOtherStore || (resync && (view.revision < latest || storeGeneration !== known))
       const missing = hasGoneBack ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
       if (missing.length > 0) {
         events.storeLostData({ revision: view.revision, before: latest, units: excerpt(missing.join(' ')) })

@@ -31,7 +31,7 @@ export type FollowMachineKeysOptions = FollowOptions & {
   /** Names of the units that the machine has. */
   readonly loadedUnits: () => Promise<Iterable<string>>
   /** Changes with a restore or a recovery, after which revisions cannot be compared with earlier ones. */
-  readonly storeGeneration?: (() => number | undefined) | undefined
+  readonly storeGeneration?: (() => number | string | undefined) | undefined
   readonly signal: AbortSignal
   readonly clock: Clock
   readonly random: Random
@@ -102,7 +102,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, options: FollowMachineKey
   let awaited = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
   let assigned: readonly string[] = []
-  let generation: number | undefined
+  let generation: number | string | undefined
 
   async function readUnit(name: string): Promise<KvSnapshot> {
     const job = await kv.range(keyspace.job(name), signal)

@@ -18,7 +18,7 @@ import {
   validateWatchArguments,
 } from '@cluster/kv/internal'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import type { EtcdClientState } from '../connect-options.ts'
+import type { EtcdClientState, EtcdStore } from '../connect-options.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
@@ -38,7 +38,7 @@ const directoriesMax = 100
 type RangeResult = { readonly revision: Revision; readonly clusterId: bigint | undefined; readonly found: KeyValue[] }
 
 /** Creates a `Kv` on the members of one cluster. */
-export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState): Kv {
+export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState): Kv & Pick<EtcdStore, 'clusterId'> {
   const { clock, random, root } = context
   const leases = createLeaseManager(members, clock, random)
   const base = root === '/' ? '' : root
@@ -108,6 +108,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
   }
 
   return {
+    clusterId: () => clusterId?.toString(16),
     async range(prefix, signal) {
       checkPrefix(prefix)
       validateAbortSignal(signal)
