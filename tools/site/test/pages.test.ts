@@ -46,24 +46,62 @@ it.each([
   expect(findDeadLinks(new Map(Object.entries(files)), '/p/')).toHaveLength(isDead ? 1 : 0)
 })
 
-it('draws the figures of a table to scale, also in different units and against a second rival', () => {
-  const page = withCharts(`# Benchmarks
+describe('the charts of the benchmarks', () => {
+  const peers = `|  | Ours | Nomad | Nomad, tuned |
+| --- | --- | --- | --- |
+| version | 1 | 2 | – |
+| **idle**: memory | 100 / 50 / 25 | 1,000 / 500 / 0 | – |
+| flushes | 0 | 0 | – |
+| restart; kept | 2; yes | over 8; no | –; no |
+| start of 1; of 100 | 1; 10 | 2; 5 | – |
+| requests lost | 1 of 1,000 | 1 of 100 | 0 of 10 |
+| exit codes of their commands | 1; 1 | 0; 0 | – |
+`
+  const store = `| | API | kvd | etcd | Ratio |
+|---|---|---|---|---|
+| **One member** | | | | |
+| writes | v3 | 500/s | 2,000/s | 0.25 |
+| start | v2 | 200 ms | 2 s | 10 |
+| **Three members** | | | | |
+| reads | v2 | 2/s | 1/s | 2.0 |
+`
+  const page = withCharts(`${peers}\n| Target | Ours |\n|---|---|\n| other | 1 |\n\n${store}`)
+  const all = (text: string, pattern: RegExp) => Array.from(text.matchAll(pattern), ([, found]) => found)
+  const comparisons = page.split('<div class="comparison">').slice(1)
 
-| | Ours | Beside | Ratio |
-|---|---|---|---|
-| **Store** | kvd | etcd | |
-| writes | 2,000/s | 500/s | 4.0 |
-| events | 30 | 30 × N | N |
-| | | other | |
-| start | 2 s | 200 ms | 0.1 |
-`)
-  const bars = [...page.matchAll(/<span>(\w+)<\/span><span class="track"><span style="width:([\d.]+)%/g)]
-  expect(bars.map(([, name, width]) => `${name} ${width}`)).toEqual([
-    'kvd 100.0',
-    'etcd 25.0',
-    'kvd 100.0',
-    'other 10.0',
-  ])
-  expect(page.match(/\w+ is better/g)).toEqual(['higher is better', 'lower is better'])
-  expect(page).toContain('| events | 30 | 30 × N | N |')
+  it('draw each figure to scale, and leave out rows without a quantity and systems without a figure', () => {
+    const drawn = comparisons.map((html) => [
+      ...all(html, /class="label">([^<]*)/g),
+      all(html, /class="name">([^<]+)/g).join('|'),
+      all(html, /"width:(.*?)%/g).join(' '),
+    ])
+    expect(drawn).toEqual([
+      ['idle: memory', 'Ours|Nomad', '10.0 5.0 2.5 100.0 50.0 0.0'],
+      ['flushes', 'Ours|Nomad', '0.0 0.0'],
+      ['restart; kept', 'Ours|Nomad|Nomad, tuned', '25.0 100.0'],
+      ['start of 1; of 100', 'Ours|Nomad', '50.0 100.0 100.0 50.0'],
+      ['requests lost', 'Ours|Nomad|Nomad, tuned', '10.0 100.0 0.0'],
+      ['writes (v3 API)', 'kvd|etcd', '25.0 100.0'],
+      ['start (v2 API)', 'kvd|etcd', '10.0 100.0'],
+      ['reads (v2 API)', 'kvd|etcd', '100.0 50.0'],
+    ])
+  })
+
+  it('name their APIs, say which direction is better, and mark a loss', () => {
+    expect(all(page, /chart-title">([^<]*)/g)).toEqual([
+      'Lower is better',
+      'One member: v3 and v2 API',
+      'Three members: v2 API',
+    ])
+    expect(all(page, /"direction">(\w+)/g)).toEqual(['higher', 'lower', 'higher'])
+    expect(all(page, /"ratio (\w+)/g)).toEqual(['worse', 'better', 'better'])
+  })
+
+  it('keep both tables', () => expect([peers, store].filter((table) => !page.includes(table))).toEqual([]))
+
+  it.each([
+    ['the comparison is not first', `${store}\n${peers}`, 'first table'],
+    ['the store has no table', peers, 'column "API"'],
+    ['a row of the store has no API', `${peers}\n${store.replace('v3', '')}`, '"writes"'],
+  ])('fail if %s', (_, markdown, message) => expect(() => withCharts(markdown)).toThrow(message))
 })

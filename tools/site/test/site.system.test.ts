@@ -78,6 +78,12 @@ it('has every function and class of every public entry in the reference', () => 
   expect(exported.filter(({ isListed }) => !isListed)).toEqual([])
 })
 
+it('draws the benchmarks beside Nomad and Swarm, and those of the store by both APIs', () => {
+  const page = built('benchmarks.html')
+  const texts = ['class="name">Nomad<', 'class="name">Swarm<', '(v3 API)', '(v2 API)']
+  expect(texts.filter((text) => !page.includes(text))).toEqual([])
+})
+
 describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', () => {
   let browser: Browser
   beforeAll(async () => {
