@@ -77,6 +77,18 @@ it.each(apiNames)('%s: a leader without a quorum confirms no renewal', async (na
   expect(await apis[name].renew(leader).catch(() => false)).toBe(false)
 })
 
+it('a renewal that waits for the leader ends as soon as its signal fires', async () => {
+  const { apis, follower, cutOff, kvOf, pass } = await open()
+  await apis.v2.grant(follower)
+  cutOff(follower)
+  const caller = new AbortController()
+  const options = { ttlSeconds: 4, isRefresh: true, onlyIf: { kind: 'value', value: 'x' } } as const
+  const renewal = kvOf(follower).put('/key', 'x', { ...options, signal: caller.signal })
+  await pass(100)
+  caller.abort()
+  await expect(renewal).rejects.toMatchObject({ code: 'kv/aborted' })
+})
+
 it.each(['leader', 'other'] as const)(
   'a key that was renewed at the %s expires on time after an election, although the new leader has not seen that',
   async (asked) => {

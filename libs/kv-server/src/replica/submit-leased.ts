@@ -33,7 +33,14 @@ export function submitLeased(
   const lease = findRenewedLease(store, command, ttlSeconds)
   if (lease === undefined) return propose()
   const { modifiedIndex } = lease
+  // A member whose disk hangs answers no renewal, and its caller must be free to go to another member in time.
+  const signal = caller !== undefined && 'aborted' in caller ? caller : undefined
+  const onAbort = (): void => settle({ kind: 'failed', failure: 'aborted' })
+  if (signal?.aborted === true) return onAbort()
+  signal?.addEventListener('abort', onAbort, { once: true })
   replica.renewLease(keyLeaseTerms(lease), (failure) => {
+    signal?.removeEventListener('abort', onAbort)
+    if (signal?.aborted === true) return
     if (failure === 'too-many') propose()
     else if (failure !== undefined) settle({ kind: 'failed', failure })
     else if (findRenewedLease(store, command, ttlSeconds)?.modifiedIndex === modifiedIndex)
