@@ -220,12 +220,14 @@ function createKeyAccess(replica: Replica) {
   const propose = (command: StoreCommand, key: Key, signal?: AbortSignal, leaseSeconds?: number): Promise<Applied> =>
     new Promise((resolve, reject) => {
       const settle = (settled: LeasedWriteResult): void => {
-        if (settled.kind === 'failed') return reject(failedWith(settled.failure))
-        const outcome = settled.kind === 'renewed' ? settled : settled.outcome
-        if (outcome.kind === 'changed' || outcome.kind === 'renewed') return resolve(outcome)
         try {
-          assert(outcome.kind === 'refused', 'a write changes something or is refused')
-          resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
+          if (settled.kind === 'failed') throw failedWith(settled.failure)
+          const outcome = settled.kind === 'renewed' ? settled : settled.outcome
+          if (outcome.kind === 'changed' || outcome.kind === 'renewed') resolve(outcome)
+          else {
+            assert(outcome.kind === 'refused', 'a write changes something or is refused')
+            resolve({ kind: 'refused', refusal: outcome, found: readEntry(key) })
+          }
         } catch (error) {
           reject(error)
         }

@@ -3,10 +3,5 @@
  * @packageDocumentation
  */
 export { entryToMemberCommands } from './replica/membership-store.ts'
-export {
-  applyCommand,
-  createCommandCodec,
-  createStoresRestorer,
-  type LoggedCommand,
-  type Stores,
-} from './replica/store-machine.ts'
+export { applyCommand, createCommandCodec, createStoresRestorer } from './replica/store-machine.ts'
+export type { LoggedCommand, Stores } from './replica/stores.ts'

@@ -16,7 +16,8 @@ import { createMembershipStore } from '../src/replica/membership-store.ts'
 import { createMvccReplica } from '../src/replica/mvcc-replica.ts'
 import { createReclaimer } from '../src/replica/reclaimer.ts'
 import type { Replica } from '../src/replica/replica.ts'
-import { applyCommand, type LoggedCommand, type LoggedOutcome } from '../src/replica/store-machine.ts'
+import { applyCommand } from '../src/replica/store-machine.ts'
+import type { LoggedCommand, LoggedOutcome } from '../src/replica/stores.ts'
 
 export type MemoryReplicaOptions = {
   /** The store's time; the test moves it. */

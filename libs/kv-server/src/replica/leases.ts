@@ -8,7 +8,7 @@ import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store
 import type { LeaseId } from '@cluster/kv-store/v3'
 import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
 import { canAllMembersLease } from '../membership.ts'
-import type { LoggedCommand, LoggedOutcome, Stores } from './store-machine.ts'
+import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
 /** A leased key with at most this TTL gets half of it from a new leader, so that an election does not delay a failover. */
 const shortTtlSecondsMax = 30

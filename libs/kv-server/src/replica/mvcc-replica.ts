@@ -24,7 +24,7 @@ import { serverLimits } from '../limits.ts'
 import { canAllMembersLease, canAllMembersReadV3 } from '../membership.ts'
 import { mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'
-import type { LoggedCommand, LoggedOutcome, Stores } from './store-machine.ts'
+import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
 /** A request without an outcome. `not-capable`: another member cannot read v3 entries yet, so none was written. */
 export type MvccFailure = { readonly kind: 'failed'; readonly failure: ProposalFailure | 'not-capable' }

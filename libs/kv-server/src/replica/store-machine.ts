@@ -8,9 +8,6 @@ import {
   encodeCommand,
   encodedSizeMax,
   type SnapshotChunkIterator,
-  type Store,
-  type StoreCommand,
-  type StoreCommandResult,
   type StoreOptions,
   snapshotVersion,
 } from '@cluster/kv-store/v2'
@@ -21,13 +18,7 @@ import type { CommandIndexAndTime } from '@cluster/replica'
 import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/internal/parts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
 import { createStoreLeases, type StoreLeases } from './leases.ts'
-
-/** A command of either API. */
-export type LoggedCommand = StoreCommand | v3.MvccCommand
-/** The outcome of a command of either API. */
-export type LoggedOutcome = StoreCommandResult | v3.MvccOutcome
-/** The whole state of a member. */
-export type Stores = { readonly store: Store; readonly mvcc: v3.MvccStore }
+import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
 export type StoreStateMachine = StateMachine<LoggedCommand, LoggedOutcome> & {
   /** The correction from the last clock reset. It is cached, because every response needs it for expiration times. */

@@ -25,18 +25,20 @@ export function submitLeased(
   const isOfValue =
     command.kind === 'compare-and-swap' ||
     ((command.kind === 'set' || command.kind === 'create') && !command.isDirectory)
-  if (!isOfValue || ttlSeconds < 1 || ttlSeconds > leaseSecondsMax) return replica.propose(command, settle, caller)
+  const isLeasable = isOfValue && ttlSeconds >= 1 && ttlSeconds <= leaseSecondsMax
   const propose = (): void => {
-    const leased = { ...command, deadlineMs: leasedDeadlineMs(ttlSeconds) }
-    replica.propose(canAllMembersLease(store) ? leased : command, settle, caller)
+    const isLeased = isLeasable && canAllMembersLease(store)
+    replica.propose(isLeased ? { ...command, deadlineMs: leasedDeadlineMs(ttlSeconds) } : command, settle, caller)
   }
   const lease = findRenewedLease(store, command, ttlSeconds)
-  if (lease === undefined) return propose()
+  const signal = caller !== undefined && 'aborted' in caller ? caller : undefined
+  if (lease === undefined || signal?.aborted === true) {
+    propose()
+    return
+  }
   const { modifiedIndex } = lease
   // A member whose disk hangs answers no renewal, and its caller must be free to go to another member in time.
-  const signal = caller !== undefined && 'aborted' in caller ? caller : undefined
   const onAbort = (): void => settle({ kind: 'failed', failure: 'aborted' })
-  if (signal?.aborted === true) return onAbort()
   signal?.addEventListener('abort', onAbort, { once: true })
   replica.renewLease(keyLeaseTerms(lease), (failure) => {
     signal?.removeEventListener('abort', onAbort)

@@ -65,7 +65,10 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
     { command }: ProposeRequest,
   ): void => {
     watches.relieve()
-    if (settled.kind === 'renewed') return answers.renewed(exchange, settled.modifiedIndex)
+    if (settled.kind === 'renewed') {
+      answers.renewed(exchange, settled.modifiedIndex)
+      return
+    }
     if (settled.kind === 'failed') {
       events.failed(settled.failure)
       refuse(exchange, { code: 300, cause: describeProposalFailure(settled.failure) })

@@ -8,7 +8,17 @@
  * - A bad version is tried alone: steps overlap only after a spare and an instance have passed with the text.
  */
 import { unavailableLimit } from '../budget.ts'
-import type { Candidate, Ledger } from './admission.ts'
+import type { Step } from '../steps.ts'
+import type { Instance } from './instances.ts'
+
+type Ledger = {
+  readonly instances: ReadonlyMap<string, Instance>
+  readonly inStep: ReadonlySet<string>
+  readonly size: number
+  readonly passedSpares: number
+}
+
+type Candidate = { readonly instance: Instance; readonly step: Step; readonly drainMs?: number | undefined }
 
 /**
  * The instances in a step that need not count against the budget of this candidate, each with the monotonic time from

@@ -3,9 +3,9 @@ import type { CommandResult } from '@cluster/lab'
 import { BenchError } from '../errors.ts'
 import type { Client } from './client.ts'
 import type { ByRole, Wait } from './figures.ts'
-import type { Machine, Machines } from './machines.ts'
+import type { Command, Machine, Machines } from './machines.ts'
 import { type Service, type Timer, timeUntil, timeUntilServing } from './serving.ts'
-import type { Application, Command, System } from './system.ts'
+import type { Application, System } from './system.ts'
 
 export type Cluster = {
   readonly system: System

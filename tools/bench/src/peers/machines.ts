@@ -4,9 +4,11 @@ import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { type CommandResult, type Lab, type MachineCounters, machinePids, readCounters } from '@cluster/lab'
 import { assert } from '@cluster/prelude/internal'
-import type { Command } from './system.ts'
 
 export type Machine = Lab['machines'][number]
+
+/** A command line for a server, and the files that it reads, by their paths from its working directory. */
+export type Command = { readonly words: readonly string[]; readonly files?: Readonly<Record<string, string>> }
 
 export type Memory = { readonly pssBytes: number; readonly anonymousBytes: number }
 

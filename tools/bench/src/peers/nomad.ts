@@ -1,7 +1,7 @@
 /** Nomad with the driver `raw_exec` and its own service discovery. It has no TLS, which is its default. */
 import { execFileSync } from 'node:child_process'
-import type { Machine, Machines } from './machines.ts'
-import { type Application, type Command, type HealthCheck, type System, serverArguments } from './system.ts'
+import type { Command, Machine, Machines } from './machines.ts'
+import { type Application, type HealthCheck, type System, serverArguments } from './system.ts'
 
 export const nomad: System = {
   title: 'Nomad',

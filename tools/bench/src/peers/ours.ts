@@ -1,6 +1,6 @@
 /** Our package, set up as docs/getting-started.md says, with `fleetctl names setup`. */
-import { readInstalledBytes } from './machines.ts'
-import { type Application, type Command, type HealthCheck, type System, serverArguments } from './system.ts'
+import { type Command, readInstalledBytes } from './machines.ts'
+import { type Application, type HealthCheck, type System, serverArguments } from './system.ts'
 
 type Store = { readonly mayFail: number; readonly members: readonly { leads: boolean; peerUrls: string[] }[] }
 

@@ -3,8 +3,8 @@
  * an overlay network, and finds the instances by DNS.
  */
 import { copyFileSync } from 'node:fs'
-import { readInstalledBytes } from './machines.ts'
-import { type Application, type Command, type System, serverArguments } from './system.ts'
+import { type Command, readInstalledBytes } from './machines.ts'
+import { type Application, type System, serverArguments } from './system.ts'
 
 const port = 8080
 const network = 'bench'

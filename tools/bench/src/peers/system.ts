@@ -3,7 +3,7 @@
  * measure.ts runs those commands and reads clocks and counters, in the same way for every system.
  */
 import type { Client, Endpoint } from './client.ts'
-import type { Machine, Machines } from './machines.ts'
+import type { Command, Machine, Machines } from './machines.ts'
 
 /**
  * Every system serves the directory `/var/www/VERSION` with `busybox httpd`. `v1` and `v2` answer with their name.
@@ -25,9 +25,6 @@ export type Application = {
 
 /** An HTTP check. A new instance has failed if it is not healthy after `deadlineSeconds`. */
 export type HealthCheck = { readonly intervalSeconds: number; readonly deadlineSeconds: number }
-
-/** A command line for a server, and the files that it reads, by their paths from its working directory. */
-export type Command = { readonly words: readonly string[]; readonly files?: Readonly<Record<string, string>> }
 
 export type System = {
   readonly title: string

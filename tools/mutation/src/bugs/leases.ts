@@ -14,8 +14,8 @@ export const leaseBugs: readonly PlantedBug[] = [
     about: 'Every refresh of a leased key is an entry.',
     promise: idle,
     file: 'libs/kv-server/src/replica/submit-leased.ts',
-    find: 'if (lease === undefined) return propose()',
-    replace: 'if (lease === undefined || ttlSeconds > 0) return propose()',
+    find: 'if (lease === undefined || ',
+    replace: 'if (lease === undefined || ttlSeconds > 0 || ',
     test: [test, 'renewals append nothing'],
   },
   {
@@ -95,8 +95,8 @@ export const leaseBugs: readonly PlantedBug[] = [
     about: 'Keys are leased although a member of the previous release may lead.',
     promise: ['docs/decisions/046-renewals-in-memory.md', 'So renewals are entries, as before, while a member runs it'],
     file: 'libs/kv-server/src/membership.ts',
-    find: '`${leasesAttribute},${readsV3Attribute}}`',
-    replace: '`${readsV3Attribute}}`',
+    find: '{leasesAttribute},',
+    replace: "{''}",
     test: [test, 'renewals are entries while a member runs the previous release'],
   },
 ]

@@ -1,0 +1,10 @@
+/** The two stores of a member, and what its log holds for them. */
+import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
+import type { MvccCommand, MvccOutcome, MvccStore } from '@cluster/kv-store/v3'
+
+/** A command of either API. */
+export type LoggedCommand = StoreCommand | MvccCommand
+/** The outcome of a command of either API. */
+export type LoggedOutcome = StoreCommandResult | MvccOutcome
+/** The whole state of a member. */
+export type Stores = { readonly store: Store; readonly mvcc: MvccStore }
