@@ -744,7 +744,8 @@ describe('three members', () => {
     const leader = await until(() => members.find(isLeader))
     const [near = '', cut = ''] = ids.filter((id) => id !== leader.status.memberId)
     network.passes = ({ to }) => to !== cut
-    await pass(3000)
+    // The statistics are up to two seconds old.
+    await pass(4000)
     const exchange = new FakeExchange({ target: '/v2/stats/leader' })
     createStatsHandlers({ replica: leader, name: '', utcOffsetMinutes: () => 0 }).leader(exchange)
     const { followers } = JSON.parse(exchange.answer?.body ?? '')

@@ -7,6 +7,7 @@
 
 /** What a releaser needs of the process and of the calling thread. */
 export type MemoryRuntime = {
+  /** A clock that never goes back. */
   readonly monotonicMs: () => number
   /** The processor time of all threads so far. */
   readonly cpuMs: () => number

@@ -53,7 +53,7 @@ export type ReplicaStatus = {
   readonly voters: readonly string[]
   /** The last log index at which a majority had the same state hash as this member; 0 if none since it started. */
   readonly comparedIndex: number
-  /** On the leader, the heartbeat statistics of each follower. Up to a second old. */
+  /** On the leader, the heartbeat statistics of each follower. Up to two seconds old. */
   readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
