@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -17,6 +17,13 @@ it('gives back what was written, and nothing before', async () => {
   await file.write('two')
   expect(await file.read()).toBe('two')
   expect(await readdir(join(folder, 'deep'))).toEqual(['record.json'])
+})
+
+it('reads without changing the access time, which the kernel would have to flush', async () => {
+  const path = join(folder, 'record.json')
+  await writeFile(path, 'one')
+  await utimes(path, 1, 2)
+  expect([await createCheckpointFile(path).read(), (await stat(path)).atimeMs]).toEqual(['one', 1000])
 })
 
 it('names the file that cannot be used', async () => {

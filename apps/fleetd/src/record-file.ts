@@ -1,5 +1,6 @@
 /** A file for state that must survive a crash of fleetd. If it is below /run, a reboot clears it. */
 
+import { constants } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { type CheckpointStorage, FleetError } from '@cluster/fleet'
@@ -15,7 +16,7 @@ export const createDurableFile = (path: string): CheckpointStorage =>
 function createStateFile(path: string, options: Parameters<typeof writeFileAtomic>[2]): CheckpointStorage {
   return {
     read: () =>
-      readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
+      readWithoutAccessTime(path).catch((cause: NodeJS.ErrnoException) => {
         if (cause.code === 'ENOENT') return undefined
         throw failure(path, 'read', cause)
       }),
@@ -29,6 +30,12 @@ function createStateFile(path: string, options: Parameters<typeof writeFileAtomi
     },
   }
 }
+
+/** An updated access time would make an idle machine flush its disk. Only the file's owner may prevent it. */
+const readWithoutAccessTime = (path: string): Promise<string> =>
+  readFile(path, { encoding: 'utf8', flag: constants.O_RDONLY | constants.O_NOATIME }).catch(
+    (error: NodeJS.ErrnoException) => (error.code === 'EPERM' ? readFile(path, 'utf8') : Promise.reject(error)),
+  )
 
 const failure = (path: string, what: 'read' | 'written', cause: unknown): FleetError =>
   new FleetError('fleet/local-record', `${path} cannot be ${what}`, {

@@ -27,12 +27,15 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
   const pace = createPacer(writeEveryMs)
   const rendered = new WeakMap<NameRecord, string>()
   let latest = lastKnownRevision(checkpointer.record())
+  let origin: number | string | undefined
   let hasRead = false
   let hasStoreLostData = false
   /** The names that a wiped or restored store lacks. Their units keep running: see `data-loss-guard.ts`. */
   const kept = new Map<string, string>()
   mirror.onChange(({ revision, resync }) => {
-    hasStoreLostData ||= resync && revision < latest
+    const before = origin
+    origin = context.storeGeneration?.() ?? context.storeId?.() ?? before
+    hasStoreLostData ||= (resync && revision < latest) || origin !== (before ?? origin)
     latest = revision
     hasRead = true
     trigger.notify()
