@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { PipelineStage } from './part.ts'
 import { runStageOnEventLoop } from './run-part.ts'
 import { createFutexWord, createThreadWaker } from './wake.ts'
@@ -60,6 +60,24 @@ describe('runStageOnEventLoop', () => {
       notifyInput()
     })
     queue.push(finish)
+    await expect(ended).resolves.toBeUndefined()
+  })
+
+  it('steps at a deadline that input has postponed, and not at the former one', async () => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const stepsAtMs = new Set<number>()
+    const step = (): boolean => {
+      stepsAtMs.add(performance.now())
+      return false
+    }
+    const { ended, finish, notifyInput } = start({ step, sleepMs: () => 700 })
+    await vi.advanceTimersByTimeAsync(500)
+    notifyInput()
+    await vi.advanceTimersByTimeAsync(600)
+    expect([...stepsAtMs]).toEqual([0, 500])
+    finish()
+    await vi.advanceTimersByTimeAsync(110)
     await expect(ended).resolves.toBeUndefined()
   })
 

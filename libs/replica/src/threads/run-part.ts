@@ -47,6 +47,8 @@ export function runStageOnEventLoop(
     /** `Atomics.waitAsync` cannot be cancelled, so one wait stays pending while sockets and timers run other steps. */
     let isWaiting = false
     let lastTurnMs = 0
+    /** When the stage needs its next step if no input arrives. */
+    let stepDueMs = 0
     let timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined
 
     /** Schedules one turn with `setImmediate`, so that input from all readable sockets is handled together. */
@@ -72,18 +74,21 @@ export function runStageOnEventLoop(
     }
     const onTimer = (): void => {
       timer = undefined
+      // Each heartbeat postpones a follower's deadline, so most of its timers fire too early.
+      if (performance.now() < stepDueMs) armTimer()
       // The step is deferred, because after a stall the messages that wait in the sockets must be read first.
-      schedule()
+      else schedule()
+    }
+    /** The timer is replaced only by an earlier one, because Node wakes the thread for a cleared timer too. */
+    const armTimer = (): void => {
+      if (stepDueMs >= (timer?.dueMs ?? Number.POSITIVE_INFINITY) - 1) return
+      clearTimeout(timer?.handle)
+      timer = { handle: setTimeout(onTimer, Math.max(0, Math.ceil(stepDueMs - performance.now()))), dueMs: stepDueMs }
     }
 
     const wait = (): void => {
-      const sleepMs = part.sleepMs()
-      const dueMs = performance.now() + sleepMs
-      // The timer is replaced only by an earlier one. One that fires too early only costs an idle step.
-      if (dueMs < (timer?.dueMs ?? Number.POSITIVE_INFINITY) - 1) {
-        clearTimeout(timer?.handle)
-        timer = { handle: setTimeout(onTimer, Math.ceil(sleepMs)), dueMs }
-      }
+      stepDueMs = performance.now() + part.sleepMs()
+      armTimer()
       if (isWaiting) return
       isWaiting = true
       waitForWakeAsync(word, part.hasWork, onWake)
