@@ -20,10 +20,16 @@ const daemon: NodeSettings = {
   variables: { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '1048576', MALLOC_TRIM_THRESHOLD_: '8388608' },
 }
 
-const byProgram: Readonly<Record<string, NodeSettings>> = {
+const smallHeap: readonly string[] = [
   // Baseline machine code takes 4 MB on a member. Hot functions are optimized without it.
-  fleetd: { ...daemon, flags: [...daemon.flags, '--no-sparkplug'] },
-  'fleet-dns': { ...daemon, flags: [...daemon.flags, '--no-sparkplug', '--v8-pool-size=1'] },
+  '--no-sparkplug',
+  // V8's memory reducer would repeat the collections of `releaseMemoryWhenIdle`, twice in each thread.
+  '--no-memory-reducer',
+]
+
+const byProgram: Readonly<Record<string, NodeSettings>> = {
+  fleetd: { ...daemon, flags: [...daemon.flags, ...smallHeap] },
+  'fleet-dns': { ...daemon, flags: [...daemon.flags, ...smallHeap, '--v8-pool-size=1'] },
   kvd: daemon,
   flanneld: daemon,
 }
