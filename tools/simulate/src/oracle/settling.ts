@@ -138,11 +138,12 @@ async function isRightlyRefused(operator: Operator, line: string): Promise<boole
   )
 }
 
-/** The last resort, if the first step only looks. `doctor` needs a real machine. */
+/** The last resort, if the first step only looks. `doctor` and `cluster recover` need a real machine. */
 function commandOf({ command = '', lastResort }: ClusterProblem['remedy']): string {
   const [, name, verb] = command.split(' ')
   const onlyLooks = name === undefined || name === 'doctor' || name === 'list-machines' || verb === 'list'
-  return onlyLooks ? (lastResort?.command ?? (name === 'doctor' ? '' : command)) : command
+  const chosen = onlyLooks ? (lastResort?.command ?? command) : command
+  return /^fleetctl (doctor|cluster recover)/.test(chosen) ? '' : chosen
 }
 
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
