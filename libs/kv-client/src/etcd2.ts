@@ -118,7 +118,8 @@ export function createEtcd2Kv(connection: V2Connection): Kv & { readonly cluster
   const putOrRenew: typeof put = async (key, value, options) => {
     const last = leased.get(key)
     leased.delete(key)
-    if (options.isRefresh !== true || last?.value !== value) return put(key, value, options)
+    if (options.isRefresh !== true || options.onlyIf?.kind !== 'value' || last?.value !== value)
+      return put(key, value, options)
     const renewed = await put(key, value, { ...options, onlyIf: { kind: 'revision', revision: last.revision } })
     return renewed.ok ? renewed : put(key, value, options)
   }

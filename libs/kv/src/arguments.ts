@@ -26,8 +26,10 @@ export function parsePutOptions(key: Key, value: string, options: PutOptions = {
     throw invalidArgument('ttlSeconds', ttlSeconds, `whole seconds from 1 to ${ttlSecondsMax}`)
   }
   const isRefresh = orUnreadable('isRefresh', () => options.isRefresh)
-  if (isRefresh === true && (ttlSeconds === undefined || onlyIf?.kind !== 'value' || onlyIf.value !== value)) {
-    throw invalidArgument('isRefresh', isRefresh, 'a ttlSeconds and an onlyIf that names the value beside it')
+  const keepsValue = onlyIf?.kind === 'revision' || (onlyIf?.kind === 'value' && onlyIf.value === value)
+  if (isRefresh === true && (ttlSeconds === undefined || !keepsValue)) {
+    const expected = 'a ttlSeconds, and an onlyIf that names the value beside it or a revision'
+    throw invalidArgument('isRefresh', isRefresh, expected)
   }
   const isLeased = orUnreadable('isLeased', () => options.isLeased) ?? isRefresh
   if (isLeased === true && ttlSeconds === undefined)

@@ -70,8 +70,8 @@ export type PutOptions = {
   /** Whole seconds, at least 1, counted from the last put. Absent: the key does not expire. */
   readonly ttlSeconds?: number | undefined
   /**
-   * Only renew the TTL; `onlyIf` must name the current value. A store that supports refreshes sends no watch event, so
-   * that heartbeats do not wake every watcher.
+   * Only renew the TTL; `onlyIf` must name the current value, or a revision at which the key had it. A store that
+   * supports refreshes sends no watch event, so that heartbeats do not wake every watcher.
    */
   readonly isRefresh?: boolean | undefined
   /**

@@ -20,8 +20,8 @@ export type LeaseOptions = {
   /** Takes the key over if it is still at this revision. Default: the key must be absent. */
   readonly replacing?: Revision | undefined
   /**
-   * No other write ever has this value. Renewals then compare the value: they wake no watcher, and can be repeated after
-   * a timeout. Otherwise they compare the revision, and the renewal after one that timed out may lose the lease.
+   * No other write ever has this value. Renewals then compare the value, and can be repeated after a
+   * timeout. Otherwise they compare the revision, and the renewal after one that timed out may lose the lease.
    */
   readonly isValueUnique?: boolean | undefined
   /** Default: the system clock. Only its monotonic time is used. */
@@ -47,7 +47,7 @@ export type Lease = {
   readonly remainingMs: () => number
   /**
    * Moves the deadline, unless it has passed. Resolves to false if the key is gone or has another holder.
-   * `wakesWatchers` makes this renewal an ordinary write also if the value is unique.
+   * A renewal is a refresh, which sends no watch event; `wakesWatchers` makes it an ordinary write.
    * @throws KvError of the store; the old deadline then still applies
    */
   readonly renew: (signal?: AbortSignal, options?: { readonly wakesWatchers?: boolean }) => Promise<boolean>
@@ -76,7 +76,7 @@ export async function tryAcquireLease(
   const first = await kv.put(key, value, {
     onlyIf,
     ttlSeconds: initialTtlSeconds,
-    isLeased: isValueUnique,
+    isLeased: true,
     signal: options.signal,
   })
   if (!first.ok) return undefined
@@ -102,7 +102,7 @@ export async function tryAcquireLease(
     async renew(signal, { wakesWatchers = false } = {}) {
       const askedMs = clock.monotonicMs()
       const outcome = await kv
-        .put(key, value, { onlyIf: isOurs(), ttlSeconds, isRefresh: isValueUnique && !wakesWatchers, signal })
+        .put(key, value, { onlyIf: isOurs(), ttlSeconds, isRefresh: !wakesWatchers, signal })
         .catch((error: unknown) => {
           lastFailure = error
           throw error

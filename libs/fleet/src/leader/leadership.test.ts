@@ -121,6 +121,15 @@ it.each<Ending>([
       await clock.advance(2000)
     },
   },
+  {
+    how: 'another process with this ID takes the lease, and a renewal comes before the event',
+    async cause({ store, clock, faults }) {
+      faults.watchDelayMs = 2500
+      await store.put(keyspace.engineLease, encodeLease({ machine: 'self', version: 1 }), { ttlSeconds: 10 })
+      await clock.advance(2000)
+    },
+    repair: ({ faults }) => Object.assign(faults, { watchDelayMs: 0 }),
+  },
   { how: 'the lease is deleted', cause: ({ store }) => store.delete(keyspace.engineLease) },
   {
     how: "the process pauses beyond the lease's deadline",

@@ -27,12 +27,9 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     },
 
     readLease: async (signal?: AbortSignal) => decodeEngineLeaseEntry(await kv.get(keyspace.engineLease, signal)),
-    /** Tries to acquire the engine's lease, with the value that fleet writes. No other machine writes that value. */
+    /** Tries to acquire the engine's lease. fleet's value names only the machine, so renewals compare the revision. */
     takeLease: (machine: string, options: LeaseOptions) =>
-      tryAcquireLease(kv, keyspace.engineLease, encodeLease({ machine, version: baseEngineVersion }), {
-        ...options,
-        isValueUnique: true,
-      }),
+      tryAcquireLease(kv, keyspace.engineLease, encodeLease({ machine, version: baseEngineVersion }), options),
     /** Raises the stored engine version from `present` (0 if the key is absent) to `needed`. */
     async raiseEngineVersion(present: number, needed: number, signal?: AbortSignal): Promise<void> {
       if (needed > baseEngineVersion)

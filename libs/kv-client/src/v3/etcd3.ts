@@ -92,7 +92,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     const askedMs = clock.monotonicMs()
     if (isRefresh === true && ttlSeconds !== undefined) {
       const revision = await unlessAborted(leases.refresh(wire, value, ttlSeconds), signal)
-      if (revision !== undefined) return ok(revision)
+      if (revision !== undefined && (onlyIf?.kind !== 'revision' || onlyIf.revision === revision)) return ok(revision)
     }
     const lease: LeaseId = ttlSeconds === undefined ? 0n : await unlessAborted(leases.take(ttlSeconds), signal)
     const compare = onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf)

@@ -389,6 +389,20 @@ export function kvContract({ name, open, supports }: KvContractOptions): void {
         await watched.stop()
       })
 
+      it('is not restarted by a refresh that names an earlier write of the same value', async () => {
+        const { kv, at } = start()
+        const write = () => put(kv, `${at}/key`, 'x', { ttlSeconds: 100, isLeased: true })
+        const refresh = (revision: Revision) =>
+          kv.put(`${at}/key`, 'x', { isRefresh: true, ttlSeconds: 100, onlyIf: { kind: 'revision', revision } })
+        const [first, second] = [await write(), await write()]
+        expect([(await refresh(first)).ok, (await refresh(second)).ok, (await refresh(first)).ok]).toEqual([
+          false,
+          true,
+          false,
+        ])
+        expect((await kv.get(`${at}/key`))?.value).toBe('x')
+      })
+
       it('expires the entry and notifies watchers, unless the entry was put again in time', async () => {
         const { kv, at } = start()
         await put(kv, `${at}/kept`, 'x', { ttlSeconds: 1 })

@@ -99,4 +99,13 @@ export const leaseBugs: readonly PlantedBug[] = [
     replace: "{''}",
     test: [test, 'renewals are entries while a member runs the previous release'],
   },
+  {
+    name: 'engine-lease-shared',
+    about: "Two processes of one machine both renew the engine's lease.",
+    promise: ['docs/decisions/031-locks.md', 'its refreshes compare the revision'],
+    file: 'libs/fleet/src/registry/engine-writes.ts',
+    find: 'baseEngineVersion }), options)',
+    replace: 'baseEngineVersion }), { ...options, isValueUnique: true })',
+    test: ['libs/fleet/src/leader/leadership.test.ts', 'a leadership ends for good'],
+  },
 ]

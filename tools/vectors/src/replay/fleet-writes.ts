@@ -121,13 +121,6 @@ function conditionOf(onlyIf: Precondition | undefined): string {
   }
 }
 
-/**
- * fleet renews and releases the engine's lease if it has its revision. A refresh changes that without an event, so ours
- * compares the holder instead (docs/compatibility/fleet-v1.md).
- */
-const isByLeaseHolder = (key: string, onlyIf: Precondition | undefined): boolean =>
-  key.startsWith(`${fleetKeyPrefix}/lease/`) && onlyIf?.kind === 'value'
-
 /** Wraps the store, and reports each successful write to `tell`. */
 const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
   connect: () => told(kv.connect(), tell),
@@ -138,18 +131,14 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
     const written = await kv.put(key, value, options)
     const { onlyIf, ttlSeconds, isRefresh } = options
     // A refresh needs the key to be there, as fleet's renewals do.
-    const condition = isByLeaseHolder(key, onlyIf)
-      ? 'revision'
-      : isRefresh === true
-        ? 'prevExist=true'
-        : conditionOf(onlyIf)
+    const condition = isRefresh === true && onlyIf?.kind === 'value' ? 'prevExist=true' : conditionOf(onlyIf)
     const seen = withoutAddedFields(value)
     if (written.ok) tell({ method: 'PUT', key: key.slice(fleetKeyPrefix.length), condition, value: seen, ttlSeconds })
     return written
   },
   async delete(key, options) {
     const deleted = await kv.delete(key, options)
-    const condition = isByLeaseHolder(key, options?.onlyIf) ? 'revision' : conditionOf(options?.onlyIf)
+    const condition = conditionOf(options?.onlyIf)
     if (deleted.ok) tell({ method: 'DELETE', key: key.slice(fleetKeyPrefix.length), condition, value: '' })
     return deleted
   },
