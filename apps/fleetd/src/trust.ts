@@ -35,7 +35,7 @@ import {
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
-import { createLostAddressCheck } from './own-addresses.ts'
+import { hasLostAddress } from './own-addresses.ts'
 import { createCheckpointFile } from './record-file.ts'
 import { version } from './version.ts'
 
@@ -81,7 +81,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
   const manager = await openTrustManager(config.trustDir, {
     ...common,
     address: URL.canParse(config.peerAddress) ? urlHostname(config.peerAddress) : undefined,
-    hasLostAddress: createLostAddressCheck(seenAddress),
+    hasLostAddress: (address) => hasLostAddress(address, seenAddress),
   }).catch((error: unknown) => {
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
