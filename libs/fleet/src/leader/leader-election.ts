@@ -18,7 +18,7 @@ const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
 
 /** Whether a fleetd of the previous release is registered. It checks its watch, and takes over, by the renewals that it hears. */
-const hasListeners = ({ machines }: ClusterView): boolean =>
+const hasPreviousRelease = ({ machines }: ClusterView): boolean =>
   [...machines.values()].some((machine) => lacksVersion(machine, unpublishedClusterVersion + 1))
 
 export type LeaderElection = ReturnType<typeof createLeaderElection>
@@ -54,7 +54,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
     // A lease that has passed its deadline stays lost, but its key may still be this machine's.
     if (lease.signal.aborted) return await replace(lease.revision(), ttlSeconds, signal)
     // Where a refresh is logged anyway, an ordinary write spares every machine the check of its silent watch.
-    const wakesWatchers = context.areRefreshesLogged() || hasListeners(view)
+    const wakesWatchers = context.areRefreshesLogged() || hasPreviousRelease(view)
     const renewal = lease.renew(signal, { wakesWatchers }).then((isRenewed) => (isRenewed ? lease : undefined))
     await write(renewal, wakesWatchers)
   }

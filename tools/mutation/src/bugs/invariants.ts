@@ -439,7 +439,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'lease-renewed-by-writes',
     about: 'an idle leader writes its lease every few seconds',
     file: 'libs/fleet/src/leader/leader-election.ts',
-    find: 'context.areRefreshesLogged() || hasListeners(view)',
+    find: 'context.areRefreshesLogged() || hasPreviousRelease(view)',
     replace: 'true',
     promise: ['ARCHITECTURE.md', 'fleetd renews a registration, a state, a claim or its lease by an ordinary write'],
     test: ['apps/fleetctl/test/idle-cluster.test.ts', 'only refreshes TTLs'],
