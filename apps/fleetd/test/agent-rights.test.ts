@@ -219,6 +219,21 @@ it.each(['v2', 'v3'] as const)(
   },
 )
 
+it('a refresh with a stale revision appends nothing to the log, also for a key that the agent may only read', async () => {
+  await using store = await openAgentStore()
+  const [member, agent] = [store.connect('member', 'v2'), store.connect('agent', 'v2')]
+  const [key, missing] = [`${fleet}/job/a.service/target`, `${fleet}/job/b.service/target`]
+  const [first, second] = [await member.put(key, 'other'), await member.put(key, 'other')]
+  const refresh = (at: string, written: typeof first) => {
+    const onlyIf = { kind: 'revision', revision: written.ok ? written.value : expect.unreachable() } as const
+    return verdictOf(agent.put(at, 'other', { ttlSeconds: 100, isRefresh: true, onlyIf }))
+  }
+  const index = store.logIndex()
+  expect([await refresh(key, first), await refresh(missing, first)]).toEqual(['conflict', 'conflict'])
+  expect(await refresh(key, second)).toBe('denied')
+  expect(store.logIndex()).toBe(index)
+})
+
 it('a reply to a request for a log expires, and the keys that shared its lease stay', async () => {
   await using store = await openAgentStore()
   const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]

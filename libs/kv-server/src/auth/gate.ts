@@ -60,7 +60,8 @@ export function toAccessCheckRequest(
   const comparedBytes = compare?.value?.length ?? 0
   if (command.kind === 'delete' || command.kind === 'compare-and-delete')
     return { kind: 'delete', key, replaces, comparedBytes }
-  // A refresh with a stale `prevIndex` can only fail, and has no value by which it could be judged.
+  // A refresh with a stale `prevIndex` can only fail, and has no value by which it could be judged. The caller
+  // answers it without the log.
   if (command.kind === 'compare-and-swap' && command.isRefresh && replaces === undefined) return { kind: 'read', key }
   return {
     kind: 'put',

@@ -11,7 +11,7 @@ export type ApiErrorCode = 110 | 201 | 202 | 203 | 209 | 210 | 211 | 212 | 300
 /** Why a request is refused before it reaches the store. */
 export type KeysRequestError = {
   readonly kind: 'refused'
-  readonly code: ApiErrorCode
+  readonly code: ApiErrorCode | 101
   /** Shown to the client; not escaped yet. */
   readonly cause: ByteString
 }

@@ -113,11 +113,12 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
     if (check === undefined || request.kind === 'refused') return request
     if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return request
     const command = request.kind === 'propose' ? request.command : undefined
-    const verdict = check(
-      toAccessCheckRequest(replica.store, path, command, replica.nowMs()),
-      createStoreReader(replica.store),
-    )
+    const checked = toAccessCheckRequest(replica.store, path, command, replica.nowMs())
+    const verdict = check(checked, createStoreReader(replica.store))
     if (typeof verdict === 'string') return { kind: 'refused', code: 110, cause: verdict }
+    // A stale refresh was allowed only as a read, so it must not reach the log.
+    if (checked.kind === 'read' && command?.kind === 'compare-and-swap')
+      return { kind: 'refused', code: 101, cause: `[${command.compare.index} is not the index of the key]` }
     if (verdict === undefined || request.kind !== 'propose' || !('value' in request.command)) return request
     if ('isRefresh' in request.command && request.command.isRefresh) return request
     return { ...request, command: { ...request.command, value: verdict.value } }

@@ -108,4 +108,13 @@ export const leaseBugs: readonly PlantedBug[] = [
     replace: 'baseEngineVersion }), { ...options, isValueUnique: true })',
     test: ['libs/fleet/src/leader/leadership.test.ts', 'a leadership ends for good'],
   },
+  {
+    name: 'stale-refresh-logged',
+    about: 'An agent appends entries about keys that it may only read.',
+    promise: ['docs/decisions/046-renewals-in-memory.md', "An agent's refresh with a stale index"],
+    file: 'libs/kv-server/src/v2/keys.ts',
+    find: "checked.kind === 'read' && ",
+    replace: "checked.kind === 'directory' && ",
+    test: ['apps/fleetd/test/agent-rights.test.ts', 'a refresh with a stale revision'],
+  },
 ]
