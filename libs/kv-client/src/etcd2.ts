@@ -46,7 +46,7 @@ import { watchLoop } from './watch-loop.ts'
 /** etcd rejects a form body above 10 MiB. */
 const formSizeBytesMax = 10 * 1024 * 1024
 
-/** The client remembers the revisions of at most this many leased keys. */
+/** The client remembers the revisions of at most this many leased keys: those that it has renewed last. */
 const leasedKeysMax = 1000
 
 /** etcd's error codes (docs/rules/etcd-v2.md §1.10). */
@@ -105,7 +105,9 @@ export function createEtcd2Kv(connection: V2Connection): Kv & { readonly cluster
       // etcd accepts an update of a directory with an empty value, and changes only its TTL.
       if (answer.node.isDirectory) throw keyIsDirectoryError(key)
       const revision = revisionOf(answer.node, endpoint)
-      if (answer.action === 'renew' && leased.size < leasedKeysMax) leased.set(key, { value, revision })
+      if (answer.action === 'renew') leased.set(key, { value, revision })
+      // The client is not told when a key expires, so the oldest one makes room.
+      if (leased.size > leasedKeysMax) leased.delete(leased.keys().next().value ?? key)
       return ok(revision)
     }
     if ([keyNotFound, compareFailed, keyExists].includes(answer.errorCode)) return conflict(key, undefined)

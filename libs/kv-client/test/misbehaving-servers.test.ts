@@ -259,6 +259,24 @@ describe('redirects', () => {
   })
 })
 
+it('a leased key is renewed by its revision, also after a thousand others have expired', async () => {
+  let form = ''
+  const kv = connect([
+    await listen(async (request) => {
+      if (request.method === 'GET') return jsonResponse(200, { etcdserver: '2.3.8', etcdcluster: '2.3.0' })
+      form = await readText(request.body)
+      return jsonResponse(200, { action: 'renew', node: { modifiedIndex: 7 } }, etcdHeaders(7))
+    }),
+  ])
+  const refresh = (key: string) =>
+    kv.put(key, 'x', { ttlSeconds: 5, isRefresh: true, onlyIf: { kind: 'value', value: 'x' } })
+  for (let key = 0; key <= 1000; key++) await refresh(`/${key}`)
+  await refresh('/1000')
+  expect(form).toContain('prevIndex=7')
+  await refresh('/0')
+  expect(form).toContain('prevValue=x')
+})
+
 describe('a watch', () => {
   type Poll = { readonly waitIndex: number; readonly request: HttpRequest }
 
