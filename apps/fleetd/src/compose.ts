@@ -40,6 +40,7 @@ import { openMachineKey } from './machine-key.ts'
 import { chooseAgentView, hasAgentRole } from './machine-role.ts'
 import type { OverlayOptions } from './overlay.ts'
 import { openProcessSupervisor } from './process-units.ts'
+import { writeProbe } from './probe-write.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createDurableFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
@@ -298,7 +299,7 @@ type OpenedKv = Partial<Pick<FencedStore, 'local' | 'hasLostLog'>> & {
   /** The membership API of the store. Absent unless the store is embedded and has peers. */
   readonly members?: StoreMembers | undefined
   /** The members of a store that is not embedded. */
-  readonly remoteMembers?: Pick<StoreMembers, 'list'> | undefined
+  readonly remoteMembers?: Pick<StoreMembers, 'list' | 'probeDisks'> | undefined
   /** Lists the same members from the local replica, without asking them for their state. */
   readonly listPeers?: StoreMembersApi['list'] | undefined
   /** The store's cluster ID, once it is known. */
@@ -361,7 +362,7 @@ async function openKv(
       isApiNamed: splitApiPrefix(config.etcdServers).api !== undefined,
       connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
     },
-    remoteMembers: { list: kv.memberStates },
+    remoteMembers: { list: kv.memberStates, probeDisks: () => writeProbe(kv, config.etcdKeyPrefix) },
     upstream: { endpoints: kv.endpoints, tls, guard },
     failed: new Promise(() => undefined),
   }

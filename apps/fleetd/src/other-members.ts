@@ -10,10 +10,8 @@ import { systemClock as clock, systemRandom as random } from '@cluster/prelude/s
 import { type FleetdConfig, watchProbeIntervalMs } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import { explainMissingQuorum, probeMembers } from './member-probe.ts'
+import { writeProbe } from './probe-write.ts'
 import { readRememberedPeerUrls, type StorePeers } from './store-peers.ts'
-
-/** Clients that ask for the status cause at most one write in this time. */
-const diskProbeMs = 5000
 
 /** Creates the clients without connecting. They are closed at shutdown. */
 export async function connectOtherMembers(
@@ -73,15 +71,10 @@ export async function connectOtherMembers(
     ): StoreMembers & { readonly listPeers: EmbeddedStore['members']['list'] } {
       const healthy = () => (store.usesOthers() ? undefined : store.local()?.members)
       const listPeers = async () => await directory.refresh(healthy())
-      let probedAtMs = Number.NEGATIVE_INFINITY
       return {
         listPeers,
         localProblem: store.problem,
-        probeDisks() {
-          if (clock.monotonicMs() - probedAtMs < diskProbeMs) return
-          probedAtMs = clock.monotonicMs()
-          void store.local()?.commitNoOp(diskProbeMs)
-        },
+        probeDisks: () => store.local()?.commitNoOp(5000) ?? writeProbe(kv, config.etcdKeyPrefix),
         async list() {
           const probing = listPeers().then((listed) => probe(listed))
           const isComplete = probing.then(({ failed }) => failed.size === 0)

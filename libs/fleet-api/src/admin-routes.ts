@@ -38,6 +38,9 @@ const credential = wireObject({
 })
 const invalidCredentialId = 'the ID of a credential has 12 hex digits: see "fleetctl auth credentials"'
 
+/** The removal of a member waits for members that are silent, or whose disk hangs. */
+const removalTimeoutMs = 20_000
+
 export const adminRoutes = {
   /**
    * Revokes a machine's certificate, and removes it from the store's members. Its keys in the store are gone when
@@ -45,6 +48,7 @@ export const adminRoutes = {
    */
   revokeMachine: route('DELETE', '/fleet/v1/certificates/{name}', 'manage', {
     summary: 'Revoke the certificate of a machine',
+    timeoutMs: removalTimeoutMs,
     isIdempotent: true,
     name: schema.machineIdSchema(),
     query: wireObject({
@@ -134,6 +138,7 @@ export const adminRoutes = {
   /** Removes a member by its ID. Refused if the remaining members would have no quorum, unless it is forced. */
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
+    timeoutMs: removalTimeoutMs,
     query: wireObject({
       isForced: booleanParameter('force', 'Even if the others would not form a quorum'),
       isDryRun: dryRunParameter,

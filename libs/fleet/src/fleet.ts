@@ -39,6 +39,7 @@ import {
   type MachineShutdown,
   runControllers,
 } from './controller.ts'
+import { createDiskProbeStarter } from './disk-probe.ts'
 import { createEventWriter } from './event-log/event-writer.ts'
 import { createFleetEvents } from './events.ts'
 import { leaderControllers } from './leader/controllers.ts'
@@ -153,6 +154,8 @@ export const fleetDefaults = { agentTtlSeconds: 5, engineIntervalMs: 2000, token
 
 /** systemd sends no signal when a unit file is edited by hand. The agent notices after this time at the latest. */
 const runtimeCacheMaxAgeMs = 60_000
+/** The least time between two writes that requests for the store's state cause. Metrics are scraped day and night. */
+const diskProbeEveryMs = { status: 5000, metrics: 300_000 }
 /** The registry read for a list's first page is reused for later pages this long, unless the registry changes. */
 const pageViewMs = 2000
 /** How long an API request waits for a fleetd that has just started to register. */
@@ -308,7 +311,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     versionFile: options.versionFile,
     shutdown: options.shutdown,
     rebooter,
-    listStoreMembers: (options.store ?? options.remoteStore)?.list,
+    storeMembers: options.store ?? options.remoteStore,
     fileSetStorage: options.fileSetStorage,
     dataJobs: options.dataJobs,
     storeGeneration: options.storeGeneration,
@@ -386,6 +389,7 @@ function createApis(
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
     usageRecorder,
+    startDiskProbe: createDiskProbeStarter(options.store, diskProbeEveryMs.status, clock),
     lastSeenAccess: () => lastSeenAccess,
     trouble: registration.lastError,
   }
@@ -399,6 +403,7 @@ function createApis(
     return await answer(request)
   }
   const hasWholeView = !config.isAgent && !config.seesSlice
-  const cachedClient = hasWholeView ? createCachedClient(apiOptions, observed) : undefined
+  const startDiskProbe = createDiskProbeStarter(options.store, diskProbeEveryMs.metrics, clock)
+  const cachedClient = hasWholeView ? createCachedClient({ ...apiOptions, startDiskProbe }, observed) : undefined
   return { api, cachedClient, closeFeeds: feeds.close }
 }

@@ -39,17 +39,20 @@ export async function readMemberStates(
   const term = Math.max(...heard.map((status) => status.term))
   const newest = heard.filter((status) => status.term === term)
   const latest = newest.find(({ leader }) => leader !== undefined) ?? newest[0]
-  const commit = Math.max(...heard.map((status) => status.commit))
+  const applied = Math.max(...heard.map(appliedBy))
   return members.map(({ id, name, peerUrls }, at) => {
     const status = said[at]
     const votes = latest?.voters.includes(id) ?? name !== ''
     const leads = status !== undefined && latest?.leader === id
     const problems = status?.problems?.length ? status.problems : undefined
     const peerProblems = status?.peerProblems?.length ? status.peerProblems : undefined
-    const behind = status && commit - status.commit
+    const behind = status && applied - appliedBy(status)
     return { id, name, peerUrls, votes, leads, behind, problems, peerProblems, stall: status?.stall }
   })
 }
+
+/** A member whose disk hangs still learns the commit index, but applies nothing. */
+const appliedBy = ({ applied, commit }: MemberStatus): number => applied ?? commit
 
 /**
  * Whether a member is the only voter in its own eyes, while another member votes and does not follow it. It has then

@@ -52,8 +52,8 @@ export type StoreMembers = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
   /** Why this machine's own member is down, while it works through the others. */
   readonly localProblem?: () => string | undefined
-  /** Starts a write that changes nothing, without waiting for it. An idle member notices a fault of its disk only then. */
-  readonly probeDisks?: () => void
+  /** Makes a write that changes nothing but must be flushed. Resolves to whether it was committed, and never rejects. */
+  readonly probeDisks?: (() => Promise<boolean>) | undefined
   /** Adds a member with this peer URL, which can then be started. */
   readonly add: (peerUrl: string) => Promise<void>
   /** Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. */
@@ -119,7 +119,9 @@ export type ApiContext = {
   /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
   /** Lists the members of a store of which this fleetd is not a member. `createFleet` sets `observer` to the machine's ID. */
-  readonly remoteStore?: (Pick<StoreMembers, 'list'> & { readonly observer?: string }) | undefined
+  readonly remoteStore?: (Pick<StoreMembers, 'list' | 'probeDisks'> & { readonly observer?: string }) | undefined
+  /** Makes the members flush soon, so that a later status shows a faulty disk. It limits its own rate. */
+  readonly startDiskProbe?: (() => void) | undefined
   /** The stale members and second clusters that the members have found. It needs no quorum, and never rejects. */
   readonly storeConflicts?: (() => Promise<readonly FleetStoreConflict[]>) | undefined
   /** This machine's ID, if it has only an agent's rights in the store. API callers are then limited to those rights. */

@@ -3,6 +3,7 @@ import type { FleetStoreConflict, FleetStoreMember } from '@cluster/fleet-api/br
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/internal'
 import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { listProbedMembers } from '../disk-probe.ts'
 import { FleetError } from '../errors.ts'
 import type { ApiContext, RouteHandler, StoreMembers } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
@@ -12,7 +13,7 @@ const noMembers = (): ErrorReply =>
 
 export const getStoreStatus: RouteHandler<'store'> = async (context) => {
   const membership = await readStoreMembership(context)
-  context.store?.probeDisks?.()
+  context.startDiskProbe?.()
   return membership ?? noMembers()
 }
 
@@ -74,16 +75,17 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
   return await replyToChange(store.add(peerUrl))
 }
 
-export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name, input }) =>
-  store === undefined ? noMembers() : await removeMember(store, name, input)
+export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store, clock }, { name, input }) =>
+  store === undefined ? noMembers() : await removeMember(store, clock, name, input)
 
 /** Removes a member by its ID, or returns why not. */
 export async function removeMember(
   store: StoreMembers,
+  clock: ApiContext['clock'],
   id: string,
   { isForced = false, isDryRun }: Parameters<typeof removeStoreMember>[1]['input'] = {},
 ): Promise<ErrorReply | undefined> {
-  const members = await store.list()
+  const members = await listProbedMembers(store, clock)
   if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
   const others = members.filter((member) => member.id !== id)
   if (!others.some(({ votes }) => votes))

@@ -1,6 +1,6 @@
-import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import type { DaemonContext } from '../controller.ts'
+import type { MemberHealthSource } from '../disk-probe.ts'
 import type { EventWriter } from '../event-log/event-writer.ts'
 import type { AuditEntry } from '../events.ts'
 import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'
@@ -21,7 +21,7 @@ export type CandidateContext = DaemonContext & {
   readonly vault?: Vault | undefined
   readonly audit?: ((entry: AuditEntry) => void) | undefined
   /** Asks each member of the store for its state. Absent if the store is embedded without peers. */
-  readonly listStoreMembers?: (() => Promise<readonly FleetStoreMember[]>) | undefined
+  readonly storeMembers?: MemberHealthSource | undefined
   /** The event log in the store. */
   readonly eventWriter: EventWriter
 }

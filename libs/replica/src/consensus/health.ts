@@ -73,12 +73,13 @@ export class ConsensusHealth {
   }
 
   get status(): MemberStatus {
-    const { role, commit, lastIndex, configuration } = this.#context.raft.status
+    const { role, commit, applied, lastIndex, configuration } = this.#context.raft.status
     const { problems, peerProblems } = this
     return {
       leader: role.leader,
       term: role.term,
       commit,
+      applied,
       lastIndex,
       voters: configuration.voters,
       problems,

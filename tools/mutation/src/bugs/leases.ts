@@ -117,4 +117,22 @@ export const leaseBugs: readonly PlantedBug[] = [
     replace: "checked.kind === 'directory' && ",
     test: ['apps/fleetd/test/agent-rights.test.ts', 'a refresh with a stale revision'],
   },
+  {
+    name: 'reboot-without-disk-probe',
+    about: 'A member reboots although the disk of another one has begun to hang.',
+    promise: ['docs/decisions/046-renewals-in-memory.md', 'before it lets a machine reboot or removes a member'],
+    file: 'libs/fleet/src/leader/reboots/reboot-coordinator.ts',
+    find: " || kind === 'reboot-cleared'",
+    replace: '',
+    test: ['libs/fleet/test/disk-probe.test.ts', 'the disks are probed again'],
+  },
+  {
+    name: 'removal-without-disk-probe',
+    about: 'A member is removed although the disk of another one has begun to hang.',
+    promise: ['docs/decisions/046-renewals-in-memory.md', 'before it lets a machine reboot or removes a member'],
+    file: 'libs/fleet/src/api/store.ts',
+    find: 'listProbedMembers(store, clock)',
+    replace: 'listProbedMembers({ list: store.list }, clock)',
+    test: ['libs/fleet/test/disk-probe.test.ts', 'a member is removed only if'],
+  },
 ]

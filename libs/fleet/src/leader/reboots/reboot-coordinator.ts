@@ -2,6 +2,7 @@
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude/internal'
 import { planReboots, type RebootObservation, type RebootWrite, type Round } from '@cluster/rollout'
+import { listProbedMembers } from '../../disk-probe.ts'
 import { activeRescheduleBrake, type ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderContext } from '../context.ts'
 import { locateStoreMembers } from './store-members.ts'
@@ -12,22 +13,31 @@ const replanMs = 1000
 const membersMaxAgeMs = 1500
 const never = Number.POSITIVE_INFINITY
 
+/** `members` is `undefined` if the request failed. */
+type Answer = {
+  readonly members: readonly FleetStoreMember[] | undefined
+  readonly atMs: number
+  readonly isProbed: boolean
+}
+
+const letsMachineGo = ({ events }: RebootWrite): boolean =>
+  events.some(({ kind }) => kind === 'reboot-leaving' || kind === 'reboot-cleared')
+
 /** The returned function plans and writes, and resolves to the time until the next call is due. */
 export function createRebootCoordinator(leader: LeaderContext) {
-  const { config, registry, eventWriter, events, clock, listStoreMembers, signal } = leader
-  /** The last answer. `members` is `undefined` if the request failed. */
-  let answer: { readonly members: readonly FleetStoreMember[] | undefined; readonly atMs: number } | undefined
+  const { config, registry, eventWriter, events, clock, storeMembers: store, signal } = leader
+  let answer: Answer | undefined
   let asking: object | undefined
   let notBeforeMs = 0
 
-  const askForMembers = (list: NonNullable<typeof listStoreMembers>): void => {
+  const askForMembers = (list: () => Promise<readonly FleetStoreMember[]>, { isProbed = false } = {}): void => {
     if (asking !== undefined) return
     const request = {}
     asking = request
     void list()
       .catch(() => undefined)
       .then((members) => {
-        if (asking === request) [answer, asking] = [{ members, atMs: clock.monotonicMs() }, undefined]
+        if (asking === request) [answer, asking] = [{ members, atMs: clock.monotonicMs(), isProbed }, undefined]
         leader.wake()
       })
   }
@@ -37,17 +47,21 @@ export function createRebootCoordinator(leader: LeaderContext) {
     let isComplete = true
     let located: ReturnType<RebootObservation['storeMembers']>
     const storeMembers = (): typeof located => {
-      if (listStoreMembers === undefined) return []
+      if (store === undefined) return []
       if (answer !== undefined && round.nowMs - answer.atMs <= membersMaxAgeMs) {
         located ??= answer.members && locateStoreMembers(view, answer.members)
         return located
       }
       isComplete = false
-      askForMembers(listStoreMembers)
+      askForMembers(store.list)
       return undefined
     }
     const writes = planReboots(round, { ...observeReboots(view), slotsMax: config.rebootSlots, storeMembers })
-    return isComplete ? writes : undefined
+    if (!isComplete) return undefined
+    // A probe is a write, so a reboot that waits for days makes none.
+    if (store?.probeDisks === undefined || answer?.isProbed || !writes.some(letsMachineGo)) return writes
+    askForMembers(() => listProbedMembers(store, clock), { isProbed: true })
+    return undefined
   }
 
   return async (view: ClusterView, roundOf: () => Round): Promise<number> => {
