@@ -248,6 +248,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     }
   }
   const shared = { kv, keyspace, registry, health, events, clock, random, log }
+  const storeIdentity = { storeGeneration: options.storeGeneration, storeId: options.storeId }
   const observe = (slice?: typeof loadedUnits) =>
     createObservedCluster({
       ...shared,
@@ -256,7 +257,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
       stallTimeoutMs: ttlMs,
       needsExpiry: needsExpiryOn(id, keyspace),
       loadedUnits: slice,
-      storeGeneration: options.storeGeneration ?? options.storeId,
+      storeIdentity,
     })
   const observed = observe(seesSlice ? loadedUnits : undefined)
   const names = createNameMirror({ ...shared, observed })
@@ -314,8 +315,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     storeMembers: options.store ?? options.remoteStore,
     fileSetStorage: options.fileSetStorage,
     dataJobs: options.dataJobs,
-    storeGeneration: options.storeGeneration,
-    storeId: options.storeId,
+    storeIdentity,
     secretSets,
     audit: options.audit,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),

@@ -18,6 +18,7 @@ import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
 import { registryRangeOptions } from './registry/stored-value.ts'
 import { type ChangedUnitsAndMachines, createClusterViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
+import type { StoreIdentity } from './store-replacement.ts'
 import { createWatchCheck } from './watch-check.ts'
 import { runYielding } from './yielding.ts'
 
@@ -49,8 +50,8 @@ export type ObservedClusterOptions = {
   readonly needsExpiry: (key: Key, view: ClusterView | undefined) => boolean
   /** If given, the view has only these units and those that the engine leader lists for this machine. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
-  /** Changes with a restore or a recovery. A slice is then read again. */
-  readonly storeGeneration?: (() => number | string | undefined) | undefined
+  /** A slice is read again after a restore or a recovery. */
+  readonly storeIdentity?: StoreIdentity | undefined
 }
 
 /** A registry update with more changed keys than this is decoded in steps that yield to the event loop. */
@@ -173,7 +174,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     const dog = loadedUnits === undefined ? watchForStall(both).finally(() => session.abort()) : undefined
     try {
       const following = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
-      const slice = { ...following, machine, storeGeneration: options.storeGeneration }
+      const slice = { ...following, machine, storeIdentity: options.storeIdentity }
       const updates =
         loadedUnits === undefined
           ? follow(kv, keyspace.prefix, { ...following, ...registryRangeOptions })

@@ -1,6 +1,7 @@
 /**
  * Tells a watch that has stalled from one that has nothing to report, without a write. In an idle store that takes one
- * small read. If the store's revision has moved, a second watch shows whether the changes concern the prefix.
+ * small read. If the store's revision has moved, a second watch shows whether the changes concern the prefix. A slice
+ * watches one key, so `slice-check.ts` compares that key's revision instead, and opens no second watch.
  */
 import { isKvError, type Key, type Kv, type Revision, toRevision } from '@cluster/kv'
 import type { Clock } from '@cluster/prelude'

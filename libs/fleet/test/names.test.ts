@@ -213,6 +213,20 @@ it('a wiped store empties no name, because the units keep running', async () => 
   expect(zoneOf(world, 0)).toEqual(before)
 })
 
+it('a store that was restored while fleetd was down empties no name, although its revision is higher', async () => {
+  let generation = 0
+  await using world = await startShop({ machines: [{ ports: { storeGeneration: () => generation } }] })
+  const before = zoneOf(world, 0)
+  await world.machine(0).stop()
+  const restored = createModelKv({ clock: world.clock })
+  while (restored.revision() <= world.store.revision()) await restored.put('/other', '1')
+  generation = 1
+  world.machine(0).use(restored)
+  await world.machine(0).start()
+  await world.clock.advance(10_000)
+  expect(zoneOf(world, 0)).toEqual(before)
+})
+
 it('a group that replaces another of its application takes over the name without a gap', async () => {
   await using world = await createWorld()
   await world.apply([service('web.service', '1', ['Port=auto'])])

@@ -181,7 +181,11 @@ it('after a recovery, a machine reads its units again, although the revision has
   await kv.put(keyspace.assignment('m'), assignment)
   let generation = 0
   const ports = { clock, random: { next: () => 0 }, signal: stop.signal, loadedUnits: async () => [] }
-  const updates = followMachineKeys(kv, keyspace, { ...ports, machine: 'm', storeGeneration: () => generation })
+  const updates = followMachineKeys(kv, keyspace, {
+    ...ports,
+    machine: 'm',
+    storeIdentity: { storeGeneration: () => generation },
+  })
   await updates.next()
   generation = 1
   await kv.put(key, 'loaded')

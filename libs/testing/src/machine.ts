@@ -112,6 +112,7 @@ export type TestMachineOptions = {
           | 'remoteStore'
           | 'startApiWorker'
           | 'store'
+          | 'storeGeneration'
         >
       >
     | undefined

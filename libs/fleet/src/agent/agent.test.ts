@@ -72,6 +72,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const retries: number[] = []
   const units = { ...real, ...change(real) }
   const agent = createAgent({
+    storeIdentity: {},
     names: { table: createNameTable(keyspace) },
     secretSets: createSecretSets({
       storage: undefined,

@@ -13,6 +13,7 @@ import type { NameMirror } from '../name-mirror.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import type { StoreIdentity } from '../store-replacement.ts'
 import { affectsMachine } from './change-filter.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
@@ -44,8 +45,7 @@ export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStep
     readonly names: Pick<NameMirror, 'table'>
     readonly secretSets: SecretSets
     readonly policy: Policy
-    readonly storeGeneration?: (() => number | undefined) | undefined
-    readonly storeId?: (() => string | undefined) | undefined
+    readonly storeIdentity: StoreIdentity
     readonly registrationStatus: () => RegistrationStatus
     readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
     /** Time between two rounds when nothing triggers one. */
@@ -77,7 +77,7 @@ export function createAgent(options: AgentOptions) {
       onActed()
     },
   })
-  const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeGeneration, options.storeId)
+  const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeIdentity)
   const trackDataWriters = createDataWriterTracker()
   let refusedBefore: ReadonlySet<string> = new Set()
 

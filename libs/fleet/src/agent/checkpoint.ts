@@ -6,6 +6,7 @@
 import { describeError, type Logger } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { MachineAndBootId } from './ended-runs.ts'
+import type { SeenStore } from '../store-replacement.ts'
 
 /** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */
 export type CheckpointStorage = {
@@ -72,9 +73,16 @@ export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 
 export type Checkpointer = Awaited<ReturnType<typeof openCheckpointer>>
 
-/** A revision that the store had reached. A store below it has lost data. */
-export const lastKnownRevision = ({ presenceRevision = 0, seenRevision = 0 }: Checkpoint): number =>
-  Math.max(presenceRevision, seenRevision)
+/** The store as an earlier fleetd of this boot has last seen it. Without such a fleetd, its generation is not known. */
+export function lastSeenStore({
+  presenceRevision = 0,
+  seenRevision = 0,
+  storeGeneration,
+  storeId,
+}: Checkpoint): SeenStore {
+  const revision = Math.max(presenceRevision, seenRevision)
+  return { revision, generation: storeGeneration ?? (revision > 0 ? 0 : undefined), id: storeId }
+}
 
 /** A checkpoint store in memory, which does not survive the process. */
 export function createMemoryCheckpointStorage(): CheckpointStorage {

@@ -1,6 +1,7 @@
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { DaemonContext, LocalMachineIdentity, MachineRebooter, MachineShutdown } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
+import type { StoreIdentity } from '../store-replacement.ts'
 import type { Checkpointer, CheckpointStorage } from './checkpoint.ts'
 import type { DataJobs } from './data-jobs-port.ts'
 import type { MachineAndBootId } from './ended-runs.ts'
@@ -26,8 +27,7 @@ export type AgentContext = DaemonContext & {
   readonly prober: HealthProber
   readonly fileSetStorage?: FileSetStorage | undefined
   readonly dataJobs?: DataJobs | undefined
-  readonly storeGeneration?: (() => number | undefined) | undefined
-  readonly storeId?: (() => string | undefined) | undefined
+  readonly storeIdentity: StoreIdentity
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
   readonly rebooter: MachineRebooter

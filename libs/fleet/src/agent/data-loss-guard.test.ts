@@ -31,8 +31,7 @@ async function live(store = createMemoryCheckpointStorage(), storeId?: () => str
   const dataLossGuard = createDataLossGuard(
     checkpointer,
     { storeLostData: ({ units }) => void told.push(units) },
-    undefined,
-    storeId,
+    { storeId },
   )
   return { store, checkpointer, told, ...dataLossGuard }
 }
@@ -116,7 +115,11 @@ it('a unit that was submitted again and destroyed is not kept', async () => {
 it('running units are protected after a restore, even if its revision is higher by now', async () => {
   const { checkpointer } = await live()
   let generation = 0
-  const guard = createDataLossGuard(checkpointer, { storeLostData: () => undefined }, () => generation)
+  const guard = createDataLossGuard(
+    checkpointer,
+    { storeLostData: () => undefined },
+    { storeGeneration: () => generation },
+  )
   checkpointer.update({ launched: { 'a.service': hash } })
   guard.observe(viewWith(10), true)
   expect(guard.protects('a.service')).toBe(false)

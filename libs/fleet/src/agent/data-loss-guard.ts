@@ -8,37 +8,30 @@
 import { excerpt } from '@cluster/prelude/internal'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
-import { type Checkpointer, lastKnownRevision } from './checkpoint.ts'
+import { observeStore, type StoreIdentity } from '../store-replacement.ts'
+import { type Checkpointer, lastSeenStore } from './checkpoint.ts'
 
-/**
- * After a restore, the revision may be higher by the time this machine returns, because an idle store's does not grow.
- * `generation` or `storeId` then changes.
- */
 export function createDataLossGuard(
   checkpointer: Checkpointer,
   events: Pick<FleetEvents, 'storeLostData'>,
-  generation?: () => number | undefined,
-  storeId?: () => string | undefined,
+  identity: StoreIdentity,
 ) {
-  /** The last revision that this machine has seen, including before a restart of fleetd. */
-  let latest = lastKnownRevision(checkpointer.record())
+  let last = lastSeenStore(checkpointer.record())
 
   return {
     /** Call this after every registry update. @param resync whether the whole registry was read again */
     observe(view: ClusterView, resync: boolean): void {
       const isKnown = (unit: string): boolean => view.units.has(unit) || view.unreadableUnits.has(unit)
-      const { kept: before, launched, storeGeneration: known = 0 } = checkpointer.record()
-      const storeGeneration = generation?.() ?? known
-      if (storeGeneration !== known) checkpointer.update({ storeGeneration })
-      const [id, knownId] = [storeId?.(), checkpointer.record().storeId]
-      if (resync && id !== undefined && id !== knownId) checkpointer.update({ storeId: id })
-      const isOtherStore = id !== undefined && id !== (knownId ?? id)
-      const hasGoneBack = isOtherStore || (resync && (view.revision < latest || storeGeneration !== known))
-      const missing = hasGoneBack ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
+      const { kept: before, launched, storeGeneration = 0, storeId } = checkpointer.record()
+      const { seen, isReplaced } = observeStore(last, { revision: view.revision, resync }, identity)
+      const missing = isReplaced ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
       if (missing.length > 0) {
-        events.storeLostData({ revision: view.revision, before: latest, units: excerpt(missing.join(' ')) })
+        events.storeLostData({ revision: view.revision, before: last.revision, units: excerpt(missing.join(' ')) })
       }
-      latest = view.revision
+      // Until a full read, the view still has the units of the old store, so a new ID must count again then.
+      last = resync ? seen : { ...seen, id: last.id }
+      if ((last.generation ?? 0) !== storeGeneration || last.id !== storeId)
+        checkpointer.update({ storeGeneration: last.generation, storeId: last.id })
       const kept = { ...before, ...Object.fromEntries(missing.map((unit) => [unit, 'unknown'])) }
       const left = Object.entries(kept).flatMap(([unit, state]) => {
         // A unit that was submitted again and is missing now has been destroyed on purpose.

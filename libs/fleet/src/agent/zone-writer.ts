@@ -10,7 +10,8 @@ import type { NameMirror } from '../name-mirror.ts'
 import { createPacer } from '../pacer.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { objectAsMapSchema, parseStoredJson } from '../registry/stored-value.ts'
-import { type CheckpointStorage, lastKnownRevision } from './checkpoint.ts'
+import { observeStore } from '../store-replacement.ts'
+import { type CheckpointStorage, lastSeenStore } from './checkpoint.ts'
 import type { AgentContext } from './context.ts'
 
 /** The file is compared with the names this often, in case it was changed or removed. */
@@ -26,17 +27,15 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
   const trigger = createTrigger(clock)
   const pace = createPacer(writeEveryMs)
   const rendered = new WeakMap<NameRecord, string>()
-  let latest = lastKnownRevision(checkpointer.record())
-  let origin: number | string | undefined
+  let last = lastSeenStore(checkpointer.record())
   let hasRead = false
   let hasStoreLostData = false
   /** The names that a wiped or restored store lacks. Their units keep running: see `data-loss-guard.ts`. */
   const kept = new Map<string, string>()
-  mirror.onChange(({ revision, resync }) => {
-    const before = origin
-    origin = context.storeGeneration?.() ?? context.storeId?.() ?? before
-    hasStoreLostData ||= (resync && revision < latest) || origin !== (before ?? origin)
-    latest = revision
+  mirror.onChange((update) => {
+    const { seen, isReplaced } = observeStore(last, update, context.storeIdentity)
+    hasStoreLostData ||= isReplaced
+    last = seen
     hasRead = true
     trigger.notify()
   })

@@ -20,6 +20,7 @@ import {
 } from '@cluster/kv'
 import { createMirror } from '@cluster/kv/internal'
 import type { Clock, Random } from '@cluster/prelude'
+import { observeStore, type SeenStore, type StoreIdentity } from '../store-replacement.ts'
 import { isBackupJob } from './backup-records.ts'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -30,8 +31,8 @@ export type FollowMachineKeysOptions = FollowOptions & {
   readonly machine: string
   /** Names of the units that the machine has. */
   readonly loadedUnits: () => Promise<Iterable<string>>
-  /** Changes with a restore or a recovery, after which revisions cannot be compared with earlier ones. */
-  readonly storeGeneration?: (() => number | string | undefined) | undefined
+  /** After a restore or a recovery, revisions cannot be compared with earlier ones. */
+  readonly storeIdentity?: StoreIdentity | undefined
   readonly signal: AbortSignal
   readonly clock: Clock
   readonly random: Random
@@ -95,14 +96,14 @@ export async function* followMachineKeys(
 }
 
 function createSliceReader(kv: Kv, keyspace: Keyspace, options: FollowMachineKeysOptions) {
-  const { machine, loadedUnits, storeGeneration, signal } = options
+  const { machine, loadedUnits, storeIdentity = {}, signal } = options
   const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
   const units = new Map<string, KvSnapshot>()
   /** The states that `StartAfter=` waits for, by `UNIT/MACHINE`, each with its machine's key. */
   let awaited = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
   let assigned: readonly string[] = []
-  let generation: number | string | undefined
+  let last: SeenStore = { revision: 0 }
 
   async function readUnit(name: string): Promise<KvSnapshot> {
     const job = await kv.range(keyspace.job(name), signal)
@@ -163,9 +164,12 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, options: FollowMachineKey
      * one at a time, because a thousand machines may do so at once.
      */
     async read(update: PrefixView): Promise<PrefixView> {
-      const before = generation
-      generation = storeGeneration?.() ?? before
-      const isRewound = generation !== before || (update.resync && update.revision < mirror.revision())
+      const { seen, isReplaced: isRewound } = observeStore(
+        { ...last, revision: mirror.revision() },
+        update,
+        storeIdentity,
+      )
+      last = seen
       if (isRewound) forget()
       const assignment = decodeMachineAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
       const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
