@@ -10,7 +10,6 @@ import { createFakeSystemd, testMachineId } from '@cluster/testing'
 import { afterAll, expect, it, vi } from 'vitest'
 import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig, rescheduleBrakePolicy } from './config.ts'
-import { chooseAgentView } from './machine-role.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetd-compose-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -53,19 +52,10 @@ it("fleet gets each setting in fleet's own unit of measure", async () => {
     agentTtlSeconds: 9,
     engineIntervalMs: 4000,
     engineDisabled: true,
+    mayHaveOriginalLeader: true,
     brake: rescheduleBrakePolicy({ ...defaults, ...settings }),
   })
 })
-
-it.each([
-  ['auto', '/trust', true, 'slice'],
-  ['auto', '/trust', false, 'cluster'],
-  ['auto', '', true, 'cluster'],
-  ['cluster', '/trust', true, 'cluster'],
-  ['slice', '', false, 'slice'],
-] as const)('agent_view = %s, trust_dir = "%s", an agent: %s, follows the %s', (agentView, trustDir, isAgent, view) =>
-  expect(chooseAgentView({ agentView, trustDir }, isAgent)).toBe(view),
-)
 
 it('fleet can tell a restart of fleetd from a shutdown and from a reboot', async () => {
   writeFileSync(join(folder, 'boot-id'), '01234567-89ab-cdef-0123-456789abcdef\n')

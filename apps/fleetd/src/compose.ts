@@ -37,7 +37,7 @@ import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi 
 import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
-import { chooseAgentView, hasAgentRole } from './machine-role.ts'
+import { hasAgentRole } from './machine-role.ts'
 import type { OverlayOptions } from './overlay.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { writeProbe } from './probe-write.ts'
@@ -164,7 +164,8 @@ async function startFleetd(
       engineIntervalMs: config.engineReconcileInterval * 1000,
       engineDisabled: config.disableEngine,
       isAgent,
-      agentView: chooseAgentView(config, isAgent),
+      agentView: config.agentView,
+      mayHaveOriginalLeader: config.trustDir === '',
       tokenLimit: config.tokenLimit,
       brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,

@@ -21,15 +21,3 @@ export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const hint = 'remove the setting; to keep the store, then paste the line of "fleetctl token create --store" here'
   throw badConfigError(`${setting} cannot be used: ${certFile} is the certificate of an agent`, hint)
 }
-
-/**
- * What the machine follows. A slice needs one of our engines as the leader, which only a cluster with members guarantees:
- * on an external store, an original fleetd may lead.
- */
-export function chooseAgentView(
-  { agentView, trustDir }: Pick<FleetdConfig, 'agentView' | 'trustDir'>,
-  isAgent: boolean,
-): 'cluster' | 'slice' {
-  if (agentView !== 'auto') return agentView
-  return isAgent && trustDir !== '' ? 'slice' : 'cluster'
-}

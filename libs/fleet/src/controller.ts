@@ -41,8 +41,13 @@ export type FleetConfig = {
    * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
-  /** `slice`: this machine watches only its own units, and never leads. Default: `slice` with `isAgent`, otherwise `cluster`. */
-  readonly agentView?: 'cluster' | 'slice' | undefined
+  /**
+   * `slice`: this machine watches only its own units, and never leads. The default, `auto`, is `slice` for an agent,
+   * unless `mayHaveOriginalLeader` is set.
+   */
+  readonly agentView?: 'auto' | 'cluster' | 'slice' | undefined
+  /** Whether an original fleetd may lead, as on an external store. It writes no assignments, which a slice needs. */
+  readonly mayHaveOriginalLeader?: boolean | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
@@ -59,7 +64,9 @@ export type FleetConfig = {
 
 /** `FleetConfig` with the defaults applied. */
 export type ControllerConfig = {
-  readonly [Name in Exclude<keyof FleetConfig, 'agentView' | 'clusterName'>]-?: NonNullable<FleetConfig[Name]>
+  readonly [Name in Exclude<keyof FleetConfig, 'agentView' | 'mayHaveOriginalLeader' | 'clusterName'>]-?: NonNullable<
+    FleetConfig[Name]
+  >
 } & { readonly seesSlice: boolean }
 
 export type LocalMachineIdentity = {

@@ -222,7 +222,8 @@ export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
   const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
-  const seesSlice = (config.agentView ?? (isAgent ? 'slice' : 'cluster')) === 'slice'
+  const { agentView = 'auto', mayHaveOriginalLeader = false } = config
+  const seesSlice = agentView === 'auto' ? isAgent && !mayHaveOriginalLeader : agentView === 'slice'
   const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
   return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }

@@ -10,7 +10,8 @@ import {
   type TestCluster,
 } from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
-import { createKeyspace } from '../src/index.ts'
+import { withDefaults } from '../src/fleet.ts'
+import { createKeyspace, type FleetConfig } from '../src/index.ts'
 import { followMachineKeys } from '../src/registry/follow-slice.ts'
 
 const keyspace = createKeyspace()
@@ -204,3 +205,13 @@ it('a change that the leader has missed reaches the machine when the leader is b
   await cluster.clock.advance(2000)
   expect(cluster.runsOn('a.service')).toEqual([])
 })
+
+it.each<[FleetConfig, boolean]>([
+  [{ isAgent: true }, true],
+  [{}, false],
+  [{ isAgent: true, mayHaveOriginalLeader: true }, false],
+  [{ isAgent: true, agentView: 'cluster' }, false],
+  [{ agentView: 'slice', mayHaveOriginalLeader: true }, true],
+])('with %o, a machine sees only its slice: %s', (config, seesSlice) =>
+  expect(withDefaults(config).seesSlice).toBe(seesSlice),
+)
