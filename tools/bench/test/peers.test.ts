@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { Column, Figures, Rollout } from '../src/peers/figures.ts'
 import { type Part, peersBenchCases, planStages } from '../src/peers/measure.ts'
+import type { Column, Metrics, Rollout } from '../src/peers/metrics.ts'
 import { renderReport } from '../src/peers/report.ts'
 import { countRequestsDuring, type Service, type Timer, timeUntilServing } from '../src/peers/serving.ts'
 
@@ -90,11 +90,11 @@ describe('the stages', () => {
 })
 
 describe('the report', () => {
-  const column = (system: Column['system'], figures: Figures, more?: Partial<Column>): Column => ({
+  const column = (system: Column['system'], metrics: Metrics, more?: Partial<Column>): Column => ({
     title: system,
     system,
     settings: 'defaults',
-    figures,
+    metrics,
     failures: [],
     ...more,
   })
@@ -106,7 +106,7 @@ describe('the report', () => {
       requests: { sent: 1200, losses: Array(lost).fill('timeout') },
     },
   })
-  const memory = (...megabytes: readonly [number, number, number]): Figures => {
+  const memory = (...megabytes: readonly [number, number, number]): Metrics => {
     const of = (at: 0 | 1 | 2) => ({ pssBytes: megabytes[at] * 1e6, anonymousBytes: 0 })
     return { idleMemory: { leader: of(0), server: of(1), worker: of(2) } }
   }

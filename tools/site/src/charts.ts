@@ -2,11 +2,11 @@
 import { blocks, cellsOf, escapeHtml } from './page.ts'
 
 /** A figure without a value, such as "yes", gets no bar. */
-type Figure = { readonly text: string; readonly value: number | undefined }
+type DataPoint = { readonly text: string; readonly value: number | undefined }
 
-type Series = { readonly name: string; readonly isOurs: boolean; readonly figures: readonly Figure[] }
+type Series = { readonly name: string; readonly isOurs: boolean; readonly points: readonly DataPoint[] }
 
-/** One row of a table. The figures of each series stand side by side, in columns. */
+/** One row of a table. The points of each series stand side by side, in columns. */
 type Comparison = {
   readonly label: string
   readonly series: readonly Series[]
@@ -63,7 +63,7 @@ function parsePeersChart(table: string): Chart {
       series: cells.flatMap((cell, at) =>
         cell === '–'
           ? []
-          : [{ name: names[at] ?? '', isOurs: at === 0, figures: cell.split(/; | \/ /).map(parseFigure) }],
+          : [{ name: names[at] ?? '', isOurs: at === 0, points: cell.split(/; | \/ /).map(parseDataPoint) }],
       ),
       ...(cells.some((cell) => cell.includes(' / ')) && { captions: roles }),
     }))
@@ -85,7 +85,7 @@ function parseStoreCharts(table: string): readonly Chart[] {
     const series = [ours, other].map((cell, at) => ({
       name: names[at] ?? '',
       isOurs: at === 0,
-      figures: [parseFigure(cell)],
+      points: [parseDataPoint(cell)],
     }))
     chart.apis.add(api)
     chart.comparisons.push({ label: `${label} (${api} API)`, series, ratio })
@@ -97,7 +97,7 @@ function parseStoreCharts(table: string): readonly Chart[] {
 }
 
 /** `over 45` is drawn as 45, and `14 of 1,793` as that share. */
-function parseFigure(text: string): Figure {
+function parseDataPoint(text: string): DataPoint {
   const [, amount, total = '1', unit = ''] =
     /^(?:over )?(\d[\d.]*)(?: of (\d+)| ?([\w/]*))$/.exec(text.replaceAll(',', '')) ?? []
   if (amount === undefined || total === '0') return { text, value: undefined }
@@ -117,9 +117,9 @@ function renderChart({ title, comparisons }: Chart): string {
 
 function renderComparison(comparison: Comparison): string {
   const { label, series, captions } = comparison
-  const all = series.flatMap(({ figures }) => figures)
-  const renderFigure = ({ text, value }: Figure, column: number): string => {
-    const rivals = captions === undefined ? series.flatMap(({ figures }) => figures[column] ?? []) : all
+  const all = series.flatMap(({ points }) => points)
+  const renderPoint = ({ text, value }: DataPoint, column: number): string => {
+    const rivals = captions === undefined ? series.flatMap(({ points }) => points[column] ?? []) : all
     const longest = Math.max(...rivals.map((rival) => rival.value ?? 0)) || 1
     const bar = value === undefined ? '' : `<span style="width:${((100 * value) / longest).toFixed(1)}%"></span>`
     return span('figure', span('amount', escapeHtml(text)) + span('track', bar))
@@ -129,13 +129,13 @@ function renderComparison(comparison: Comparison): string {
   const captionCells = captions?.map((caption) => span('figure', caption))
   const lines = [
     captionCells === undefined ? '' : line('captions', '', captionCells),
-    ...series.map(({ name, isOurs, figures }) => line(isOurs ? 'ours' : 'other', name, figures.map(renderFigure))),
+    ...series.map(({ name, isOurs, points }) => line(isOurs ? 'ours' : 'other', name, points.map(renderPoint))),
   ]
   return `<div class="comparison"><p>${span('label', escapeHtml(label))}${renderRatio(comparison)}</p>${lines.join('')}</div>`
 }
 
 function renderRatio({ series, ratio }: Comparison): string {
   if (!ratio) return ''
-  const direction = series[0]?.figures[0]?.text.endsWith('/s') ? 'higher is better' : 'lower is better'
+  const direction = series[0]?.points[0]?.text.endsWith('/s') ? 'higher is better' : 'lower is better'
   return span('direction', direction) + span(`ratio ${Number(ratio) < 1 ? 'worse' : 'better'}`, `${escapeHtml(ratio)}×`)
 }

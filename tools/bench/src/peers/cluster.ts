@@ -2,8 +2,8 @@
 import type { CommandResult } from '@cluster/lab'
 import { BenchError } from '../errors.ts'
 import type { Client } from './client.ts'
-import type { ByRole, Wait } from './figures.ts'
 import type { Command, Machine, Machines } from './machines.ts'
+import type { ByRole, Wait } from './metrics.ts'
 import { type Service, type Timer, timeUntil, timeUntilServing } from './serving.ts'
 import type { Application, System } from './system.ts'
 

@@ -16,8 +16,8 @@ import {
   requireDone,
   untilHealthy,
 } from './cluster.ts'
-import type { Figures, Rollout, Wait } from './figures.ts'
 import type { Machine } from './machines.ts'
+import type { Metrics, Rollout, Wait } from './metrics.ts'
 import { countRequestsDuring, type Span, timeUntil, timeUntilServing } from './serving.ts'
 import type { Application, Settings, Version } from './system.ts'
 
@@ -42,7 +42,7 @@ export type Plan = {
 }
 
 /** Takes figures as soon as they are known, so that a later failure loses none. */
-type Recorder = (figures: Figures) => void
+type Recorder = (metrics: Metrics) => void
 
 export type Measurement = {
   readonly name: string
@@ -77,7 +77,7 @@ export function planStages({ parts, instances, settings, hasCostlyChecks }: Plan
     parts.includes(name) ? [{ name, settings: 'defaults', run }] : []
   const hasUpdates = parts.includes('updates')
   const rolloutsOfThree = [
-    ...(hasUpdates ? [{ figure: 'updateOfThree', version: 'v2' } as const] : []),
+    ...(hasUpdates ? [{ metric: 'updateOfThree', version: 'v2' } as const] : []),
     ...(parts.includes('bad-version') ? badVersions : []),
   ]
   const rollouts = (name: string, count: number, steps: readonly RolloutStep[]): readonly Measurement[] =>
@@ -91,7 +91,7 @@ export function planStages({ parts, instances, settings, hasCostlyChecks }: Plan
       }
     })
   const all = [
-    ...rollouts('ten', 10, hasUpdates ? [{ figure: 'updateOfTen', version: 'v2' }] : []),
+    ...rollouts('ten', 10, hasUpdates ? [{ metric: 'updateOfTen', version: 'v2' }] : []),
     ...rollouts('three', 3, rolloutsOfThree),
   ]
   return [
@@ -229,13 +229,13 @@ async function measureMany(cluster: Cluster, record: Recorder, instances: number
 }
 
 type RolloutStep = {
-  readonly figure: 'updateOfThree' | 'updateOfTen' | 'versionThatExits' | 'versionWithoutPage'
+  readonly metric: 'updateOfThree' | 'updateOfTen' | 'versionThatExits' | 'versionWithoutPage'
   readonly version: Version
 }
 
 const badVersions: readonly RolloutStep[] = [
-  { figure: 'versionThatExits', version: 'missing' },
-  { figure: 'versionWithoutPage', version: 'empty' },
+  { metric: 'versionThatExits', version: 'missing' },
+  { metric: 'versionWithoutPage', version: 'empty' },
 ]
 
 const isBad = (version: Version): boolean => badVersions.some((step) => step.version === version)
@@ -279,7 +279,7 @@ async function measureRollouts(
       const [serving, end] = await Promise.all([timeUntilServing(timer, span, service, good), ending])
       return { serving, ...end }
     })
-    record({ [step.figure]: { ...outcome, requests } })
+    record({ [step.metric]: { ...outcome, requests } })
     if (outcome.serving.kind === 'over' || outcome.command.kind === 'over') return
   }
 }

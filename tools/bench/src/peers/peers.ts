@@ -13,9 +13,9 @@ import { assert } from '@cluster/prelude/internal'
 import type { BenchContext, Report } from '../bench.ts'
 import { type Client, openClient } from './client.ts'
 import { type Cluster, findRoles, removeAll, requireDone, untilHealthy } from './cluster.ts'
-import type { Column, Figures } from './figures.ts'
 import { type Machines, machineCount, openMachines } from './machines.ts'
 import { type Measurement, type Part, planStages } from './measure.ts'
+import type { Column, Metrics } from './metrics.ts'
 import { nomad } from './nomad.ts'
 import { createOurs } from './ours.ts'
 import { renderReport } from './report.ts'
@@ -37,7 +37,7 @@ export type PeersOptions = {
 /** The columns of one system, which fill up while it is measured. */
 type Results = {
   readonly columns: readonly Column[]
-  readonly record: (settings: Settings, figures: Figures) => void
+  readonly record: (settings: Settings, metrics: Metrics) => void
   readonly fail: (settings: Settings, part: string, error: unknown) => void
 }
 
@@ -93,7 +93,7 @@ function createResults(
 ): Results {
   const columns = allSettings.map((settings) => {
     const failures: Column['failures'][number][] = []
-    return { title: settings === 'tuned' ? `${title}, tuned` : title, system, settings, figures: {}, failures }
+    return { title: settings === 'tuned' ? `${title}, tuned` : title, system, settings, metrics: {}, failures }
   })
   const columnOf = (settings: Settings) => {
     const column = columns.find((one) => one.settings === settings)
@@ -102,7 +102,7 @@ function createResults(
   }
   return {
     columns,
-    record: (settings, figures) => void Object.assign(columnOf(settings).figures, figures),
+    record: (settings, metrics) => void Object.assign(columnOf(settings).metrics, metrics),
     fail(settings, part, error) {
       const message = signal.aborted ? 'interrupted' : describeError(error).join('\n')
       columnOf(settings).failures.push({ part, message })
@@ -222,7 +222,7 @@ async function runStage(
       try {
         await preparations[at]
         await own.timer.sleep(at * staggerMs)
-        await run(own, (figures) => record(settings, figures))
+        await run(own, (metrics) => record(settings, metrics))
       } catch (error) {
         fail(settings, name, error)
       }

@@ -1,10 +1,10 @@
 /** The report of a comparison, in Markdown: the figures, the targets, how they were measured, and what has failed. Pure. */
 import { table } from '../table.ts'
-import type { ByRole, Column, Figures, Rollout, Wait } from './figures.ts'
 import { procedure } from './measure.ts'
+import type { ByRole, Column, Metrics, Rollout, Wait } from './metrics.ts'
 import { judge, type Limit, type Target, targets, typicalWait } from './targets.ts'
 
-type Row = readonly [title: string, cell: (figures: Figures) => string | undefined]
+type Row = readonly [title: string, cell: (metrics: Metrics) => string | undefined]
 
 const absent = '–'
 
@@ -23,8 +23,8 @@ const roles = <Value>(values: ByRole<Value> | undefined, render: (value: Value) 
 const several = (...texts: readonly (string | undefined)[]): string | undefined =>
   texts.some((text) => text !== undefined) ? texts.map((text) => text ?? absent).join('; ') : undefined
 
-const updates = ({ updateOfThree, updateOfTen }: Figures) => [updateOfThree, updateOfTen]
-const badVersions = ({ versionThatExits, versionWithoutPage }: Figures) => [versionThatExits, versionWithoutPage]
+const updates = ({ updateOfThree, updateOfTen }: Metrics) => [updateOfThree, updateOfTen]
+const badVersions = ({ versionThatExits, versionWithoutPage }: Metrics) => [versionThatExits, versionWithoutPage]
 
 const each = (rollouts: readonly (Rollout | undefined)[], render: (rollout: Rollout) => string): string | undefined =>
   several(...rollouts.map((rollout) => rollout && render(rollout)))
@@ -67,17 +67,17 @@ const rowsFor = (many: number): readonly Row[] => [
   ["the same for the cluster's first instance, s", ({ startOne }) => startOne?.slice(0, 1).map(wait).join()],
   [`CPU of all machines to start the ${many}, s`, ({ startMany }) => startMany && number(startMany.cpuSeconds)],
   [`remove the ${many}, s`, ({ removeMany }) => removeMany && wait(removeMany)],
-  ['update of 3 and of 10 until all serve it, s', (figures) => each(updates(figures), ({ serving }) => wait(serving))],
-  ['until the command ends, s', (figures) => each(updates(figures), ({ command }) => wait(command))],
-  ['requests lost in the updates', (figures) => lostRequests(updates(figures))],
+  ['update of 3 and of 10 until all serve it, s', (metrics) => each(updates(metrics), ({ serving }) => wait(serving))],
+  ['until the command ends, s', (metrics) => each(updates(metrics), ({ command }) => wait(command))],
+  ['requests lost in the updates', (metrics) => lostRequests(updates(metrics))],
   [
     'bad version undone (exits; answers 404), s',
-    (figures) => each(badVersions(figures), ({ serving }) => wait(serving)),
+    (metrics) => each(badVersions(metrics), ({ serving }) => wait(serving)),
   ],
-  ['requests lost in them', (figures) => lostRequests(badVersions(figures))],
+  ['requests lost in them', (metrics) => lostRequests(badVersions(metrics))],
   [
     'exit codes of their commands',
-    (figures) => each(badVersions(figures), ({ exitCode }) => String(exitCode ?? absent)),
+    (metrics) => each(badVersions(metrics), ({ exitCode }) => String(exitCode ?? absent)),
   ],
   ['power cut of a server until serving elsewhere, s', ({ serverCut }) => serverCut && wait(serverCut.serving)],
   [
@@ -102,9 +102,9 @@ Heartbeats are the defaults everywhere.
 
 /** Rows and columns without any figure are left out. */
 export function renderReport(all: readonly Column[], instances: number): string {
-  const columns = all.filter(({ figures }) => Object.keys(figures).length > 0)
+  const columns = all.filter(({ metrics }) => Object.keys(metrics).length > 0)
   const rows = rowsFor(instances)
-    .map(([title, cell]) => ({ title, cells: columns.map(({ figures }) => cell(figures)) }))
+    .map(([title, cell]) => ({ title, cells: columns.map(({ metrics }) => cell(metrics)) }))
     .filter(({ cells }) => cells.some((cell) => cell !== undefined))
     .map(({ title, cells }) => [title, ...cells.map((cell) => cell ?? absent)])
   const failures = all.flatMap(({ title, failures }) =>
@@ -121,7 +121,7 @@ const peerTitles = { nomad: 'Nomad', swarm: 'Swarm' } as const
 
 function renderTargets(ours: Column, columns: readonly Column[]): readonly string[] {
   const cells = (target: Target, limit: Limit): readonly [string, string] => {
-    const verdict = judge(target, limit, ours.figures, columns)
+    const verdict = judge(target, limit, ours.metrics, columns)
     const unit = limit.peer === undefined ? '' : ` × ${peerTitles[limit.peer]}`
     if (verdict.kind === 'unknown') return [absent, `${limit.factor}${unit}: not measured`]
     const amounts = verdict.values.map(
@@ -130,7 +130,7 @@ function renderTargets(ours: Column, columns: readonly Column[]): readonly strin
     return [`${amounts.join(' / ')}${unit}`, `${limit.factor}${unit}: ${verdict.kind === 'met' ? 'met' : '**missed**'}`]
   }
   const rows = targets
-    .filter(({ read }) => read(ours.figures) !== undefined)
+    .filter(({ read }) => read(ours.metrics) !== undefined)
     .map((target) => {
       const [[byFloor, floor], [byAim, aim]] = [cells(target, target.floor), cells(target, target.aim)]
       return [target.title, [...new Set([byFloor, byAim])].join('; '), floor, aim]

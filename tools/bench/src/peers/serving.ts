@@ -1,6 +1,6 @@
 /** What the client of an application sees: when its instances serve a version, and how many requests get lost. */
 import type { Endpoint } from './client.ts'
-import type { Requests, Wait } from './figures.ts'
+import type { Requests, Wait } from './metrics.ts'
 
 /** An application, as its client reaches it. */
 export type Service = {

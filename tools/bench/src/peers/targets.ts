@@ -1,6 +1,6 @@
 /** The goals of this project beside its peers: a floor that must hold, and an aim. Pure. */
 import { median } from '../statistics.ts'
-import type { Column, Figures, Wait } from './figures.ts'
+import type { Column, Metrics, Wait } from './metrics.ts'
 
 /** A measured value. `over` is a lower bound, because the wait for it was cut off. */
 export type Value = { readonly kind: Wait['kind']; readonly amount: number }
@@ -11,9 +11,9 @@ export type Limit = { readonly factor: number; readonly peer?: 'nomad' | 'swarm'
 export type Target = {
   readonly title: string
   /** With two values, those of the leader and of another server. */
-  readonly read: (figures: Figures) => readonly Value[] | undefined
+  readonly read: (metrics: Metrics) => readonly Value[] | undefined
   /** A condition besides the limit. */
-  readonly holds?: (figures: Figures) => boolean
+  readonly holds?: (metrics: Metrics) => boolean
   readonly floor: Limit
   readonly aim: Limit
 }
@@ -100,13 +100,13 @@ export const targets: readonly Target[] = [
 export function judge(
   { read, holds }: Target,
   { factor, peer }: Limit,
-  ours: Figures,
+  ours: Metrics,
   columns: readonly Column[],
 ): Verdict {
   const own = read(ours)
   if (own === undefined) return { kind: 'unknown' }
   const theirs = columns.find(({ system, settings }) => system === peer && settings === 'defaults')
-  const bases = peer === undefined ? exact(...own.map(() => 1)) : theirs && read(theirs.figures)
+  const bases = peer === undefined ? exact(...own.map(() => 1)) : theirs && read(theirs.metrics)
   if (bases === undefined || bases.some(({ kind }) => kind === 'over')) return { kind: 'unknown' }
   const values = own.map(({ kind, amount }, at) => ({ kind, amount: amount / (bases[at]?.amount ?? Number.NaN) }))
   const isMet = values.every(({ kind, amount }) => kind === 'done' && amount <= factor) && (holds?.(ours) ?? true)

@@ -22,7 +22,7 @@ export type Rollout = {
 }
 
 /** A figure is absent if its part was not chosen, or has failed. */
-export type Figures = {
+export type Metrics = {
   readonly version?: string
   readonly installedBytes?: number
   readonly idleMemory?: ByRole<Memory>
@@ -53,6 +53,6 @@ export type Column = {
   readonly title: string
   readonly system: 'ours' | 'nomad' | 'swarm'
   readonly settings: Settings
-  readonly figures: Figures
+  readonly metrics: Metrics
   readonly failures: readonly { readonly part: string; readonly message: string }[]
 }
