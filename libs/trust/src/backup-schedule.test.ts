@@ -2,14 +2,16 @@ import { silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createBackupSchedule } from './backup-schedule.ts'
+import { createTrustTables } from './records.ts'
 
 /** A schedule that starts at 02:50 local time by default. */
 async function startSchedule(keep: number, startMs = new Date(2030, 0, 10, 2, 50).getTime()) {
   const clock = createManualClock(startMs)
   const files = new Set(['notes.txt'])
   const disk = { isFull: false }
+  const kv = createModelKv()
   const schedule = createBackupSchedule({
-    kv: createModelKv(),
+    kv,
     prefix: '/trust',
     machine: 'm1',
     directory: {
@@ -34,7 +36,7 @@ async function startSchedule(keep: number, startMs = new Date(2030, 0, 10, 2, 50
     await running
   })
   await clock.advance(1000)
-  return { schedule, clock, disk, names: () => [...files].map((name) => name.slice(0, 14)) }
+  return { schedule, kv, clock, disk, names: () => [...files].map((name) => name.slice(0, 14)) }
 }
 
 it('the nightly backup is made at 03:00 local time, and replaces only older backups', async () => {
@@ -71,4 +73,14 @@ it('backups on request are all kept while the schedule is off', async () => {
   const { schedule, names } = await startSchedule(0)
   await Promise.all([schedule.backUp(), schedule.backUp()])
   expect(names()).toEqual(['notes.txt', 'cluster-000001', 'cluster-000002'])
+})
+
+it('nothing is written until the next night, also if the first backup was reported before the key of the CA', async () => {
+  const { kv, clock } = await startSchedule(1, new Date(2030, 0, 10, 21, 0).getTime())
+  await createTrustTables({ kv, prefix: '/trust' }).members.update('m1', (old) => ({ ...old, hasKey: true }))
+  const revision = kv.revision()
+  await clock.advance(5 * 3_600_000)
+  expect(kv.revision()).toBe(revision)
+  await clock.advance(2 * 3_600_000)
+  expect(kv.revision()).toBe(revision + 1)
 })

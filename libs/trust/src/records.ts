@@ -138,10 +138,13 @@ function createTable<Value>(kv: Kv, directory: Key, schema: Schema<Value>) {
     ): Promise<Value | undefined> {
       for (;;) {
         const entry = await kv.get(keyOf(name), signal)
-        const next = await change(parseRecord(schema, entry?.value))
+        const record = parseRecord(schema, entry?.value)
+        // Parsing sorts the fields, so the stored text may differ from that of an unchanged record.
+        const unchanged = [entry?.value, JSON.stringify(record)]
+        const next = await change(record)
         if (next === undefined) return undefined
         const text = JSON.stringify(next)
-        if (text === entry?.value) return next
+        if (unchanged.includes(text)) return next
         const onlyIf = entry ? ({ kind: 'revision', revision: entry.revision } as const) : ({ kind: 'absent' } as const)
         const written = await kv.put(keyOf(name), text, { onlyIf, ttlSeconds: ttlSeconds ?? entry?.ttlSeconds, signal })
         if (written.ok) return next

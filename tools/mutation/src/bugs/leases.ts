@@ -135,4 +135,13 @@ export const leaseBugs: readonly PlantedBug[] = [
     replace: 'listProbedMembers({ list: store.list }, clock)',
     test: ['libs/fleet/test/disk-probe.test.ts', 'a member is removed only if'],
   },
+  {
+    name: 'unchanged-record-rewritten',
+    about: 'A member writes its unchanged record again, a minute after its first start.',
+    promise: ['ARCHITECTURE.md', 'A cluster in which nothing changes appends to its log'],
+    file: 'libs/trust/src/records.ts',
+    find: '[entry?.value, JSON.stringify(record)]',
+    replace: '[entry?.value]',
+    test: ['libs/trust/src/backup-schedule.test.ts', 'nothing is written until the next night'],
+  },
 ]
