@@ -4,26 +4,29 @@ import { createMemoryReleaser, findMallocTrim } from './system-memory.ts'
 const mib = 2 ** 20
 
 /** A thread that has grown to 30 MiB, of which a compaction leaves 20. */
-function openThread(given: { readonly usedMib?: number; readonly collectionMs?: number } = {}) {
+function openThread(given: { readonly usedMib?: number; readonly collectionMs?: number } = {}, pauseMsMax?: number) {
   const state = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, canMeasure: true, ...given }
   const calls: string[] = []
-  const release = createMemoryReleaser({
-    monotonicMs: () => state.nowMs,
-    cpuMs: () => state.cpuMs,
-    measure: () => {
-      if (!state.canMeasure) throw new Error('EMFILE: too many open files, uv_resident_set_memory')
-      return { usedBytes: state.usedMib * mib, totalBytes: state.totalMib * mib }
+  const release = createMemoryReleaser(
+    {
+      monotonicMs: () => state.nowMs,
+      cpuMs: () => state.cpuMs,
+      measure: () => {
+        if (!state.canMeasure) throw new Error('EMFILE: too many open files, uv_resident_set_memory')
+        return { usedBytes: state.usedMib * mib, totalBytes: state.totalMib * mib }
+      },
+      collect: () => {
+        calls.push('collect')
+        state.nowMs += state.collectionMs
+      },
+      compact: () => {
+        calls.push('compact')
+        state.totalMib = 20
+      },
+      trim: () => void calls.push('trim'),
     },
-    collect: () => {
-      calls.push('collect')
-      state.nowMs += state.collectionMs
-    },
-    compact: () => {
-      calls.push('compact')
-      state.totalMib = 20
-    },
-    trim: () => void calls.push('trim'),
-  })
+    pauseMsMax,
+  )
   /** Lets time pass, and returns what the releaser then does. */
   const after = (seconds: number, { cpuShare = 0.01, growthMib = 0 } = {}): string => {
     state.nowMs += seconds * 1000
@@ -66,6 +69,14 @@ describe('releasing memory', () => {
     expect(openThread({ collectionMs: 101 }).after(10)).toBe('collect trim')
     expect(openThread({ collectionMs: 101 }).collectionsInAnHour(0)).toEqual([10, 30, 70, 150, 310, 630])
   })
+
+  it.each([
+    [200, 'collect compact trim'],
+    [150, 'collect trim'],
+    [50, 'trim'],
+  ])('keeps a pause below %d ms if the thread asks for that', (pauseMsMax, calls) =>
+    expect(openThread({}, pauseMsMax).after(10)).toBe(calls),
+  )
 
   it('collects ever more rarely while an idle process makes garbage', () =>
     expect(openThread().collectionsInAnHour(10)).toEqual([10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030]))

@@ -31,17 +31,25 @@ const afterBusyMs = 30_000
 const growthBytesMin = 6 * 2 ** 20
 /** A larger heap is left to V8, which collects it incrementally. */
 const usedBytesMax = 64 * 2 ** 20
-/** After a slower collection, as on a small board or an overloaded machine, a compaction could delay a heartbeat. */
-const collectionMsMax = 100
+/** A plain collection of an idle heap takes up to this long, and a pause with a compaction five times as long. */
+const collectionMs = 100
+const collectionsPerPause = 5
 /** The time between two collections doubles up to this, until the process is busy again. */
 const spacingMsMax = 600_000
 
 /**
  * Returns a function that releases memory if the process is idle and this thread has grown. A call before
  * `memoryCheckIntervalMs` has passed only reads the clock. By default it does nothing unless Node runs with `--expose-gc`.
+ *
+ * @param pauseMsMax how long the thread may block. Below 100 ms, its heap is left to V8
  */
-export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRuntime()): () => void {
+export function createMemoryReleaser(
+  runtime: MemoryRuntime | undefined = nodeRuntime(),
+  pauseMsMax = Number.POSITIVE_INFINITY,
+): () => void {
   if (runtime === undefined) return () => undefined
+  // After a slower collection, as on a small board or an overloaded machine, a compaction could delay a heartbeat.
+  const collectionMsMax = Math.min(collectionMs, pauseMsMax / collectionsPerPause)
   let checked = { atMs: runtime.monotonicMs(), cpuMs: runtime.cpuMs() }
   /** The size after the last release, or a smaller one since. */
   let lowestBytes = 0
@@ -50,6 +58,7 @@ export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRu
   let phase: keyof typeof idleCpuShareMax = 'starting'
 
   const releaseHeap = (atMs: number): void => {
+    if (pauseMsMax < collectionMs) return
     const { usedBytes, totalBytes } = runtime.measure()
     lowestBytes = Math.min(lowestBytes, totalBytes)
     if (atMs < dueMs || totalBytes - lowestBytes < growthBytesMin || usedBytes > usedBytesMax) return
@@ -86,9 +95,9 @@ export function createMemoryReleaser(runtime: MemoryRuntime | undefined = nodeRu
 }
 
 /** Runs a releaser on this thread's event loop, for the rest of the thread's life. Does not keep the thread alive. */
-export function releaseMemoryWhenIdle(): void {
+export function releaseMemoryWhenIdle(pauseMsMax?: number): void {
   const runtime = nodeRuntime()
-  if (runtime !== undefined) setInterval(createMemoryReleaser(runtime), memoryCheckIntervalMs).unref()
+  if (runtime !== undefined) setInterval(createMemoryReleaser(runtime, pauseMsMax), memoryCheckIntervalMs).unref()
 }
 
 /** The runtime of the calling thread; `undefined` unless Node runs with `--expose-gc`. */

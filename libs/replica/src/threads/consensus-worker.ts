@@ -1,6 +1,7 @@
 /** Runs Raft in a worker thread. The thread uses its event loop only if it listens for peers. */
 import { releaseMemoryWhenIdle, systemClock, systemRandom } from '@cluster/prelude/system'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
+import { defaultTiming } from '../consensus/timing.ts'
 import { noopPeerTransport } from '../transport/peers.ts'
 import { openSocketTransport, type SocketTransportOptions } from '../transport/socket-peers.ts'
 import { createLogFlushWaiter } from './flush-wait.ts'
@@ -35,7 +36,8 @@ export async function runConsensusWorker(data: ConsensusWorkerData, say: (text: 
     runStageBlocking(part, memory.consensusWord)
     return
   }
-  releaseMemoryWhenIdle()
+  // A heartbeat may be late by four fifths of the election timeout.
+  releaseMemoryWhenIdle((data.timing ?? defaultTiming).electionMs / 2)
   try {
     await runStageOnEventLoop(part, memory.consensusWord, {
       onInput: peers.onMessage,

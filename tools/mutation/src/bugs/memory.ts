@@ -51,4 +51,13 @@ export const memoryBugs: readonly PlantedBug[] = [
     replace: '    thread ??= start()',
     test: ['libs/kv-server/test/auth/passwords-thread.test.ts', 'ends when it is idle'],
   },
+  {
+    name: 'pause-ignores-election-timeout',
+    about: 'The consensus thread compacts its heap for longer than a short election timeout.',
+    promise: ['docs/decisions/049-memory.md', 'pauses for at most half the election timeout'],
+    file: 'libs/prelude/src/system-memory.ts',
+    find: 'Math.min(collectionMs, pauseMsMax / collectionsPerPause)',
+    replace: 'Math.min(collectionMs, pauseMsMax * collectionsPerPause)',
+    test: ['libs/prelude/src/system-memory.test.ts', 'keeps a pause below'],
+  },
 ]
