@@ -11,7 +11,7 @@ const units = {
   'report.timer': '[Timer]\nOnCalendar=yearly\nPersistent=true\n',
 }
 
-it('an idle cluster only refreshes TTLs for an hour, whatever it runs', async () => {
+it('an idle cluster only refreshes TTLs for three hours, whatever it runs', async () => {
   const config = { agentTtlSeconds: 60, engineIntervalMs: 20_000 }
   const { world, cluster, succeed } = await openBackupWorld([
     { config },
@@ -22,7 +22,8 @@ it('an idle cluster only refreshes TTLs for an hour, whatever it runs', async ()
   await succeed('apply --yes shop/')
   world.files.set('waiting.service', serviceText('Restart=always', 'MachineMetadata=disk=tape'))
   await succeed('start --no-block waiting.service')
-  await advance(world, 30_000)
+  // The leader records after two seconds why that unit waits.
+  await advance(world, 5000)
 
   const writes = new Set<string>()
   for (const { kv } of cluster.machines) {
@@ -40,9 +41,14 @@ it('an idle cluster only refreshes TTLs for an hour, whatever it runs', async ()
     Object.assign(kv, recording)
   }
   const revision = cluster.store.revision()
-  await advance(world, 3_600_000)
+  const changes = cluster.store.watch('/', revision, new AbortController().signal)[Symbol.asyncIterator]()
+  await advance(world, 3 * 3_600_000)
   expect([...writes]).toEqual([])
-  expect(cluster.store.revision()).toBe(revision)
+  // The request for the first backup expires after 30 s.
+  expect((await changes.next()).value).toEqual([
+    { type: 'delete', key: expect.stringContaining('/order-'), expired: true, revision: cluster.store.revision() },
+  ])
+  await changes.return?.()
   expect(cluster.runsOn('everywhere.service')).toEqual([0, 1, 2])
   expect(cluster.runsOn('single.service')).toHaveLength(1)
 })

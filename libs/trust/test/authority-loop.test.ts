@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { readRevocationLists } from '@cluster/pki'
 import { seededRandom, silentLogger } from '@cluster/prelude'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { type AuthorityLoopOptions, runAuthorityLoop } from '../src/authority-loop.ts'
 import { readMachineKey } from '../src/machine-trust.ts'
 import { createTestCluster, dayMs, prefix, tokenOf } from './test-cluster.ts'
@@ -55,6 +55,17 @@ it('a revocation is published at once, and the cleanup waits until listeners ref
   expect(removed).toEqual([])
   await runFor(5000)
   expect(removed).toEqual(['a'])
+})
+
+it('the CA writes nothing, also after a restart, until a certificate is due', async () => {
+  const { kv, time, runFor } = await openStopped()
+  await runFor(1000)
+  const put = vi.spyOn(kv, 'put')
+  for (const afterMs of [0, 3_600_000, dayMs, 18 * dayMs]) {
+    time.nowMs += afterMs
+    await runFor(180_000, { listPresent: async () => new Set(['m1', 'a']) })
+  }
+  expect(put).not.toHaveBeenCalled()
 })
 
 it('a cleanup that fails is repeated within seconds', async () => {
