@@ -9,6 +9,7 @@ import { decodeChildren, decodeDer, encodeSequence, explicitTag, findTag, identi
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformedError } from './errors.ts'
 import { decodeExtensions, type Extensions } from './extensions.ts'
+import { memoizeRecent, verifyOnce } from './memo.ts'
 import { extractDerBlocks, renderPem } from './pem.ts'
 import { screenCertificateKey, usableKey } from './public-key.ts'
 import { decodeSignatureAlgorithm, type SignatureAlgorithm } from './signature.ts'
@@ -64,7 +65,10 @@ function decodeScreened(der: Buffer) {
   return { fields, algorithm }
 }
 
-export function decodeCertificate(der: Buffer): Certificate {
+/** Equal bytes may give the same object. Sixteen are enough for a machine's own, its CAs' and the members' certificates. */
+export const decodeCertificate = memoizeRecent(16, parseCertificate)
+
+function parseCertificate(der: Buffer): Certificate {
   const { fields, algorithm } = decodeScreened(der)
   const pem = renderPem('CERTIFICATE', der)
   // Pass PEM, not DER: Node first searches raw bytes for a PEM block, which could be another certificate inside an
@@ -117,7 +121,7 @@ export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): bo
 export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
   hasIssuerName(certificate, issuer) &&
   certificate.signatureAlgorithm.scheme !== undefined &&
-  certificate.x509.verify(issuer.publicKey)
+  verifyOnce(certificate.x509, issuer.publicKey, () => certificate.x509.verify(issuer.publicKey))
 
 /** Whether subject and issuer are equal, as in a root certificate. */
 export const isSelfIssued = (certificate: Certificate): boolean => hasIssuerName(certificate, certificate)

@@ -6,6 +6,7 @@ import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformedError, notAllowedError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
+import { memoizeRecent, verifyOnce } from './memo.ts'
 import { extractDerBlocks, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
 import { decodeSignedStructure, isSignedBy, type SignedTbs } from './signature.ts'
@@ -92,9 +93,14 @@ export const canSignCrls = ({ extensions }: Certificate): boolean => extensions.
 
 /** Whether this CA issued the CRL: the name matches, the CA may sign CRLs, and the signature is valid. */
 export const isCrlIssuedBy = ({ encoded }: RevocationList, issuer: Certificate): boolean =>
-  encoded.issuer.equals(issuer.encoded.subject) && canSignCrls(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
+  encoded.issuer.equals(issuer.encoded.subject) &&
+  canSignCrls(issuer) &&
+  verifyOnce(encoded.signed, issuer.publicKey, () => isSignedBy(encoded.signed, issuer.publicKey))
 
-function decodeList(bytes: Buffer): RevocationList {
+/** While a CA is rotated, a machine has two lists. */
+const decodeList = memoizeRecent(2, parseList)
+
+function parseList(bytes: Buffer): RevocationList {
   const { fields, signed } = decodeSignedStructure(asn1.decodeDer(bytes))
   // The version, an INTEGER, is optional.
   const [algorithm, issuer, thisUpdate, ...optional] = fields.filter(

@@ -2,11 +2,15 @@ import type { KeyObject } from 'node:crypto'
 import {
   type Authority,
   authorityFromCertificate,
+  check,
   createAuthority,
   createCsr,
   createIntermediate,
   createKey,
+  createRevocationList,
+  isIssuedBy,
   issueCertificate,
+  readCertificate,
   readCertificateRole,
   readCsr,
   renewCertificate,
@@ -58,6 +62,35 @@ describe('an authority', () => {
   it('refuses a server certificate without alternative names', async () => {
     const issue = () => issueCertificate(root, { profile: 'peer', subject: 'web', key, now })
     await expect(issue).rejects.toThrowError(refusedWith('pki/invalid-name'))
+  })
+})
+
+describe('what has been read and verified before', () => {
+  const issue = (authority: Authority) => issueCertificate(authority, { profile: 'client', subject: 'ann', key, now })
+
+  it('is parsed once, until many other certificates have been read', async () => {
+    const { pem } = await issue(root)
+    const first = readCertificate(pem)
+    expect(readCertificate(pem)).toBe(first)
+    for (let count = 0; count < 16; count++) await issue(root)
+    expect(readCertificate(pem)).not.toBe(first)
+  })
+
+  it('does not vouch for another signature, or for another authority of the same name', async () => {
+    const namesake = await createAuthority({ subject: 'root', now })
+    const certificate = await issue(root)
+    const forged = Buffer.from(certificate.x509.raw)
+    forged.writeUInt8(forged.readUInt8(forged.length - 1) ^ 1, forged.length - 1)
+    const lists = [await createRevocationList(root, { now })]
+    const ofNamesake = await issue(namesake)
+    const judge = () => [
+      isIssuedBy(certificate, root.certificate),
+      isIssuedBy(certificate, namesake.certificate),
+      isIssuedBy(readCertificate(forged), root.certificate),
+      check(certificate, { authorities: [root.certificate], revocationLists: lists, now }).length,
+      check(ofNamesake, { authorities: [namesake.certificate], revocationLists: lists, now })[0]?.kind,
+    ]
+    expect([judge(), judge()]).toEqual(Array(2).fill([true, false, false, 0, 'revocation-unknown']))
   })
 })
 

@@ -12,6 +12,15 @@ export const accessBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/route-rights.test.ts', 'as the guide says'],
   },
   {
+    name: 'signature-verified-for-any-key',
+    about: 'A signature that one key has verified counts for every key.',
+    promise: ['docs/security.md', '[^tls-policy]'],
+    file: 'libs/pki/src/memo.ts',
+    find: '.get(signed)?.has(key)',
+    replace: '.has(signed)',
+    test: ['libs/pki/test/authority.test.ts', 'does not vouch for another signature'],
+  },
+  {
     name: 'changes-not-audited',
     about: 'Only refusals reach the audit log.',
     promise: ['docs/security.md', '[^audit-changes]'],
