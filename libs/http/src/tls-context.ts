@@ -6,7 +6,7 @@
 
 import { constants } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
+import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import {
   type Certificate,
   type CertificateFinding,
@@ -65,6 +65,7 @@ export class TlsContext {
   #authorities: readonly Certificate[] = []
   #revocationLists: readonly RevocationList[] | undefined
   #context: SecureContextOptions = {}
+  #secureContext: SecureContext | undefined
   #seen = ''
   #lookedMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
@@ -85,6 +86,11 @@ export class TlsContext {
       this.#follow(files)
     }
     return this.#context
+  }
+
+  /** OpenSSL's form of what `context` has returned last. A client's connections share it, because it is costly to make. */
+  get secureContext(): SecureContext | undefined {
+    return this.#secureContext
   }
 
   /** Whether `ca` is set, so that peers are verified against our own CAs. */
@@ -163,7 +169,7 @@ export class TlsContext {
       // No session tickets: a resumed session would keep its old certificate, which may have expired or been revoked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     }
-    readFrom(files?.certFile ?? 'cert', () => createSecureContext(context))
+    this.#secureContext = readFrom(files?.certFile ?? 'cert', () => createSecureContext(context))
     this.#options = options
     this.#authorities = authorities
     this.#revocationLists = lists
@@ -244,7 +250,7 @@ export const describeCertificate = ({ subject, issuer, serial }: Certificate) =>
 
 /** The `tls.connect` options for a client's next connection. Without `ca`, Node's root certificates apply. */
 export function tlsConnectOptions(tls: TlsContext, { insecureSkipVerify = false }: ClientTls): ConnectionOptions {
-  const context = tls.context()
+  const context = { ...tls.context(), secureContext: tls.secureContext }
   if (insecureSkipVerify) return { ...context, rejectUnauthorized: false }
   if (!tls.hasAuthorities) return context
   return {
