@@ -20,9 +20,10 @@ function openCacheFolder() {
 
 /**
  * Runs the bundle `entry` of this folder. Caches that are missing or do not fit are written `saveAfterMs` after the first
- * of their bundles was loaded, or else, with `savesAtExit`, when the program ends.
+ * of their bundles was loaded, or else, with `savesAtExit`, when the program ends. Later starts add their functions in the
+ * same way, until a cache has those of `startsMax` starts.
  */
-function loadCached(entry, { saveAfterMs, savesAtExit }) {
+function loadCached(entry, { saveAfterMs, savesAtExit, startsMax }) {
   const fs = require('node:fs')
   const { Script } = require('node:vm')
   const { crc32 } = require('node:zlib')
@@ -40,14 +41,14 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
   const changedAt = (path) => attempt(() => fs.statSync(path).mtimeMs)
   const unsaved = new Map()
   function saveAll(write) {
-    for (const [path, { script, sourceSum, seen }] of unsaved) {
+    for (const [path, { script, sourceSum, starts, seen }] of unsaved) {
       // Threads share a bundle. One that blocks, such as that of the log, gets here only at its end, and has run little.
       if (changedAt(path) !== seen) continue
       attempt(() => {
-        const data = script.createCachedData()
-        const sum = Buffer.alloc(4)
-        sum.writeUInt32LE(crc32(data, sourceSum))
-        write(path, Buffer.concat([sum, data]))
+        const file = Buffer.concat([Buffer.alloc(8), script.createCachedData()])
+        file.writeUInt32LE(starts + 1, 4)
+        file.writeUInt32LE(crc32(file.subarray(4), sourceSum))
+        write(path, file)
       })
     }
     unsaved.clear()
@@ -61,19 +62,22 @@ function loadCached(entry, { saveAfterMs, savesAtExit }) {
   if (savesAtExit) process.on('exit', () => saveAll(fs.writeFileSync))
 
   // V8 checks its version, its flags and the length of the source. It checks neither the source nor the cache for
-  // changes, so a file begins with a checksum of both. That also makes it safe to write a file in place.
+  // changes, so a file begins with a checksum of both. That also makes it safe to write a file in place. The
+  // number of its starts follows, and then V8's data.
   function compile(id) {
     const [filename, path] = [__dirname + id.slice(1), `${folder}${id.slice(1)}.v8`]
     const [start, end] = ['(function (exports, require, module, __filename, __dirname) {', '\n})']
     const source = Buffer.concat([Buffer.from(start), fs.readFileSync(filename), Buffer.from(end)])
     if (source.toString('latin1', start.length, start.length + 2) === '#!') source.write('//', start.length)
     const sourceSum = crc32(source, crc32(`${process.version} ${process.arch}`))
-    const cachedData = attempt(() => {
+    const cache = attempt(() => {
       const file = fs.readFileSync(path)
-      return file.readUInt32LE() === crc32(file.subarray(4), sourceSum) ? file.subarray(4) : undefined
+      const isIntact = file.readUInt32LE() === crc32(file.subarray(4), sourceSum)
+      return isIntact ? { starts: file.readUInt32LE(4), data: file.subarray(8) } : undefined
     })
-    const script = new Script(source.toString(), { filename, cachedData })
-    if (cachedData === undefined || script.cachedDataRejected) saveLater(path, { script, sourceSum })
+    const script = new Script(source.toString(), { filename, cachedData: cache?.data })
+    const starts = cache === undefined || script.cachedDataRejected ? 0 : cache.starts
+    if (starts < startsMax) saveLater(path, { script, sourceSum, starts })
     return { filename, run: script.runInThisContext() }
   }
 

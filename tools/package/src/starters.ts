@@ -15,6 +15,9 @@ const daemons = /^(flanneld|fleetd(?!-supervisor|-udp)[\w-]*)$/
 /** By then a daemon has run the functions that its start needs, and has not yet released their memory. */
 const saveAfterMs = 8000
 
+/** A daemon's first start runs other functions than a restart, and on a slow machine it is not over when it is saved. */
+const daemonStartsMax = 3
+
 export type StarterParts = {
   /** The installed path of Node. */
   readonly node: string
@@ -36,7 +39,7 @@ export function starterOf(program: string, { node, snapshot, loader }: StarterPa
   const isCommand = commands.test(program)
   if (!isCommand && !daemons.test(program)) return undefined
   // A daemon that ends early, as with --version or a bad configuration, would save a cache that lacks most of its start.
-  const options = JSON.stringify({ saveAfterMs, savesAtExit: isCommand })
+  const options = JSON.stringify({ saveAfterMs, savesAtExit: isCommand, startsMax: isCommand ? 1 : daemonStartsMax })
   const header = programHeader(node, program, isCommand ? snapshot : undefined)
   return `${header}${loader}loadCached('./${bundleBehindStarter(program)}', ${options});\n`
 }

@@ -78,6 +78,20 @@ describe('the code cache', () => {
     expect(run(until)).toEqual({ said: 'old', cachesUsed })
   })
 
+  it.each([
+    ['fleetctl', 1],
+    ['fleetd', 3],
+  ])('of %s is written by its first %i starts, and by no later one', (name, count) => {
+    const { run, cache } = createProgram(name)
+    const written: string[] = []
+    const writeFile = (path: string, content: Buffer): void => {
+      written.push(path)
+      fs.writeFileSync(path, content)
+    }
+    for (let start = 0; start < 5; start++) run('timers', { writeFile })
+    expect(written.filter((path) => path === cache)).toHaveLength(count)
+  })
+
   it('never runs old code, even if the new code has the same length', () => {
     const { run, write } = createProgram('fleetctl')
     run('exit')
