@@ -3,7 +3,7 @@
  * periodic probe detects a server that has frozen.
  *
  * etcd returns one event for each poll. kvd supports `batch=true` and returns all pending events, so that a watcher can
- * keep up with a busy store.
+ * keep up with a busy store. With `prevNode=false`, it does not send the old value beside each new one.
  *
  * Only events advance `waitIndex`. Advancing it to the store's index while the prefix is idle would be unsafe: nothing
  * proves that the last event arrived before a disconnect. An idle watch can therefore fall out of etcd's 1,000-event
@@ -125,7 +125,7 @@ type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; r
 /** Opens a long poll, trying each endpoint once. Resolves when the response headers have arrived. */
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   const { path, signal, clusterId } = options
-  const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
+  const target = `${path}?wait=true&recursive=true&batch=true&prevNode=false&waitIndex=${next}`
   // Opening a long poll does not yet mark the endpoint as healthy; `poll` does that when events arrive.
   const endpoints = { ...options.endpoints, succeeded: () => undefined }
   const result = await failOver<Opened, KvError>(endpoints, { isIdempotent: true }, async (endpoint) => {

@@ -22,6 +22,22 @@ it('a large event is the same memory for all who are told of it', () => {
   expect(JSON.parse(watches[0]?.answer?.body ?? '').node.value).toBe(value)
 })
 
+it('prevNode=false leaves out the old value of a write, for that watcher alone', () => {
+  const api = createTestApi()
+  put(api, 2)
+  api.send('DELETE /v2/keys/a')
+  const previousValues = (query: string) => {
+    const watch = api.send(`GET /v2/keys/a?wait=true&batch=true&waitIndex=2${query}`)
+    api.settle()
+    return (watch.answer?.body ?? '').split(/(?<=\n)/).map((line) => JSON.parse(line).prevNode?.value)
+  }
+  expect(['', '&prevNode=false', ''].map(previousValues)).toEqual([
+    ['0', '1'],
+    [undefined, '1'],
+    ['0', '1'],
+  ])
+})
+
 describe('a long poll with batch=true', () => {
   const indexesOf = (api: TestApi, query: string): readonly number[] => {
     const watch = api.send(`GET /v2/keys/a?wait=true&batch=true&${query}`)

@@ -22,7 +22,10 @@ const sharedFromBytes = 16 * 1024
  * @param longBytesMax the total size of cached long bodies, not counting those that sockets are still sending. JSON
  *   escaping can make a body six times as long as its value.
  */
-export function createEventJsonCache(clockOffsetMs: () => number, longBytesMax = 32 * 2 ** 20): EventJsonCache {
+export function createEventJsonCache(
+  clockOffsetMs: () => number,
+  { longBytesMax = 32 * 2 ** 20, render = renderEvent } = {},
+): EventJsonCache {
   const events = new Array<StoreEvent | undefined>(keptCount).fill(undefined)
   const texts = new Array<ByteString>(keptCount).fill('')
   /** The cached buffers of long JSON bodies, oldest first. */
@@ -32,7 +35,7 @@ export function createEventJsonCache(clockOffsetMs: () => number, longBytesMax =
   /** Each store index has one event, so a cache slot is reused only after its event has left the watch history. */
   const slotOf = (event: StoreEvent): number => event.index & (keptCount - 1)
   const textOf = (event: StoreEvent): ByteString =>
-    events[slotOf(event)] === event ? (texts[slotOf(event)] ?? '') : renderEvent(event, clockOffsetMs())
+    events[slotOf(event)] === event ? (texts[slotOf(event)] ?? '') : render(event, clockOffsetMs())
   return {
     textOf,
     sharedOf: (event) => {

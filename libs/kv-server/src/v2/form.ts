@@ -27,6 +27,7 @@ const absentFields = () => ({
   waitIndex: undefined,
   stream: undefined,
   batch: undefined,
+  prevNode: undefined,
   lease: undefined,
 })
 

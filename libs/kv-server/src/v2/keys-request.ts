@@ -26,6 +26,8 @@ export type KeysRequest =
       readonly isStream: boolean
       /** `batch=true`, which etcd ignores: a long poll returns all available events instead of only the first. */
       readonly isBatch: boolean
+      /** `prevNode=false`, which etcd ignores: an event that writes a value leaves out the value before it. */
+      readonly omitsPrevious: boolean
       /** The first index to watch; 0 watches only future events. */
       readonly fromIndex: number
     }
@@ -82,7 +84,8 @@ export function parseKeysRequest(
   }
   if (isWait) {
     const [isStream, isBatch] = [isTrue(form.stream) === true, isTrue(form.batch) === true]
-    return { kind: 'watch', isRecursive, isStream, isBatch, fromIndex: watchable(waitIndex) }
+    const omitsPrevious = form.prevNode === 'false'
+    return { kind: 'watch', isRecursive, isStream, isBatch, omitsPrevious, fromIndex: watchable(waitIndex) }
   }
   if (method === 'GET' || method === 'HEAD') return { kind: 'read', isRecursive, isSorted }
 

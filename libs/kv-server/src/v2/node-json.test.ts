@@ -53,7 +53,7 @@ it('is rendered once for all watchers, and a long one shares its buffer', () => 
 })
 
 it('is evicted when newer bodies exceed the cache size', () => {
-  const bodies = createEventJsonCache(() => 0, 50_000)
+  const bodies = createEventJsonCache(() => 0, { longBytesMax: 50_000 })
   const long = (name: string): StoreCommand => set(`/1/${name}`, 'x'.repeat(20_000))
   const events = eventsOf(long('a'), long('b'), long('c'))
   const made = new Map(events.map((event) => [event, bodies.sharedOf(event)]))

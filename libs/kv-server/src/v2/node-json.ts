@@ -19,6 +19,10 @@ export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {
   return `{"action":"${action}","node":${now}${before}}\n`
 }
 
+/** As `renderEvent`, but without `prevNode` if the event writes a value. */
+export const renderEventWithoutPrevious = (event: StoreEvent, offsetMs = 0): ByteString =>
+  renderEvent(event.node?.value === undefined ? event : { ...event, previous: undefined }, offsetMs)
+
 /** Renders the response body for a read of one value. */
 export const renderValueResponse = (node: StoreNode, path: StorePath, nowMs: number, offsetMs = 0): ByteString =>
   `{"action":"get","node":${renderNode(node, renderKey(path), nowMs, offsetMs)}}\n`

@@ -11,9 +11,10 @@ import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
 import type { Timers } from '@cluster/replica/internal/parts'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
-import type { EventJsonCache } from './event-bodies.ts'
+import { createEventJsonCache, type EventJsonCache } from './event-bodies.ts'
 import type { KeysRequest } from './keys-request.ts'
 import type { KeysResponder } from './keys-response.ts'
+import { renderEventWithoutPrevious } from './node-json.ts'
 
 export type WatchRequest = Extract<KeysRequest, { kind: 'watch' }>
 
@@ -56,6 +57,7 @@ type Reader = {
   readonly watcher: Watcher
   readonly answer: ResponseStream
   readonly isStream: boolean
+  readonly bodies: EventJsonCache
   /** For `batch=true`: returns the next matching event after the given one, if the history already has it. */
   readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined
   /** Whether the client still has read permission, which may have changed since the watch began. */
@@ -73,6 +75,7 @@ type Reader = {
 const nothingPending: readonly StoreEvent[] = []
 
 export function createWatchResponder({ replica, answers, bodies, timers }: WatchResponderOptions): WatchResponder {
+  const shortBodies = createEventJsonCache(() => replica.clockOffsetMs(), { render: renderEventWithoutPrevious })
   let line: Reader[] = []
   let next = 0
   let isScheduled = false
@@ -104,10 +107,10 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
   /** Answers a long-poll watch; with `batch=true`, one event per line. A large event is always sent alone. */
   const answerWith = (reader: Reader, first: StoreEvent): void => {
     close(reader)
-    let body = bodies.sharedOf(first)
+    let body = reader.bodies.sharedOf(first)
     for (let event = reader.eventAfter?.(first); event !== undefined; event = reader.eventAfter?.(event)) {
       if (typeof body !== 'string' || body.length >= batchBytes) break
-      const line = bodies.sharedOf(event)
+      const line = reader.bodies.sharedOf(event)
       if (typeof line !== 'string') break
       body += line
     }
@@ -128,7 +131,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
         answerWith(reader, event)
         return
       }
-      const body = bodies.sharedOf(event)
+      const body = reader.bodies.sharedOf(event)
       writtenBytes += body.length
       const isOpen = reader.answer.write(body)
       if (!isOpen) {
@@ -174,7 +177,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
   }
 
   return {
-    begin: (exchange, path, { isRecursive, isStream, isBatch, fromIndex }, mayRead) => {
+    begin: (exchange, path, { isRecursive, isStream, isBatch, omitsPrevious, fromIndex }, mayRead) => {
       const { store } = replica
       let reader: Reader | undefined
       let isAwake = false
@@ -199,6 +202,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
         watcher,
         answer: exchange.stream(200, head),
         isStream,
+        bodies: omitsPrevious ? shortBodies : bodies,
         eventAfter: isBatch ? eventAfter : undefined,
         mayRead,
         pending: nothingPending,
