@@ -2,7 +2,7 @@
 import type { ClientRequestArgs } from 'node:http'
 import { Agent, type AgentOptions, request } from 'node:https'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
-import { TLSSocket } from 'node:tls'
+import { createSecureContext, TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { keepAliveOptions } from './limits.ts'
 import { guardClientSocket, toDerCertificateChain } from './peer-chain.ts'
@@ -36,9 +36,13 @@ class HardenedAgent extends Agent {
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function openHttpsAgents(options: ClientTls, log: Logger | undefined) {
   const tls = new TlsContext(options, log)
-  // No TLS session reuse: a resumed session would skip certificate verification.
-  const openAgent = (): Agent =>
-    new HardenedAgent({ ...keepAliveOptions, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) }, options)
+  const openAgent = (): Agent => {
+    const { key, cert, ca, ...rest } = tlsConnectOptions(tls, options)
+    // Given as text, Node would parse the credentials for each connection, and join them into a name for each request.
+    const secureContext = createSecureContext({ ...rest, key, cert, ca })
+    // No TLS session reuse: a resumed session would skip certificate verification.
+    return new HardenedAgent({ ...keepAliveOptions, maxCachedSessions: 0, ...rest, secureContext }, options)
+  }
   let used = tls.context()
   let agent = openAgent()
   /** Replaced pools that still have requests in flight. These finish, unless the server's certificate is revoked. */
