@@ -200,8 +200,12 @@ async function publishRevocations({ kv, tables: { keys }, storage, clock, signal
 
 /** Encrypts the CA for exactly the current members. */
 async function shareKeyring({ tables, machineKey, signal }: Loop, pass: Pass): Promise<void> {
+  const sealedFor = Object.keys(pass.ca.sealed).sort().join()
+  // The usual case needs no certificate parsed. While machines join, there are four passes a second.
+  const members = [...pass.records.values()].flatMap(({ current }) => (current?.role === 'member' ? current.keyId : []))
+  if (members.sort().join() === sealedFor) return
   const wanted = recipientsAmong(pass.records, machineKey).map(computeKeyIdentifier)
-  if (wanted.sort().join() === Object.keys(pass.ca.sealed).sort().join()) return
+  if (wanted.sort().join() === sealedFor) return
   await changeCa({ tables, machineKey, signal }, pass, pass.keyring)
 }
 
