@@ -176,6 +176,42 @@ it('a sticky unit keeps its name without its fleetd, also under a new leader, an
   expect(answers(world, 'db', 2)).toEqual([])
 })
 
+it('additions to a large name are written together, and a removal does not wait for them', async () => {
+  await using world = await createWorld({ machines: 1 })
+  await start(world, 'edge.service', 'Port=80', 'Global=true')
+  const { store, clock } = world
+  const own = world.machine(0).id
+  const keysOf = (id: string) => [keyspace.machine(id), keyspace.unitState('edge.service', id)]
+  const values = await Promise.all(keysOf(own).map(async (key) => (await store.get(key))?.value ?? ''))
+  const idOf = (at: number): string => `${at}`.padStart(32, 'f')
+  /** Another machine registers and reports the unit, without a fleetd. */
+  const report = async (at: number, activeState = '"active"'): Promise<void> => {
+    for (const [index, key] of keysOf(idOf(at)).entries()) {
+      const value = (values[index] ?? '').replaceAll(own, idOf(at)).replace('"active"', activeState)
+      await store.put(key, value, { ttlSeconds: 600 })
+    }
+  }
+  for (let at = 1; at < 80; at++) await report(at)
+  await clock.advance(3000)
+  const sizes = new Set<number | undefined>()
+  for (let at = 80; at < 90; at++) {
+    await report(at)
+    await clock.advance(100)
+    sizes.add(answers(world, 'edge')?.length)
+  }
+  expect([...sizes]).toEqual([81])
+  await clock.advance(1200)
+  expect(answers(world, 'edge')).toHaveLength(90)
+
+  await report(90)
+  await clock.advance(100)
+  expect(answers(world, 'edge')).toHaveLength(90)
+  await report(1, '"failed"')
+  await report(2, '"failed"')
+  await clock.advance(100)
+  expect(answers(world, 'edge')).toHaveLength(89)
+})
+
 it('a global unit is labelled by host names, which no other machine can take over', async () => {
   const machines = [{ hostName: 'Node1.example.org' }, { hostName: 'node2' }, { hostName: 'node1', publicIp: '' }]
   await using world = await createWorld({ machines })

@@ -56,6 +56,7 @@ export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export { quoteLengthMax } from './facts/failure.ts'
 export { findDowngrades, keptAfterFailure } from './kept-groups.ts'
+export { mayGatherAdditions, onlyAdds } from './name-growth.ts'
 export {
   declaredPorts,
   findNameConflict,

@@ -120,6 +120,15 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/rollout/src/names.test.ts'],
   },
   {
+    name: 'removal-waits-for-additions',
+    about: 'a failed instance stays in a large name until the next batch of additions',
+    promise: ['docs/names.md', 'A removal never waits'],
+    file: 'libs/rollout/src/name-growth.ts',
+    find: "before.status === 'unready' || serviceOf(before) === serviceOf(next)",
+    replace: 'true',
+    test: ['libs/rollout/src/name-growth.test.ts'],
+  },
+  {
     name: 'secret-downgrades',
     about: 'a new secret gives a database the text of the good revision, after a rollback has left it alone',
     promise: [
