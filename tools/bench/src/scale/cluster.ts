@@ -6,6 +6,7 @@ import {
   countEach,
   type GroupStatus,
   type MachineGroup,
+  type MachineGroupOptions,
   machineIdOf,
   memberCount,
   type OperationCounts,
@@ -50,7 +51,7 @@ export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: Clu
       const running = all.flatMap((group) => group.running)
       const isEachOnce = running.length === wanted.units && new Map(running).size === wanted.units
       if (sum(all, 'registered') === wanted.agents && isEachOnce) return true
-      if (look % 20 === 0) say?.(progressOf(all))
+      if (look % 20 === 0) say?.(`  after ${Math.round((site.nowMs() - startMs) / 1000)} s: ${progressOf(all)}`)
       await site.pass(500)
     }
     return false
@@ -58,7 +59,7 @@ export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: Clu
 
   return {
     reach,
-    async boot(bootId: string, withinMs: number): Promise<void> {
+    async boot(bootId: string, withinMs: MachineGroupOptions['withinMs']): Promise<void> {
       await site.startMembers(bootId, ttl)
       for (let index = 0; index < memberCount; index++)
         await client.cordon({ machineId: machineIdOf(index), drain: false })
@@ -75,6 +76,14 @@ export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: Clu
         await client.putBlob(sha256, Buffer.from(bytes).toString('base64'))
       const plan = await client.commitApplication(name, { revision: built.value.revision, basedOn: 0 })
       assert(plan !== 'missing-blobs', 'the cluster has all files')
+    },
+    /** Resolves to whether, in time, the name of an application has this many ready instances. */
+    async reachName(name: string, replicas: number): Promise<boolean> {
+      for (const startMs = site.nowMs(); site.nowMs() - startMs < giveUpMs; await site.pass(1000)) {
+        const found = (await client.listNames()).find(({ application }) => application === name)
+        if (found?.instances.filter(({ status }) => status === 'ready').length === replicas) return true
+      }
+      return false
     },
     loseMachine: async (): Promise<void> => await groups.at(-1)?.powerOff(1),
     async cutPower(): Promise<void> {

@@ -5,10 +5,10 @@ import { countEach, type OperationCounts } from './machines.ts'
 import type { Testbed } from './sites.ts'
 
 export const instancesPerAgent = 10
-/** Longer than the interval of an agent's checks. */
-const idleMs = 20_000
+/** The interval of an agent's checks. */
+const idleMs = 10_000
 /** The agents report the end of each start a moment after it. */
-const reportMs = 5000
+const reportMs = 3000
 
 export type InstanceCost = OperationCounts & { readonly hasName: boolean; readonly seconds: number }
 
@@ -21,20 +21,29 @@ export async function* measureInstanceCost(
   options: ClusterOptions,
   names: readonly boolean[],
 ): AsyncGenerator<InstanceCost> {
-  const { agents } = options
+  const { agents, say } = options
   const instances = agents * instancesPerAgent
   const cluster = driveCluster(site, options)
-  await cluster.phase('boot', { agents, units: 0 }, () => cluster.boot('first', agents * 100))
-  await site.pass(reportMs)
+  const phase = async (name: string, units: number, act: () => Promise<unknown>) => {
+    say?.(`cost: ${agents} agents: ${name}`)
+    const { seconds, ...result } = await cluster.phase(name, { agents, units }, act)
+    assert(seconds !== undefined, 'all agents and instances run in time')
+    say?.(`  ${[`${seconds.toFixed(1)} s`, ...Array.from(result.costs, (cost) => cost.join(': '))].join('; ')}`)
+    return { ...result, seconds }
+  }
+  // A join costs about a dozen TLS handshakes. At a fixed rate, a slow computer would fall behind and never catch up.
+  await phase('they join', 0, () => cluster.boot('first', 'in-turn'))
+  await site.pass(site.settleMs)
   for (const [at, hasName] of names.entries()) {
-    const idle = await cluster.phase('idle', { agents, units: at * instances }, () => site.pass(idleMs))
-    const wanted = { agents, units: (at + 1) * instances }
-    const busy = await cluster.phase('apply', wanted, async () => {
-      await cluster.apply(`app${at}`, instances, { hasName })
-      await cluster.reach(wanted)
+    const idle = await phase('nothing changes', at * instances, () => site.pass(idleMs))
+    const [name, units] = [`app${at}`, (at + 1) * instances]
+    const busy = await phase(`${instances} instances ${hasName ? 'with' : 'without'} a name`, units, async () => {
+      await cluster.apply(name, instances, { hasName })
+      const isDone =
+        (await cluster.reach({ agents, units })) && (!hasName || (await cluster.reachName(name, instances)))
+      assert(isDone, 'all instances run, and are in their name, in time')
       await site.pass(reportMs)
     })
-    assert(idle.seconds !== undefined && busy.seconds !== undefined, 'all instances run in time')
     const share = busy.seconds / idle.seconds
     const cost = countEach((count) => (busy[count] - share * idle[count]) / instances)
     yield { ...cost, hasName, seconds: busy.seconds - reportMs / 1000 }

@@ -20,7 +20,7 @@ import {
   openAgentHistory,
   openSeenHistoryFile,
 } from '@cluster/trust/internal'
-import type { ConnectMachine } from './machines.ts'
+import type { ConnectMachine, MachineGroupOptions } from './machines.ts'
 
 export type JoinOptions = {
   readonly folder: string
@@ -29,8 +29,8 @@ export type JoinOptions = {
   readonly network: string
 }
 
-/** What fleetd derives from an `agent_ttl` of 5 s or more. */
-const probeMs = 2167
+/** fleetd waits 1 s. Here, a request also waits for the other agents of its process, and a timeout costs new handshakes. */
+export const requestTimeoutMs = 10_000
 const lifetimeMs = 30 * 24 * 3_600_000
 
 /** On a slow computer, joins that overlap would all time out. */
@@ -38,7 +38,7 @@ const inTurn = createSerialQueue()
 
 /** A machine joins at its first boot, and keeps its certificate through a power cut. */
 export const connectJoinedAgent =
-  ({ folder, token, network }: JoinOptions): ConnectMachine =>
+  ({ folder, token, network, config }: JoinOptions & Pick<MachineGroupOptions, 'config'>): ConnectMachine =>
   async ({ index, id: machine, log }, signal) => {
     const address = `${network}.${1 + Math.floor(index / 250)}.${1 + (index % 250)}`
     const [directory, hostName] = [join(folder, `agent${index}`), `agent${index}`]
@@ -64,7 +64,9 @@ export const connectJoinedAgent =
       tls: { ...(await readReloadableTlsFiles(files)), sourceAddress: address },
       guard: createStoreGuard({ ...history, prefix, clock }),
       members: { before: undefined, keep: async () => undefined },
-      probeMs,
+      // fleetd stops at what the default TTL gives. Three watches would then probe more often than heartbeats were saved.
+      probeMs: Math.round(((config.agentTtlSeconds ?? 5) * 1000) / 3) + 500,
+      requestTimeoutMs,
       log,
     })
     signal.addEventListener('abort', () => void kv[Symbol.asyncDispose]())

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { Fleet, FleetConfig } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type Clock, type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
 import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing'
 
@@ -17,8 +18,8 @@ export type MachineGroupOptions = {
   readonly count: number
   readonly config: Pick<FleetConfig, 'isAgent' | 'agentView' | 'agentTtlSeconds'>
   readonly bootId: string
-  /** The machines' boots are spread evenly over this time. */
-  readonly withinMs: number
+  /** The machines' boots are spread evenly over this time. `in-turn`: each boots when the one before it serves. */
+  readonly withinMs: number | 'in-turn'
 }
 
 /** Opens a machine's connection to the store, until the signal fires. */
@@ -64,12 +65,12 @@ export function bootGroup(
     complaints[message] = (complaints[message] ?? 0) + 1
   }
   const log = { ...silentLogger, warn: complain, error: complain }
+  const inTurn = createSerialQueue()
   const machines = Array.from({ length: count }, (_, at) => {
     const [index, power, systemd] = [first + at, new AbortController(), createFakeSystemd({ clock })]
     allowManyListeners(power.signal)
     let daemon: TestDaemon | undefined
-    const run = async (): Promise<void> => {
-      await clock.sleep((withinMs * at) / count, power.signal)
+    const boot = async (): Promise<void> => {
       const id = machineIdOf(index)
       const { kv, address } = await connect({ index, id, log }, power.signal)
       daemon = await startTestDaemon({
@@ -89,8 +90,16 @@ export function bootGroup(
           }),
         },
       })
+    }
+    const bootAndServe = async (): Promise<void> => {
+      await boot()
+      while (!daemon?.fleet.isServing() && !power.signal.aborted) await clock.sleep(50, power.signal)
+    }
+    const run = async (): Promise<void> => {
+      if (withinMs === 'in-turn') await inTurn(bootAndServe)
+      else await clock.sleep((withinMs * at) / count, power.signal).then(boot)
       if (!power.signal.aborted) await once(power.signal, 'abort')
-      await daemon.stop()
+      await daemon?.stop()
     }
     return { index, power, systemd, fleet: () => daemon?.fleet, ended: run() }
   })

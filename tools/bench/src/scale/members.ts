@@ -43,7 +43,7 @@ export function createMembers({ root, folder, network }: MembersOptions) {
     const settings = [
       ...['--listen', `unix://${fleetdSocket(home)}`, '--store-socket', join(home, 'store.sock')],
       ...['--unit-manager', 'process', '--process-dir', join(home, 'units'), '--state-dir', home],
-      ...(ttl === undefined ? [] : ['--agent-ttl', `${ttl}s`]),
+      ...(ttl === undefined ? [] : ['--agent-ttl', `${ttl}s`, '--etcd-request-timeout', `${Math.min(60, ttl / 5)}`]),
     ]
     const log = openSync(join(home, 'fleetd.log'), 'a')
     // The program's own header gives Node the flags that the package uses.

@@ -32,7 +32,13 @@ export async function benchScale(options: ScaleOptions, context: BenchContext): 
 }
 
 function listDifferences(differences: readonly string[], ttl: number | undefined, ...more: readonly string[]): string {
-  const all = [...differences, ...(ttl === undefined ? [] : [`agent_ttl is ${ttl} s`]), ...more]
+  const all = [
+    ...differences,
+    ...(ttl === undefined
+      ? []
+      : [`agent_ttl is ${ttl} s; the members' etcd_request_timeout and the agents' time between probes grow with it`]),
+    ...more,
+  ]
   return `Differences from a cluster that the package sets up:\n\n${all.map((text) => `- ${text}`).join('\n')}`
 }
 
@@ -43,7 +49,7 @@ async function reportCost({ agents: most, ttl }: ScaleOptions, context: BenchCon
     await using site = openRealTestbed(context)
     differences = site.differences
     for await (const cost of measureInstanceCost(site, { agents, ttl, say: context.say }, [false, true])) {
-      context.say(`cost: ${agents} agents: ${JSON.stringify(cost)}`)
+      context.say(`  for each instance: ${JSON.stringify(cost)}`)
       results.push({ ...cost, agents })
     }
   }

@@ -12,6 +12,7 @@ import { assert } from '@cluster/prelude/internal'
 import { systemClock, waitForPendingYields } from '@cluster/prelude/system'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import type { BenchContext } from '../bench.ts'
+import { requestTimeoutMs } from './joined-agent.ts'
 import { bootGroup, type GroupStatus, type MachineGroup, type MachineGroupOptions, memberCount } from './machines.ts'
 import { createMembers } from './members.ts'
 
@@ -22,6 +23,8 @@ export type Testbed = AsyncDisposable & {
   readonly differences: readonly string[]
   /** The highest rate of unit starts. It limits how fast machines reboot. */
   readonly startsPerSecondMax: number
+  /** How long after its boot an agent has only its idle traffic. */
+  readonly settleMs: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
   /** Resolves when the members serve. @param ttl `agent_ttl` in seconds; `undefined` for fleetd's default */
@@ -77,6 +80,7 @@ export function openVirtualTestbed(): Testbed & { readonly kv: Kv } {
       ...commonDifferences,
     ],
     startsPerSecondMax: Number.POSITIVE_INFINITY,
+    settleMs: 5000,
     nowMs: clock.monotonicMs,
     pass,
     async startMembers(bootId, agentTtlSeconds) {
@@ -124,10 +128,13 @@ export function openRealTestbed({ root, folder: parent }: BenchContext): Testbed
       'all machines share this computer: its processors, one disk, and loopback as their network',
       "the members are the built fleetd on the Node in PATH, which need not be the package's, with unit_manager = process",
       `the agents are fleetd's libraries, wired as in fleetd, ${agentsPerProcess} to a process; they serve no API, and do not ask each member for revocations every five minutes`,
+      `the agents wait ${requestTimeoutMs / 1000} s for an answer of the store instead of 1 s, because they share an event loop`,
       ...commonDifferences,
     ],
     // One computer does the work of all machines. A higher rate would delay their heartbeats too much.
     startsPerSecondMax: 50,
+    // An agent connects to the other members for its first check of their health.
+    settleMs: 30_000,
     nowMs: systemClock.monotonicMs,
     pass: systemClock.sleep,
     startMembers: (_, ttl) => members.start(ttl),
