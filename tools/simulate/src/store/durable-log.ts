@@ -20,8 +20,8 @@ export class DurableLog implements DurableState {
   #unflushed: Batch[] = []
   /** The first index that a write in progress may have overwritten. */
   #dirtyFrom = Number.POSITIVE_INFINITY
-  /** A commit index that must be durable as soon as an entry after `afterIndex` is. */
-  #dueCommit: { readonly commit: number; readonly afterIndex: number } | undefined
+  /** A commit index that must be durable as soon as a successor of the entry `after` is. */
+  #dueCommit: { readonly commit: number; readonly after: Position } | undefined
 
   /** Intercepts the calls to `log`. */
   constructor(log: Log, { identity, hardState, snapshot }: RecoveredLogState, entries: readonly LogEntry[]) {
@@ -59,9 +59,9 @@ export class DurableLog implements DurableState {
     return index <= this.#base.index || (term !== undefined && this.#terms[index - this.#base.index - 1] === term)
   }
 
-  /** A membership change was applied while the log ended at `afterIndex`. The next start must know it. */
-  expectCommit(commit: number, afterIndex: number): void {
-    this.#dueCommit ??= { commit, afterIndex }
+  /** A membership change was applied while the log ended at `after`. The next start must know it. */
+  expectCommit(commit: number, after: Position): void {
+    this.#dueCommit ??= { commit, after }
   }
 
   #flush(): void {
@@ -74,7 +74,8 @@ export class DurableLog implements DurableState {
     this.#unflushed = []
     this.#dirtyFrom = Number.POSITIVE_INFINITY
     const due = this.#dueCommit
-    if (due === undefined || this.lastIndex <= due.afterIndex) return
+    // A slow disk may still be flushing a longer tail, which Raft has since replaced.
+    if (due === undefined || this.lastIndex <= due.after.index || !this.holds(due.after.index, due.after.term)) return
     this.#dueCommit = undefined
     if (Math.max(this.hardState.commit, this.#base.index) < due.commit)
       violated('the commit of a membership change is stored', `${this.#id} has not stored that of entry ${due.commit}`)

@@ -238,7 +238,8 @@ export class Member {
       if (change?.kind === 'add') history.added.add(change.id)
       if (change?.kind === 'add' && change.votesAtOnce !== true) history.learners.add(change.id)
       if (change?.kind === 'remove') history.removed.set(change.id, index)
-      this.#durable?.expectCommit(index, this.raft?.status.lastIndex ?? index)
+      const lastIndex = this.raft?.status.lastIndex ?? index
+      this.#durable?.expectCommit(index, { index: lastIndex, term: this.raft?.termAt(lastIndex) ?? role.term })
       this.#crashSoon(0.15, 'right after a membership change')
     }
   }
