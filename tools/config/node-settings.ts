@@ -27,8 +27,16 @@ const smallHeap: readonly string[] = [
   '--no-memory-reducer',
 ]
 
+/** Keeps V8 from working on what only a start needs (docs/decisions/050-start-up-caches.md). */
+const cheapStart: readonly string[] = [
+  // Nearly all that a start allocates stays, so a full collection would free little.
+  '--initial-old-space-size=32',
+  // By default, a regular expression is compiled to machine code at its second use.
+  '--regexp-tier-up-ticks=100',
+]
+
 const byProgram: Readonly<Record<string, NodeSettings>> = {
-  fleetd: { ...daemon, flags: [...daemon.flags, ...smallHeap] },
+  fleetd: { ...daemon, flags: [...daemon.flags, ...smallHeap, ...cheapStart] },
   'fleet-dns': { ...daemon, flags: [...daemon.flags, ...smallHeap, '--v8-pool-size=1'] },
   kvd: daemon,
   flanneld: daemon,
