@@ -46,11 +46,16 @@ export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: Clu
   /** Resolves to whether, in time, these agents are registered and each of these units runs exactly once. */
   async function reach(wanted: Wanted): Promise<boolean> {
     const startMs = site.nowMs()
+    let registeredMax = 0
     for (let look = 1; site.nowMs() - startMs < giveUpMs; look++) {
       const all = await census()
       const running = all.flatMap((group) => group.running)
       const isEachOnce = running.length === wanted.units && new Map(running).size === wanted.units
       if (sum(all, 'registered') === wanted.agents && isEachOnce) return true
+      registeredMax = Math.max(registeredMax, sum(all, 'registered'))
+      // Their units would move, which adds to the load, so such a run does not recover.
+      if (registeredMax - sum(all, 'registered') > Math.max(2, agents / 5))
+        throw new Error(`this computer is too slow for the heartbeats; raise --ttl. It has ${progressOf(all)}`)
       if (look % 20 === 0) say?.(`  after ${Math.round((site.nowMs() - startMs) / 1000)} s: ${progressOf(all)}`)
       await site.pass(500)
     }

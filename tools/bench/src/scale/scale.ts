@@ -79,7 +79,7 @@ async function reportCost({ agents: most, ttl }: ScaleOptions, context: BenchCon
   return [
     `**cost: an apply of ${instancesPerAgent} instances for each agent; what all agents together do for each instance, beyond their idle traffic**`,
     table(heads, rows),
-    'An instance with `Port=` has a name, and every machine keeps all names. So that part of its cost grows with the machines.',
+    'An instance with `Port=` has a name, and every machine keeps all names. So it costs at least 190 bytes more for each machine.',
     listDifferences(differences, ttl),
   ].join('\n\n')
 }

@@ -94,8 +94,8 @@ export function openVirtualTestbed(): Testbed & { readonly kv: Kv } {
   }
 }
 
-/** More agents in one event loop would wait in it for longer than fleetd's request timeout. */
-const agentsPerProcess = 100
+/** More agents in one event loop would delay each other's heartbeats. */
+const agentsPerProcess = 50
 
 export function openRealTestbed({ root, folder: parent }: BenchContext): Testbed {
   const folder = mkdtempSync(join(parent, 'bench-scale-'))
