@@ -2,7 +2,7 @@
 import type { ClientRequestArgs } from 'node:http'
 import { Agent, type AgentOptions, request } from 'node:https'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
-import { createSecureContext, TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { keepAliveOptions } from './limits.ts'
 import { guardClientSocket, toDerCertificateChain } from './peer-chain.ts'
@@ -37,11 +37,10 @@ class HardenedAgent extends Agent {
 export function openHttpsAgents(options: ClientTls, log: Logger | undefined) {
   const tls = new TlsContext(options, log)
   const openAgent = (): Agent => {
-    const { key, cert, ca, ...rest } = tlsConnectOptions(tls, options)
-    // Given as text, Node would parse the credentials for each connection, and join them into a name for each request.
-    const secureContext = createSecureContext({ ...rest, key, cert, ca })
+    // `secureContext` has the credentials. Node would join their texts into the name of a pool for each request.
+    const { key: _key, cert: _cert, ca: _ca, ...connectOptions } = tlsConnectOptions(tls, options)
     // No TLS session reuse: a resumed session would skip certificate verification.
-    return new HardenedAgent({ ...keepAliveOptions, maxCachedSessions: 0, ...rest, secureContext }, options)
+    return new HardenedAgent({ ...keepAliveOptions, maxCachedSessions: 0, ...connectOptions }, options)
   }
   let used = tls.context()
   let agent = openAgent()

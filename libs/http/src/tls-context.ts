@@ -21,6 +21,7 @@ import {
 } from '@cluster/pki'
 import { renderTrustStore } from '@cluster/pki/internal'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { screenedCipherSuites } from './handshake-screen.ts'
 import { toDerCertificateChain } from './peer-chain.ts'
 import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles, wrapTlsFileErrors } from './tls.ts'
@@ -51,20 +52,12 @@ export type VerifyPeerOptions = {
 const reloadIntervalMs = 900
 
 /**
- * The certificates that were verified last, by their bytes. A peer opens several connections in a row, a stream verifies
- * its server again and again, and parsing is nine tenths of that. Only a few are kept: a listener has thousands of clients.
+ * A stream verifies its server's chain again and again, and parsing is nine tenths of that. The chains of clients are
+ * not kept parsed, because a listener holds thousands of them.
  */
-const recentCertificates = new Map<string, Certificate>()
-const recentCertificatesMax = 16
-
-function readPeerCertificate(der: Uint8Array): Certificate {
-  const bytes = Buffer.from(der).toString('latin1')
-  const certificate = recentCertificates.get(bytes) ?? readCertificate(der)
-  recentCertificates.delete(bytes)
-  const [oldest = ''] = recentCertificates.set(bytes, certificate).keys()
-  if (recentCertificates.size > recentCertificatesMax) recentCertificates.delete(oldest)
-  return certificate
-}
+const serverCertificates = new WeakMap<Uint8Array, Certificate>()
+const readServerCertificate = (der: Uint8Array): Certificate =>
+  getOrCreate(serverCertificates, der, () => readCertificate(der))
 
 export class TlsContext {
   readonly #log: Logger
@@ -113,7 +106,7 @@ export class TlsContext {
   verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerCertVerdict {
     let shown: readonly Certificate[]
     try {
-      shown = chain.map(readPeerCertificate)
+      shown = chain.map((one) => (purpose === 'server' ? readServerCertificate(one) : readCertificate(one)))
     } catch (error) {
       return rejectedCertVerdict('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
     }
