@@ -41,16 +41,15 @@ export class LeaseClients {
     const value = `holder${this.#claims.size}`
     const claim = { history, heldUntilMs: 0 }
     this.#claims.set(value, claim)
-    const command = { kind: 'create', path, value, isDirectory: false, deadlineMs: undefined } as const
     const compare = { value, index: undefined }
-    const refresh = {
-      kind: 'compare-and-swap',
-      path,
-      value: '',
-      compare,
-      deadlineMs: undefined,
-      isRefresh: true,
-    } as const
+    /** The deadline applies while a member cannot lease, such as one that has not published its version yet. */
+    const write = (at: RunningReplica, isRefresh: boolean, onHeld: () => void): void => {
+      const deadlineMs = at.nowMs() + 1000 * ttlSeconds
+      const command: StoreCommand = isRefresh
+        ? { kind: 'compare-and-swap', path, value: '', compare, deadlineMs, isRefresh }
+        : { kind: 'create', path, value, isDirectory: false, deadlineMs }
+      this.#write(at, { command, ttlSeconds }, value, onHeld)
+    }
     const renewLater = (): void => {
       if (world.chance(0.1)) return
       const lastMomentMs = claim.heldUntilMs - world.timeline.nowMs + 60 * world.random.next()
@@ -59,11 +58,10 @@ export class LeaseClients {
     const renew = (): void => {
       const machine = this.#anyMachine()
       if (this.isIdle || claim.heldUntilMs < world.timeline.nowMs - 3000) return
-      if (machine.history === history && machine.replica !== undefined)
-        this.#write(machine.replica, { command: refresh, ttlSeconds }, value, () => undefined)
+      if (machine.history === history && machine.replica !== undefined) write(machine.replica, true, () => undefined)
       renewLater()
     }
-    this.#write(replica, { command, ttlSeconds }, value, renewLater)
+    write(replica, false, renewLater)
   }
 
   #write(
