@@ -145,7 +145,8 @@ it.skipIf(reason !== undefined)(
     await etcd.admin('/lease/grant', { ID: 1, TTL: 20 })
     await expect(fill()).rejects.toThrow('database space exceeded')
     // An idle cluster writes nothing, so only a change meets the quota.
-    expect((await submit(first, 'c.service')).text).toContain('etcdctl alarm disarm')
+    expect((await submit(first, 'c.service')).status).toBe(500)
+    await until(first.log, { ...longTimeout, what: 'the remedy', is: (log) => log.includes('etcdctl alarm disarm') })
     await until(() => etcd.admin('/lease/timetolive', { ID: 1 }), {
       ...longTimeout,
       what: 'the lease has expired',
