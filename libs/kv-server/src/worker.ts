@@ -4,10 +4,9 @@
  * @packageDocumentation
  */
 import { parentPort, workerData } from 'node:worker_threads'
-import { runReplicaWorker } from '@cluster/replica/internal/parts'
 
 if (parentPort !== null) {
   const port = parentPort
-  if (workerData.role !== 'passwords') void runReplicaWorker(port, workerData)
+  if (workerData.role !== 'passwords') void import('@cluster/replica/worker')
   else void import('./auth/passwords-worker.ts').then(({ runPasswordsWorker }) => runPasswordsWorker(port))
 }

@@ -30,7 +30,6 @@ export { createSingleThreadPipeline, type ScheduleCallback } from './threads/loc
 export { entryBytesMaxForSegment, openPipeline } from './threads/open-pipeline.ts'
 export type { PipelineStage } from './threads/part.ts'
 export type { WritePipeline } from './threads/pipeline.ts'
-export { runReplicaWorker } from './threads/run-worker.ts'
 export { systemTimers, type Timers } from './timers.ts'
 export { PeerLogLossDetector } from './transport/peer-logs.ts'
 export type { PeerNetwork } from './transport/peer-network.ts'

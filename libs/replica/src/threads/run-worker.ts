@@ -1,4 +1,9 @@
-/** The main function of a replica's worker threads. `role` selects the log thread or the consensus thread. */
+/**
+ * The main function of a replica's worker threads. `role` selects the log thread or the consensus thread.
+ *
+ * No index exports it. esbuild makes the constants of every module behind a dynamic import assignable, even if the import
+ * is then dropped, and V8 cannot fold those in the main thread's hot paths.
+ */
 import type { MessagePort } from 'node:worker_threads'
 import type { ConsensusWorkerData } from './consensus-worker.ts'
 import { serializeWorkerError } from './failure.ts'
