@@ -5,7 +5,7 @@
 
 import { describeError, type Logger } from '@cluster/prelude'
 import * as v from 'valibot'
-import type { SeenStore } from '../store-replacement.ts'
+import type { SeenStore } from '../registry/store-replacement.ts'
 import type { MachineAndBootId } from './ended-runs.ts'
 
 /** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */

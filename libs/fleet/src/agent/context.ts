@@ -1,7 +1,7 @@
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { DaemonContext, LocalMachineIdentity, MachineRebooter, MachineShutdown } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
-import type { StoreIdentity } from '../store-replacement.ts'
+import type { StoreIdentity } from '../registry/store-replacement.ts'
 import type { Checkpointer, CheckpointStorage } from './checkpoint.ts'
 import type { DataJobs } from './data-jobs-port.ts'
 import type { MachineAndBootId } from './ended-runs.ts'

@@ -8,7 +8,7 @@
 import { excerpt } from '@cluster/prelude/internal'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
-import { observeStore, type StoreIdentity } from '../store-replacement.ts'
+import { observeStore, type StoreIdentity } from '../registry/store-replacement.ts'
 import { type Checkpointer, lastSeenStore } from './checkpoint.ts'
 
 export function createDataLossGuard(

@@ -20,11 +20,11 @@ import {
 } from '@cluster/kv'
 import { createMirror } from '@cluster/kv/internal'
 import type { Clock, Random } from '@cluster/prelude'
-import { observeStore, type SeenStore, type StoreIdentity } from '../store-replacement.ts'
 import { isBackupJob } from './backup-records.ts'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createSliceCheck, type DeliveredAssignment } from './slice-check.ts'
+import { observeStore, type SeenStore, type StoreIdentity } from './store-replacement.ts'
 import { isValidKeySegment } from './stored-value.ts'
 
 export type FollowMachineKeysOptions = FollowOptions & {

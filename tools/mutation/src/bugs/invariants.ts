@@ -87,7 +87,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'wiped-store-stops-units',
     about: 'an agent stops the units that a wiped store lacks',
     promise: ['ARCHITECTURE.md', 'A unit is stopped or moved because data is missing.'],
-    file: 'libs/fleet/src/store-replacement.ts',
+    file: 'libs/fleet/src/registry/store-replacement.ts',
     find: 'revision < before.revision',
     replace: 'revision > before.revision',
     test: ['libs/fleet/src/agent/data-loss-guard.test.ts'],
