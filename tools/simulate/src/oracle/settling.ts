@@ -143,7 +143,8 @@ function commandOf({ command = '', lastResort }: ClusterProblem['remedy']): stri
   const [, name, verb] = command.split(' ')
   const onlyLooks = name === undefined || name === 'doctor' || name === 'list-machines' || verb === 'list'
   const chosen = onlyLooks ? (lastResort?.command ?? command) : command
-  return /^fleetctl (doctor|cluster recover)/.test(chosen) ? '' : chosen
+  const [, ...words] = chosen.split(' ')
+  return words[0] === 'doctor' || (words[0] === 'cluster' && words[1] === 'recover') ? '' : chosen
 }
 
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
