@@ -239,7 +239,8 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
 
   it('whose quota is used up refuses writes with the remedy, and what is refreshed stays', async () => {
     const cluster = await start({ flags: ['--quota-backend-bytes', '3000000'] })
-    const kv = connect(cluster.urls)
+    const clock = createManualClock()
+    const kv = connect(cluster.urls, { clock })
     await put(kv, '/p/a', 'here', 100)
     expect((await failure(put(kv, '/p/b', 'x'.repeat(1_600_000)))).hint).toBe('store less in one key')
     const fill = async (): Promise<void> => {
@@ -247,6 +248,11 @@ describe.skipIf(reason !== undefined)('an etcd with the v3 API', () => {
     }
     expect(await failure(fill())).toMatchObject({ code: 'kv/refused', hint: expect.stringContaining('alarm disarm') })
     expect((await refresh(kv, '/p/a', 'here', 100)).ok).toBe(true)
+    // A holder with a new value cannot store it, but is alive.
+    for (const _ of ['in time', 'after the TTL of the last refresh']) {
+      await clock.advance(60_000)
+      expect((await failure(refresh(kv, '/p/a', 'changed', 100))).code).toBe('kv/refused')
+    }
     expect((await kv.get('/p/a'))?.value).toBe('here')
   })
 

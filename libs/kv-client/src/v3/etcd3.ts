@@ -98,7 +98,9 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     const compare = onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf)
     const requestPut = { key: encodeUtf8(wire), value: encodeUtf8(value), lease }
     const written = await write(key, compare, { requestPut }, signal).catch((error: unknown) => {
-      if (ttlSeconds !== undefined) leases.mayHaveWritten(wire, ttlSeconds)
+      if (ttlSeconds === undefined) throw error
+      if (isRefusal(error, 'noSpace')) leases.keep(wire, ttlSeconds)
+      else leases.mayHaveWritten(wire, ttlSeconds)
       throw error
     })
     if (!written.ok) return written

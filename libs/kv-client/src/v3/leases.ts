@@ -205,6 +205,11 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     mayHaveWritten(key: Key, ttlSeconds: number) {
       groupOf(ttlSeconds).unconfirmed.set(key, clock.monotonicMs())
     },
+    /** Renews a key with its old value, after a full store has refused the new one. A removal could not be undone. */
+    keep(key: Key, ttlSeconds: number) {
+      const member = groupOf(ttlSeconds).members.get(key)
+      if (member !== undefined) member.askedMs = clock.monotonicMs()
+    },
     /** Renews a key's TTL. `undefined` if the key changed since this client wrote it; the caller must then put it. */
     async refresh(key: Key, value: string, ttlSeconds: number): Promise<Revision | undefined> {
       const group = groupOf(ttlSeconds)
