@@ -244,7 +244,8 @@ export async function ensurePromtool(installed) {
 export async function installPackages(missing) {
   if (missing.length === 0) return
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-  const install = ['install', '-y', '--no-install-recommends', ...missing]
+  // On a new machine, unattended-upgrades often holds dpkg's lock.
+  const install = ['install', '-y', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=600', ...missing]
   const title = `Installing Debian packages: ${missing.join(', ')}`
   await step('Reading package lists (apt-get update)', 'apt-get', ['update', '-q'], { env }).catch((error) => {
     // One unreachable source among several is no reason to stop: the install says whether it matters.
