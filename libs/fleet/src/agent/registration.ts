@@ -5,7 +5,7 @@
 
 import { newMachineIdCommand } from '@cluster/fleet-api/internal'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
-import { jitteredBackoffMs } from '@cluster/prelude'
+import { isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
@@ -160,6 +160,9 @@ export function createRegistration(options: RegistrationOptions) {
     } catch (error) {
       health.failed()
       inDoubt = encodeMachine(self)
+      // A full store refuses a changed value, but renews the old one. After an expiry, the engine would move the units.
+      if (held !== undefined && isClusterError(error, 'kv/refused'))
+        await agent.refreshMachine(held, ttlSeconds, signal).catch(() => undefined)
       throw error
     }
   }

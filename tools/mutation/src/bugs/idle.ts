@@ -43,4 +43,13 @@ export const idleBugs: readonly PlantedBug[] = [
     replace: 'peer.allowsPause = true',
     test: [raftTest, 'does not pause'],
   },
+  {
+    name: 'refused-record-expires',
+    about: 'A machine does not renew its key while a full store refuses its changed record.',
+    promise: ['docs/store.md', 'A registered machine stays registered'],
+    file: 'libs/fleet/src/agent/registration.ts',
+    find: "isClusterError(error, 'kv/refused')",
+    replace: 'false',
+    test: ['libs/fleet/test/full-store.test.ts'],
+  },
 ]
