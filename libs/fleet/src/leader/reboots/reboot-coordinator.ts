@@ -20,7 +20,7 @@ type Answer = {
   readonly isProbed: boolean
 }
 
-const letsMachineGo = ({ events }: RebootWrite): boolean =>
+const advancesReboot = ({ events }: RebootWrite): boolean =>
   events.some(({ kind }) => kind === 'reboot-leaving' || kind === 'reboot-cleared')
 
 /** The returned function plans and writes, and resolves to the time until the next call is due. */
@@ -59,7 +59,7 @@ export function createRebootCoordinator(leader: LeaderContext) {
     const writes = planReboots(round, { ...observeReboots(view), slotsMax: config.rebootSlots, storeMembers })
     if (!isComplete) return undefined
     // A probe is a write, so a reboot that waits for days makes none.
-    if (store?.probeDisks === undefined || answer?.isProbed || !writes.some(letsMachineGo)) return writes
+    if (store?.probeDisks === undefined || answer?.isProbed || !writes.some(advancesReboot)) return writes
     askForMembers(() => listProbedMembers(store, clock), { isProbed: true })
     return undefined
   }
