@@ -8,6 +8,7 @@ import { createProcessMetrics, createSystemdNotifier, type DaemonError, type Dae
 import { isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { zoneFilePath } from '@cluster/dns/internal/zone'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
+import { watchProbeIntervalMs } from '@cluster/fleet/internal'
 import { withConsole } from '@cluster/fleet-api/internal/console'
 import { createFileSetDirectory, createSecretSetDirectory } from '@cluster/fs'
 import { readReloadableTlsFiles, withGzip } from '@cluster/http'
@@ -29,7 +30,7 @@ import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { readCapacity } from './capacity.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
-import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeIntervalMs } from './config.ts'
+import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore } from './config.ts'
 import { chooseConsoleSite } from './console-site.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
@@ -340,7 +341,7 @@ async function openKv(
     password: config.etcdPassword.reveal(),
     tls,
     requestTimeoutMs: config.etcdRequestTimeout * 1000,
-    probeMs: watchProbeIntervalMs(config),
+    probeMs: watchProbeIntervalMs(config.agentTtl),
     clock: systemClock,
     random: systemRandom,
   }

@@ -8,7 +8,6 @@ import {
   ineffectiveOptionWarnings,
   rescheduleBrakePolicy,
   usesLocalStore,
-  watchProbeIntervalMs,
 } from './config.ts'
 import { chooseRebooter, rebootSettings } from './reboots.ts'
 
@@ -84,12 +83,6 @@ describe('the configuration', () => {
     })
     expect(rescheduleBrakePolicy(await read([], { FLEET_BRAKE: 'false' }))).toBe('off')
     await expect(read(['--brake-share=1.5'])).rejects.toMatchObject({ code: 'daemon/bad-config' })
-  })
-
-  it('notices a lost member of the store as quickly with the long TTL of fleet 1.0', async () => {
-    expect(watchProbeIntervalMs(await read([]))).toBe(2167)
-    expect(watchProbeIntervalMs(await read(['--agent-ttl=30s']))).toBe(2167)
-    expect(watchProbeIntervalMs(await read(['--agent-ttl=3s']))).toBe(1500)
   })
 
   it.each([

@@ -340,14 +340,6 @@ export const badConfigError = (message: string, hint?: string) =>
   new DaemonError('daemon/bad-config', message, { hint })
 
 /**
- * How often an idle watch checks that its store server is alive. The machine's heartbeat already does that three times
- * per TTL, so the probe comes slightly later. The interval is capped, because with a long TTL fleetd would miss unit
- * changes until the next heartbeat.
- */
-export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
-  Math.round(Math.min(agentTtl, 5000) / 3) + 500
-
-/**
  * The policy that limits how many units move after a mass loss of machines. The default `brake_share`, shown as 0.333,
  * means exactly one third.
  */

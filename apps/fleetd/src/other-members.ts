@@ -1,5 +1,6 @@
 /** The clients with which a member of the store reaches the other members, while its own store is unhealthy. */
 import { FleetError, type StoreMembers } from '@cluster/fleet'
+import { watchProbeIntervalMs } from '@cluster/fleet/internal'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createHttpClient } from '@cluster/http'
 import { connectEtcd2, createV2Api, type EtcdConnectOptions, type V2Members } from '@cluster/kv-client'
@@ -7,7 +8,7 @@ import { needsSecondSource } from '@cluster/kv-client/internal'
 import type { EmbeddedStore } from '@cluster/kv-server'
 import { createMemberDirectory, type StoreWithFallback } from '@cluster/kv-server/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
-import { type FleetdConfig, watchProbeIntervalMs } from './config.ts'
+import type { FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import { explainMissingQuorum, probeMembers } from './member-probe.ts'
 import { writeProbe } from './probe-write.ts'
@@ -34,7 +35,7 @@ export async function connectOtherMembers(
     guard,
     currentEndpoints: () => (directory.otherClientUrls().length === 0 ? undefined : directory.otherClientUrls()),
     requestTimeoutMs: config.etcdRequestTimeout * 1000,
-    probeMs: watchProbeIntervalMs(config),
+    probeMs: watchProbeIntervalMs(config.agentTtl),
     log,
   })
   onClose('connections to members', async () => {

@@ -1,7 +1,8 @@
 /** An agent's way to the store, as fleetd has it: its own certificate from a join, mutual TLS, and the loops of trust. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createKeyspace } from '@cluster/fleet'
+import { createKeyspace, fleetDefaults } from '@cluster/fleet'
+import { watchProbeIntervalMs } from '@cluster/fleet/internal'
 import { readReloadableTlsFiles } from '@cluster/http'
 import { connectEtcd } from '@cluster/kv-client'
 import { createSerialQueue } from '@cluster/prelude/internal'
@@ -65,7 +66,7 @@ export const connectJoinedAgent =
       guard: createStoreGuard({ ...history, prefix, clock }),
       members: { before: undefined, keep: async () => undefined },
       // fleetd stops at what the default TTL gives. Three watches would then probe more often than heartbeats were saved.
-      probeMs: Math.round(((config.agentTtlSeconds ?? 5) * 1000) / 3) + 500,
+      probeMs: watchProbeIntervalMs((config.agentTtlSeconds ?? fleetDefaults.agentTtlSeconds) * 1000),
       requestTimeoutMs,
       log,
     })
