@@ -7,7 +7,17 @@ export type NodeSettings = {
   readonly variables: Readonly<Record<string, string>>
 }
 
-const command: NodeSettings = { flags: [], variables: {} }
+const nodeDefaults: NodeSettings = { flags: [], variables: {} }
+
+/** Most runs of a command end within a fraction of a second (docs/decisions/050-start-up-caches.md). */
+const command: NodeSettings = {
+  flags: [
+    // With the default, the start needs two scavenges, which free almost nothing.
+    '--min-semi-space-size=4',
+    '--v8-pool-size=1',
+  ],
+  variables: {},
+}
 
 /** Nothing here limits a heap (docs/decisions/049-memory.md). */
 const daemon: NodeSettings = {
@@ -20,7 +30,7 @@ const daemon: NodeSettings = {
   variables: { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '1048576', MALLOC_TRIM_THRESHOLD_: '8388608' },
 }
 
-const smallHeap: readonly string[] = [
+const memoryFlags: readonly string[] = [
   // Baseline machine code takes 4 MB on a member. Hot functions are optimized without it.
   '--no-sparkplug',
   // V8's memory reducer would repeat the collections of `releaseMemoryWhenIdle`, twice in each thread.
@@ -28,19 +38,20 @@ const smallHeap: readonly string[] = [
 ]
 
 /** Keeps V8 from working on what only a start needs (docs/decisions/050-start-up-caches.md). */
-const cheapStart: readonly string[] = [
+const startupFlags: readonly string[] = [
   // Nearly all that a start allocates stays, so a full collection would free little.
   '--initial-old-space-size=32',
   // By default, a regular expression is compiled to machine code at its second use.
   '--regexp-tier-up-ticks=100',
 ]
 
-/** kvd has Node's defaults: with a daemon's settings, it served about 5 % fewer reads. */
+/** Other programs have Node's defaults. So has kvd, which is run for its throughput. */
 const byProgram: Readonly<Record<string, NodeSettings>> = {
-  fleetd: { ...daemon, flags: [...daemon.flags, ...smallHeap, ...cheapStart] },
-  'fleet-dns': { ...daemon, flags: [...daemon.flags, ...smallHeap, '--v8-pool-size=1'] },
+  fleetd: { ...daemon, flags: [...daemon.flags, ...memoryFlags, ...startupFlags] },
+  'fleet-dns': { ...daemon, flags: [...daemon.flags, ...memoryFlags, '--v8-pool-size=1'] },
   flanneld: daemon,
+  fleetctl: command,
 }
 
 /** @param program the name of a bundle, without `.cjs` */
-export const nodeSettingsOf = (program: string): NodeSettings => byProgram[program] ?? command
+export const nodeSettingsOf = (program: string): NodeSettings => byProgram[program] ?? nodeDefaults
