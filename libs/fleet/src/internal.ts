@@ -3,6 +3,7 @@
  * @packageDocumentation
  */
 export { isAccessDenied } from './api/access.ts'
+export { importWhatIf } from './api/import-what-if.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { homesBeforeTask, planDataRecords } from './leader/placement/data-records.ts'
 export { createIncrementalPlan } from './leader/placement/incremental-plan.ts'

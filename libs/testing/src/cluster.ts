@@ -1,5 +1,7 @@
 /** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
+
 import type { FleetConfig } from '@cluster/fleet'
+import { importWhatIf } from '@cluster/fleet/internal'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
@@ -103,7 +105,8 @@ export async function createTestCluster({
   const observe = (): string =>
     JSON.stringify(machines.map((one) => [one.isRunning() && one.fleet().isServing(), one.systemd.upNames()]))
   const client = createFleetClient('the test cluster', transport, { clock })
-  // Load the client's code for watches now: virtual time does not wait for an import. This sends no request.
+  // Load the code for what-if and for watches now: virtual time does not wait for an import. This sends no request.
+  await importWhatIf()
   await client.watch({ signal: AbortSignal.abort() })[Symbol.asyncIterator]().next()
 
   return {

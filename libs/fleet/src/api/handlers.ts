@@ -20,6 +20,7 @@ import type { RouteHandler } from './context.ts'
 import { listCredentials, revokeCredential } from './credentials.ts'
 import { getDiscoveryDocument } from './discovery.ts'
 import { listEvents } from './event-log.ts'
+import { importWhatIf } from './import-what-if.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
@@ -94,7 +95,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   watch: watchCluster,
   listEvents,
   // Loaded on demand, because only a worker thread needs the predictor.
-  whatIf: async (context, call) => await (await import('./what-if.ts')).whatIf(context, call),
+  whatIf: async (context, call) => await (await importWhatIf()).whatIf(context, call),
   scheduling: async (context, { signal }) => ({
     ...toScheduling(context, await context.readView(1, signal)),
     nowMs: Math.floor(context.nowMs()),
