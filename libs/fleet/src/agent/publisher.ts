@@ -3,6 +3,7 @@
  * published ones and writes only the difference.
  */
 
+import { isClusterError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -81,6 +82,14 @@ export function createUnitStatePublisher(
   const exists = (unit: string): boolean =>
     observed.view()?.units.has(unit) === true || observed.view()?.unreadableUnits.has(unit) === true
 
+  /** A full store refuses a changed state, but renews the old one. Without any, the unit would leave its name. */
+  const renewPublishedState = async (unit: string, last: LastPublishedState, signal: AbortSignal): Promise<void> => {
+    const nowMs = clock.monotonicMs()
+    if (last.state === undefined || nowMs - last.state.atMs < refreshMs) return
+    await registry.refreshState(unit, last.state.value, stateTtlSeconds, signal)
+    published.set(unit, { ...last, state: { value: last.state.value, atMs: nowMs } })
+  }
+
   /** Makes one registry write for a unit, and returns the update to the record of what was last published. */
   const execute = async (
     task: StatePublishTask,
@@ -93,7 +102,10 @@ export function createUnitStatePublisher(
       case 'put-state': {
         // The store refuses an agent's first state of a unit that was destroyed meanwhile.
         if (context.config.isAgent && last.state === undefined && !exists(unit)) return undefined
-        await registry.publishState(unit, task.state, stateTtlSeconds, signal)
+        await registry.publishState(unit, task.state, stateTtlSeconds, signal).catch(async (error: unknown) => {
+          if (isClusterError(error, 'kv/refused')) await renewPublishedState(unit, last, signal)
+          throw error
+        })
         const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)
         return {
           state: { value: task.state, atMs: nowMs },

@@ -160,9 +160,11 @@ export function createRegistration(options: RegistrationOptions) {
     } catch (error) {
       health.failed()
       inDoubt = encodeMachine(self)
-      // A full store refuses a changed value, but renews the old one. After an expiry, the engine would move the units.
-      if (held !== undefined && isClusterError(error, 'kv/refused'))
-        await agent.refreshMachine(held, ttlSeconds, signal).catch(() => undefined)
+      // A full store refuses a changed value, but renews the old one.
+      if (held !== undefined && isClusterError(error, 'kv/refused')) {
+        const renewed = await agent.refreshMachine(held, ttlSeconds, signal).catch(() => undefined)
+        if (renewed?.ok) currentUntilMs = askedMs + ttlMs
+      }
       throw error
     }
   }
@@ -250,7 +252,7 @@ export function createRegistration(options: RegistrationOptions) {
     /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
     async extendTtl(seconds: number, signal: AbortSignal): Promise<void> {
       if (!isCurrent()) return
-      const written = await agent.writeMachine(machine(), Math.max(seconds, ttlSeconds), { kind: 'present' }, signal)
+      const written = await agent.extendMachine(machine(), Math.max(seconds, ttlSeconds), signal)
       if (written.ok) checkpointer.update({ presenceRevision: written.value })
     },
     /** Deletes the key, so that the engine need not wait for it to expire. The key of a clone's original stays. */

@@ -9,7 +9,7 @@ import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { briefUnitReport } from './stored-value.ts'
 
-/** A state is leased from its first write on, or its first refresh would be a write, minutes after the last change. */
+/** A key is leased from its first write on, or its first refresh would be a write, which a full store refuses. */
 const leased = (ttlSeconds: number, signal: AbortSignal | undefined) => ({ ttlSeconds, isLeased: true, signal })
 
 /** @param hasLegacyStates whether to also write the `state/UNIT` keys, which old fleet clients read */
@@ -33,7 +33,10 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     keys,
     /** Writes the machine key. Returns a conflict if the precondition fails. */
     writeMachine: (machine: MachineObject, ttlSeconds: number, onlyIf: Precondition, signal?: AbortSignal) =>
-      keys.machine(machine.id).put(machine, { onlyIf, ttlSeconds, signal }),
+      keys.machine(machine.id).put(machine, { onlyIf, ...leased(ttlSeconds, signal) }),
+    /** Writes an existing machine key with a TTL that no heartbeat will renew. */
+    extendMachine: (machine: MachineObject, ttlSeconds: number, signal?: AbortSignal) =>
+      keys.machine(machine.id).put(machine, { onlyIf: { kind: 'present' }, ttlSeconds, signal }),
     /** Gives a machine key a new revision and TTL. After that, a refresh with another TTL changes the revision again. */
     rewriteMachine: ({ key, value, revision }: KvEntry, ttlSeconds: number, signal?: AbortSignal) =>
       kv.put(key, value, { onlyIf: { kind: 'revision', revision }, ttlSeconds, signal }),

@@ -51,7 +51,7 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
       if (holder !== undefined) return { kind: 'taken', machine: holder }
       const own = before.entries.find(({ key }) => key === keyspace.claim(claim.unit, claim.machine))
       const onlyIf = keyOf(claim).holds(own?.value)
-      const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, signal })
+      const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, isLeased: true, signal })
       if (!written.ok) return { kind: 'taken' }
       const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
       // If the read lacks the lock key just written, it came from a store member that lags behind.

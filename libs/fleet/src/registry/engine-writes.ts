@@ -19,11 +19,13 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     /** Places a unit that has no machine yet. */
     schedule: (unit: string, machine: string, signal?: AbortSignal) =>
       keys.target(unit).put(machine, { onlyIf: { kind: 'absent' }, signal }),
-    /** Unschedules a unit if it is still on that machine, and records the machine in `came-from`. */
+    /**
+     * Unschedules a unit if it is still on that machine, and records the machine in `came-from`. The record comes first:
+     * a full store would allow the deletion, and then refuse every new placement.
+     */
     async unschedule(unit: string, machine: string, signal?: AbortSignal) {
-      const taken = await keys.target(unit).delete({ onlyIf: { kind: 'value', value: machine }, signal })
-      if (taken.ok) await keys.cameFrom(unit).put(machine, { signal })
-      return taken
+      if ((await keys.target(unit).get(signal)) === machine) await keys.cameFrom(unit).put(machine, { signal })
+      return await keys.target(unit).delete({ onlyIf: { kind: 'value', value: machine }, signal })
     },
 
     readLease: async (signal?: AbortSignal) => decodeEngineLeaseEntry(await kv.get(keyspace.engineLease, signal)),
