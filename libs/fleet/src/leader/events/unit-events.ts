@@ -55,7 +55,8 @@ export function createUnitTracker(
       emit('unit', name, { fact, machineId: machine })
     }
     const isWaiting = isWanted && machine === undefined
-    if (!isWaiting) evictions.delete(name)
+    // The engine writes `came-from` first, so a unit that is about to leave is observed once more on its machine.
+    if (!isWanted || hasArrived) evictions.delete(name)
     if (!isWanted || hasArrived) unplaced.delete(name)
     const hasChanged = hasLeft || before?.hash !== unit.hash || before.targetState !== unit.targetState
     if (isWaiting && hasChanged && !isBaseline) unplaced.set(name, atMs)
