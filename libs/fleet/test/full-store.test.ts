@@ -1,5 +1,6 @@
 /** A store without room refuses writes, but still renews leased keys and deletes keys. */
 import { KvError } from '@cluster/kv'
+import { asStoreFull } from '@cluster/kv/internal'
 import { createTestCluster } from '@cluster/testing'
 import { sleepServiceText } from '@cluster/testing/support/api-cluster'
 import { expect, it, onTestFinished } from 'vitest'
@@ -13,7 +14,8 @@ async function openCluster() {
   for (const { kv } of cluster.machines) {
     const put = kv.put.bind(kv)
     const limited: typeof put = async (key, value, options = {}) => {
-      if (disk.isFull && !(options.isRefresh && leased.has(key))) throw new KvError('kv/refused', 'no space')
+      if (disk.isFull && !(options.isRefresh && leased.has(key)))
+        throw asStoreFull(new KvError('kv/refused', 'no space'))
       const outcome = await put(key, value, options)
       if (outcome.ok && (options.isLeased ?? options.isRefresh)) leased.add(key)
       else if (outcome.ok) leased.delete(key)
@@ -44,6 +46,18 @@ it('a machine whose changed state and record are refused stays registered, with 
   disk.isFull = false
   await cluster.settle()
   expect(await observe()).toEqual(before)
+})
+
+it('a machine whose own quota refuses its changed state does not pass for healthy', async () => {
+  const { cluster, observe } = await openCluster()
+  const { kv, systemd } = cluster.machine(2)
+  const put = kv.put.bind(kv)
+  const limited: typeof put = (key, value, options) =>
+    options?.isRefresh ? put(key, value, options) : Promise.reject(new KvError('kv/refused', 'over its quota'))
+  Object.assign(kv, { put: limited })
+  systemd.crash(systemd.upNames()[0] ?? '')
+  await cluster.clock.advance(30_000)
+  expect((await observe()).machines).toBe(2)
 })
 
 it('a machine that has just registered stays registered', async () => {

@@ -13,7 +13,7 @@ import {
   readText,
 } from '@cluster/http'
 import { KvError, type KvErrorCode } from '@cluster/kv'
-import { abortedError } from '@cluster/kv/internal'
+import { abortedError, asStoreFull } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
 import { type Endpoint, resolveEndpoint } from './endpoints.ts'
@@ -105,14 +105,17 @@ async function tryEndpoint(
     const isRefused = remedy !== undefined
     const error = isRefused ? v2ErrorToKvError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
     const mayHaveExecuted = !isRefused && answer.cause !== 'etcdserver: two clusters have the same ID'
-    return { kind: 'failed', failure: error, mayHaveExecuted, isHealthy: isRefused }
+    const failure = answer.cause === noSpace ? asStoreFull(error) : error
+    return { kind: 'failed', failure, mayHaveExecuted, isHealthy: isRefused }
   }
   return { kind: 'answered', value: { endpoint, answer, clusterId: readClusterIdHeader(response.headers) } }
 }
 
+const noSpace = 'etcdserver: no space'
+
 /** Server errors (by their `cause` text) after which nothing was written, each with a hint for the operator. */
 const remedies: ReadonlyMap<string, string> = new Map([
-  ['etcdserver: no space', 'make room on the disk of the store: writes then resume'],
+  [noSpace, 'make room on the disk of the store: writes then resume'],
   ['etcdserver: too many requests', 'write fewer at once'],
   ['etcdserver: request is too large', 'store less in one key'],
 ])

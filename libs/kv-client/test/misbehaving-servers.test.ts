@@ -182,6 +182,7 @@ describe('several endpoints', () => {
       code: 'kv/refused',
       message: `${full} refused: Raft Internal Error: etcdserver: no space (etcd error 300)`,
       hint: expect.stringContaining('make room'),
+      isStoreFull: true,
     })
     expect((await connect([full, await listen(() => good())]).put('/a', 'x')).ok).toBe(true)
   })

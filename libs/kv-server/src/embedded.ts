@@ -20,6 +20,7 @@ import {
 import {
   abortedError,
   ancestorIsValueError,
+  asStoreFull,
   checkKey,
   checkPrefix,
   compareEntries,
@@ -443,9 +444,11 @@ function failedWith(failure: ProposalFailure): KvError {
     case 'stopped':
       return new KvError('kv/timeout', 'the store ended before the write was answered; it may have been written')
     case 'no-space':
-      return new KvError('kv/refused', 'the disk of the store has no room left', {
-        hint: 'make room on that disk: writes then resume',
-      })
+      return asStoreFull(
+        new KvError('kv/refused', 'the disk of the store has no room left', {
+          hint: 'make room on that disk: writes then resume',
+        }),
+      )
     case 'too-many':
       return new KvError('kv/unavailable', 'too many writes wait for the disk already', { hint: 'write fewer at once' })
     case 'refounded':

@@ -31,6 +31,12 @@ export class KvError extends ClusterError<KvErrorCode> {
 /** Whether `error` is a `KvError`. */
 export const isKvError = (error: unknown): error is KvError => isClusterError(error) && error.code.startsWith('kv/')
 
+/** Marks a `kv/refused` whose cause is that the whole store is full, and not the request or a quota of its caller. */
+export const asStoreFull = (error: KvError): KvError => Object.assign(error, { isStoreFull: true })
+
+/** Whether a write was refused because the store is full. Such a store still renews leases and deletes keys. */
+export const isStoreFullError = (error: unknown): boolean => isKvError(error) && 'isStoreFull' in error
+
 /** The error of a `Kv` call whose signal fired. */
 export const abortedError = (cause?: unknown): KvError =>
   new KvError('kv/aborted', 'the caller gave up the request', { cause })

@@ -4,7 +4,7 @@
  */
 
 export { parseDeleteOptions, parsePutOptions, validateAbortSignal, validateWatchArguments } from './arguments.ts'
-export { abortedError, ancestorIsValueError, keyIsDirectoryError } from './errors.ts'
+export { abortedError, ancestorIsValueError, asStoreFull, isStoreFullError, keyIsDirectoryError } from './errors.ts'
 export {
   ancestorKeys,
   checkKey,

@@ -3,7 +3,7 @@
  * published ones and writes only the difference.
  */
 
-import { isClusterError } from '@cluster/prelude'
+import { isStoreFullError } from '@cluster/kv/internal'
 import { createTrigger } from '@cluster/prelude/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -103,7 +103,7 @@ export function createUnitStatePublisher(
         // The store refuses an agent's first state of a unit that was destroyed meanwhile.
         if (context.config.isAgent && last.state === undefined && !exists(unit)) return undefined
         await registry.publishState(unit, task.state, stateTtlSeconds, signal).catch(async (error: unknown) => {
-          if (isClusterError(error, 'kv/refused')) await renewPublishedState(unit, last, signal)
+          if (isStoreFullError(error)) await renewPublishedState(unit, last, signal)
           throw error
         })
         const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)

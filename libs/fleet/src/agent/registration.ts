@@ -5,7 +5,8 @@
 
 import { newMachineIdCommand } from '@cluster/fleet-api/internal'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
-import { isClusterError, jitteredBackoffMs } from '@cluster/prelude'
+import { isStoreFullError } from '@cluster/kv/internal'
+import { jitteredBackoffMs } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
@@ -160,8 +161,9 @@ export function createRegistration(options: RegistrationOptions) {
     } catch (error) {
       health.failed()
       inDoubt = encodeMachine(self)
-      // A full store refuses a changed value, but renews the old one.
-      if (held !== undefined && isClusterError(error, 'kv/refused')) {
+      // A full store refuses a changed value, but renews the old one. After any other refusal, the leader can still
+      // act on this machine's outdated states, so the key must expire.
+      if (held !== undefined && isStoreFullError(error)) {
         const renewed = await agent.refreshMachine(held, ttlSeconds, signal).catch(() => undefined)
         if (renewed?.ok) currentUntilMs = askedMs + ttlMs
       }

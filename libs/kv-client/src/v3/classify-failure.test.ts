@@ -1,4 +1,5 @@
 import { GrpcError } from '@cluster/grpc'
+import { isStoreFullError } from '@cluster/kv/internal'
 import { expect, it } from 'vitest'
 import { classifyFailure, isRefusal } from './classify-failure.ts'
 
@@ -28,6 +29,7 @@ it.each([
 ] as const)('%s "%s" is %s, %s, and a write may have happened: %s', (code, details, kind, kvCode, mayHaveExecuted) => {
   const classified = classifyFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
   expect(classified).toMatchObject({ kind, mayHaveExecuted, error: { code: kvCode } })
+  expect(isStoreFullError(classified.error)).toBe(code === 'grpc/resource-exhausted')
 })
 
 it.each([

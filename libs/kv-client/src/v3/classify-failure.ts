@@ -6,6 +6,7 @@
 import { type EtcdErrorName, isEtcdError } from '@cluster/etcd-api'
 import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
 import { KvError, type KvErrorCode } from '@cluster/kv'
+import { asStoreFull } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 
 export type ClassifiedFailure = {
@@ -66,7 +67,10 @@ export function classifyFailure(failure: GrpcError, endpoint: string): Classifie
     return { error, kind, mayHaveExecuted: kind !== 'final' && failure.mayHaveArrived }
   }
   const refusal = refusals.find(([words]) => details.includes(words))
-  if (refusal !== undefined) return classified('final', 'kv/refused', `${endpoint} refused: ${said}`, refusal[1])
+  if (refusal !== undefined) {
+    const refused = classified('final', 'kv/refused', `${endpoint} refused: ${said}`, refusal[1])
+    return isRefusal(refused.error, 'noSpace') ? { ...refused, error: asStoreFull(refused.error) } : refused
+  }
 
   switch (code) {
     case 'grpc/cancelled':
