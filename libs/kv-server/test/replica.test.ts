@@ -1,7 +1,9 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
+import { isStoreFullError } from '@cluster/kv/internal'
 import type { StoreCommand } from '@cluster/kv-store/v2'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
+import { createEmbeddedKv } from '../src/embedded.ts'
 import type { ProposalResult } from '../src/replica/replica.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
@@ -93,6 +95,9 @@ describe('a disk', () => {
     clock.pass(2000)
     await turns(5)
     expect(failureOf(await propose(replica, set('b', 'x')))).toBe('no-space')
+    const closed = new AbortController().signal
+    const kv = createEmbeddedKv({ replica, closed, failure: () => undefined, entryBytesMax: 8192 })
+    await expect(kv.put('/b', 'x')).rejects.toSatisfy(isStoreFullError)
     // What a member says of itself at each start goes through.
     const ofItself: StoreCommand = { kind: 'update', path: '/0', value: 'x', deadlineMs: undefined, isRefresh: false }
     expect(failureOf(await propose(replica, { ...ofItself, path: '/0/members/a1/attributes' }))).toBe('applied')
