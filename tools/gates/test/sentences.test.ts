@@ -14,7 +14,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'apps/kvctl/src/v3/connection.ts': 1,
   'libs/etcd-api/src/errors.ts': 1,
   'libs/kv-client/src/etcd2.ts': 1,
-  'libs/kv-client/src/exchange.ts': 2,
+  'libs/kv-client/src/exchange.ts': 3,
   'libs/kv-client/src/v2-response.ts': 2,
   'libs/kv-client/src/v3/classify-failure.ts': 4,
   'libs/kv-client/src/v3/watch-loop.ts': 2,

@@ -127,7 +127,10 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
 
 describe.skipIf(process.platform !== 'linux')('the tarball of fleetctl', () => {
   const contents: PackageContents = new Map([
-    ['usr/lib/cluster/node/bin/node', { kind: 'file', content: '#!/bin/sh\necho bundled "$4"\n', isProgram: true }],
+    [
+      'usr/lib/cluster/node/bin/node',
+      { kind: 'file', content: '#!/bin/sh\nshift $(($# - 1))\necho bundled "$1"\n', isProgram: true },
+    ],
     ['usr/lib/cluster/fleetctl/fleetctl.cjs', { kind: 'file', content: 'console.log("installed", process.argv[2])' }],
     ['usr/lib/cluster/fleetd/fleetd.cjs', { kind: 'file', content: '' }],
   ])
