@@ -227,7 +227,7 @@ const flows: Readonly<Record<Action['kind'], () => Promise<void>>> = {
     await tabTo(field)
     await page.keyboard.type('3\n')
     await confirm(page, /Scale worker\S* to 3/)
-    await page.getByText('3 of 3 ready').waitFor()
+    await page.getByRole('main').getByText('3 of 3 ready').waitFor()
     await hasFocus(field)
   },
 }
