@@ -49,9 +49,10 @@ describe('our store with a full disk', () => {
     const refused = await fleetctl('start late.service', { files: { 'late.service': service() } })
     expect(refused.code).toBe(1)
     expect(`${refused.stderr}${refused.stdout}`).toContain('no space')
+    await everyMachineListed()
 
     await theLab().freeStoreDisk()
-    await everyMachineListed()
+    await until(refusal, { what: 'a write accepted', is: (text) => text === '' })
     await fleetctlDone('start late.service', { files: { 'late.service': service() } })
     await untilPlaces(['late.service'], 'the late order obeyed', (places) => places['late.service']?.length === 1)
     await stayTheSame(units, before, presenceTtlMs * 2)
