@@ -47,8 +47,9 @@ OnFileChange=reload`,
   await sh('fleetctl apply --yes edge/')
   expect(await agent('sha256sum < /run/edge/binary')).toBe(await sh('sha256sum < edge/data/binary'))
   // The zone file is public: the name server reads it without any rights, and tells it to all who ask.
+  // cluster-version holds one number, which follows from the installed release and the features in use.
   const readable = `runuser -u nobody -- find /var/lib/fleet -type f -size +0 -readable ! -path "*/files/*" \\
-    ! -path /var/lib/fleet/names.json 2>/dev/null || true`
+    ! -path /var/lib/fleet/names.json ! -path /var/lib/fleet/cluster-version 2>/dev/null || true`
   expect([await sh(readable), await agent(readable)]).toEqual(['', ''])
   const invocation = await invocationOf('edge')
 
