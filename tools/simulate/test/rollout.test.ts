@@ -21,6 +21,10 @@ it.each([4105, 5106, 5497, 6492])(
   },
 )
 
+it.each([260_693_644, 260_695_008])('seed %i keeps a budget while an instance moves during an update', async (seed) => {
+  expect((await simulateRollout(seed)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

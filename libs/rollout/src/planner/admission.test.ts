@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createFakeCluster, group } from '../../test/fake-cluster.ts'
 import type { StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
-import { admitSteps } from './admission.ts'
+import { admitSteps, type Candidate } from './admission.ts'
 import { observeInstances } from './instances.ts'
 import type { Observation, ObservedMachine, Run } from './observation.ts'
 
@@ -110,4 +110,44 @@ it('an instance that moves with another unit takes no step of its own', () =>
 it('a step records the dependents on its machine, and no others', () => {
   const steps = admit({ budget: '2', dependentsOf: () => ['db.service'] })
   expect(steps.map(({ interrupts }) => interrupts)).toEqual([['db.service'], undefined])
+})
+
+describe('an update overlaps the one before it', () => {
+  const cause = { kind: 'restart' } as const
+
+  /** web@1 is ready with the new text, and its update is in the store. web@3 is a spare. Asks for an update of web@2. */
+  function admitNext(facts: { isOver?: boolean; asksToMove?: boolean; others?: readonly Step[] }) {
+    const { observation: cluster, put, pass, steps } = createFakeCluster()
+    for (const number of [1, 2, 3])
+      put(`web@${number}`, group('web@', 'v2', 'MaxUnavailable=1', 'MinReadySec=0'), { machine: `m${number}` })
+    pass(2)
+    const hash = cluster.unit('web@1.service')?.hash
+    const earlier: Step = { kind: 'update', unit: 'web@1.service', machine: 'm1', hash, cause }
+    steps.set('web@.service', { steps: [earlier] })
+    steps.set('db.service', { steps: facts.others ?? [] })
+    const round = { cluster, timers: new Map(), nowMs: 0, wallMs: 0, plannedSteps: new Map() }
+    const instances = [...observeInstances(round, 'web@.service')]
+    const spares = instances.splice(2)
+    const candidates = instances.flatMap((instance): Candidate[] => {
+      const step = { unit: instance.unit.name, machine: instance.machine, cause }
+      if (step.unit !== earlier.unit) return [{ instance, step: { ...step, kind: 'update', hash }, drainMs: 5000 }]
+      return facts.asksToMove ? [{ instance, step: { ...step, kind: 'move' } }] : []
+    })
+    const input = {
+      group: 'web@.service',
+      instances,
+      steps: facts.isOver ? [] : [earlier],
+      spares,
+      holdWait: undefined,
+    }
+    return admitSteps(round, input, candidates).admitted.map(({ step }) => `${step.kind} ${step.unit}`)
+  }
+
+  it.each([
+    ['while that instance only waits', {}, ['update web@2.service']],
+    ['unless that instance begins to move', { isOver: true, asksToMove: true }, ['move web@1.service']],
+    ['unless a step of another group interrupts that instance', { others: interrupting('web@1.service') }, []],
+  ])('%s', (_, facts, admitted) => {
+    expect(admitNext(facts)).toEqual(admitted)
+  })
 })

@@ -59,6 +59,12 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
 
   const others = [...stepsOfOtherGroups(round, group)]
   const interrupted = new Set([...input.steps, ...others].flatMap(keysOf))
+  /** The step that interrupts each instance, those of this round included; `undefined` if several do. */
+  const soleSteps = new Map<string, Step | undefined>()
+  const recordStep = (step: Step): void => {
+    for (const key of keysOf(step)) soleSteps.set(key, soleSteps.has(key) ? undefined : step)
+  }
+  for (const step of [...input.steps, ...others]) recordStep(step)
   const moving = new Set(others.flatMap((step) => (step.kind === 'move' ? keysOf(step) : [])))
   const passedSpares = input.spares.filter(
     ({ hasPassed, isRebooting, key }) => hasPassed && !isRebooting && !interrupted.has(key),
@@ -83,7 +89,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     if (maxUnavailable === undefined || (needsNoBudget && inStep.size === 0)) return undefined
     const away = restarting.length === 0 ? ledger.away : new Set([...ledger.away, ...restarting])
     const added = serving.filter(({ key }) => !away.has(key)).length
-    const overlaps = name === group && added === 1 ? findOverlaps(ledger, candidate) : []
+    const overlaps = name === group && added === 1 ? findOverlaps(ledger, soleSteps, candidate) : []
     const begun = overlaps.filter(({ fromMs }) => fromMs <= round.nowMs).length
     if (fitsBudget(maxUnavailable, { size, away: away.size - begun, passedSpares }, added)) return undefined
     wakeAtMs = Math.min(wakeAtMs, overlaps[begun]?.fromMs ?? wakeAtMs)
@@ -115,7 +121,9 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const starting = mayEndJobs || step.kind !== 'update' ? undefined : findStartingJob(instance)
     if (starting !== undefined) return starting
     for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)
-    admitted.push({ instance, step: interrupts.length === 0 ? step : { ...step, interrupts } })
+    const begun = interrupts.length === 0 ? step : { ...step, interrupts }
+    recordStep(begun)
+    admitted.push({ instance, step: begun })
     return undefined
   }
 

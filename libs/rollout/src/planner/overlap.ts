@@ -2,8 +2,8 @@
  * Lets the drain of an update's next instance run during the `MinReadySec=` of the one before. Both only wait, and the old
  * process serves until its drain is over. The conditions keep what the two waits in a row would promise:
  *
- * - `MaxUnavailable=`: the earlier instance is ready, so no more are down than before. If it fails after all, a spare
- *   that the budget does not need stands in for it.
+ * - `MaxUnavailable=`: the earlier instance is ready, and no other step interrupts it, so no more are down than before.
+ *   If it fails after all, a spare that the budget does not need stands in for it.
  * - `MinReadySec=`: the earlier instance is due to pass before the old process of the next one gets its stop signal.
  * - A bad version is tried alone: steps overlap only after a spare and an instance have passed with the text.
  */
@@ -23,8 +23,13 @@ type Candidate = { readonly instance: Instance; readonly step: Step; readonly dr
 /**
  * The instances in a step that need not count against the budget of this candidate, each with the monotonic time from
  * which that holds. The earliest come first.
+ * @param soleSteps by the key of an instance, the step that interrupts it, if there is exactly one
  */
-export function findOverlaps({ instances, inStep, size, passedSpares }: Ledger, candidate: Candidate) {
+export function findOverlaps(
+  { instances, inStep, size, passedSpares }: Ledger,
+  soleSteps: ReadonlyMap<string, Step | undefined>,
+  candidate: Candidate,
+) {
   const { instance: next, step, drainMs = 0 } = candidate
   if (drainMs === 0 || next.availability !== 'ready') return []
   const room = Math.min(passedSpares, unavailableLimit(next.settings.maxUnavailable, size))
@@ -32,6 +37,7 @@ export function findOverlaps({ instances, inStep, size, passedSpares }: Ledger, 
     const each = instances.get(key)
     const { readySinceMs, restartedAtMs } = each?.timer ?? {}
     if (each?.step?.kind !== 'update' || each.hash !== step.hash || each.isRebooting) return []
+    if (soleSteps.get(key) !== each.step) return []
     if (readySinceMs === undefined || restartedAtMs !== undefined || each.availability !== 'ready') return []
     return [{ key, fromMs: readySinceMs + each.settings.minReadyMs - drainMs }]
   })

@@ -156,6 +156,15 @@ export const guideBugs: readonly PlantedBug[] = [
     test: ['libs/rollout/test/update.test.ts', 'ends no earlier than MinReadySec='],
   },
   {
+    name: 'overlap-with-a-move',
+    about: 'the next instance drains although the one before it has begun to move',
+    promise: ['docs/writing-units.md', 'while the one before it is ready and waits for `MinReadySec=`'],
+    file: 'libs/rollout/src/planner/overlap.ts',
+    find: 'soleSteps.get(key) !== each.step',
+    replace: 'soleSteps.size === 0',
+    test: ['libs/rollout/src/planner/admission.test.ts', 'an update overlaps the one before it'],
+  },
+  {
     name: 'overlap-without-spare',
     about: 'steps overlap although no spare can stand in for a failure',
     promise: ['docs/writing-units.md', 'Steps do not overlap without a spare, or with `MaxUnavailable=0`.'],

@@ -15,6 +15,9 @@ export type Checker = ReturnType<typeof createChecker>
 /** A unit on its machine. */
 type Instance = { readonly unit: string; readonly machine: string | undefined }
 
+/** The steps of all groups after a write, and those that begin with it. */
+type WrittenSteps = { readonly steps: readonly Step[]; readonly begun: readonly Step[] }
+
 const numberOf = (unit: string): number => Number(/@(\d+)/.exec(unit)?.[1] ?? 0)
 const templateOf = (unit: string): string => unit.replace(/@\d+/, '@')
 const isGood = (version: string): boolean => version.startsWith('good')
@@ -68,7 +71,7 @@ export function createChecker(world: World, shape: Shape) {
         [unit, step.unit].every((name) => companions.includes(name)) &&
         (step.interrupts ?? []).includes(unit)
 
-  function checkBudget(view: ClusterView, group: string, steps: readonly Step[], step: Step): void {
+  function checkBudget(view: ClusterView, group: string, { steps, begun }: WrittenSteps, step: Step): void {
     const count = countOf(view)
     const all = [...view.units.values()]
       .filter(({ name, targetState }) => templateOf(name) === group && targetState === 'launched')
@@ -96,8 +99,11 @@ export function createChecker(world: World, shape: Shape) {
     // In an update, an instance that serves the new text may still be in its step, if a spare covers its failure.
     const serveAgain = away.filter((instance) => {
       const state = stateOf(view, instance)
-      const isUpdated = step.kind === 'update' && instance.unit !== step.unit && state?.hash === step.hash
-      return state !== undefined && isUpdated && isUnitReady(state)
+      if (state === undefined || !isUnitReady(state)) return false
+      const isUpdated = (each: Step): boolean => each.kind === 'update' && each.hash === state.hash
+      // The steps of one write have no order, so an update among them may be the one that overlaps.
+      const isOverlapped = begun.some((each) => isUpdated(each) && each.unit !== instance.unit)
+      return isOverlapped && steps.filter((each) => covers(each, instance)).every(isUpdated)
     })
     if (away.length - serveAgain.length <= Math.max(allowed, standIns) && away.length <= allowed + standIns) return
     const names = away.map(({ unit, machine }) => `${unit} on ${machine}`).join(', ')
@@ -107,7 +113,7 @@ export function createChecker(world: World, shape: Shape) {
     )
   }
 
-  function checkNewStep(view: ClusterView, steps: readonly Step[], step: Step): void {
+  function checkNewStep(view: ClusterView, written: WrittenSteps, step: Step): void {
     world.reached.add(step.cause.kind === 'recovery' ? `recover-${step.kind}` : step.kind)
     const hit = step.kind === 'move' && companions.includes(step.unit) ? companions : [step.unit]
     for (const unit of hit.filter(
@@ -115,7 +121,7 @@ export function createChecker(world: World, shape: Shape) {
     )) {
       if (!covers(step, { unit, machine: step.machine }))
         violated('a step counts in every group that it interrupts', `${step.unit} takes ${unit} along`)
-      checkBudget(view, templateOf(unit), steps, step)
+      checkBudget(view, templateOf(unit), written, step)
     }
     const { last, isBack } = wantedGroups(view)
     if (step.kind !== 'update' || isBack || numberOf(step.unit) === 0) return
@@ -196,7 +202,8 @@ export function createChecker(world: World, shape: Shape) {
       } else if (write.kind === 'steps') {
         const others = [...view.records.steps].flatMap(([group, { steps }]) => (group === write.group ? [] : steps))
         const own = write.after?.steps ?? []
-        for (const step of own) if (!write.before?.steps.includes(step)) checkNewStep(view, [...others, ...own], step)
+        const begun = own.filter((step) => !write.before?.steps.includes(step))
+        for (const step of begun) checkNewStep(view, { steps: [...others, ...own], begun }, step)
       } else if (write.kind === 'machine-text') {
         // A machine that comes back after its loss takes the text that it finds.
         if (view.machines.has(write.machine))
