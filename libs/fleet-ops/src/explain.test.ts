@@ -86,6 +86,8 @@ describe('results do not depend on the wording of messages', () => {
 })
 
 describe('drain and what-if', () => {
+  const global = { section: 'X-Fleet', name: 'Global', value: 'true' }
+
   it('a drain does not wait for units that have moved or fit nowhere else', () => {
     const states = [
       {
@@ -107,6 +109,16 @@ describe('drain and what-if', () => {
       sticky: [],
       stopping: ['web.service'],
     })
+  })
+
+  it.each([
+    ['waits for a unit that is destroyed', [], ['web.service']],
+    ['waits for a unit that is unloaded', [{ ...web, machineId: undefined, targetState: 'inactive' }], ['web.service']],
+    ['does not wait for a global unit', [{ ...web, machineId: undefined, options: [global] }], []],
+  ] as const)('a drain %s and still runs on the machine', (_, units, stopping) => {
+    const running = { hash: '', loadState: 'loaded', activeState: 'deactivating', subState: 'stop-sigterm' }
+    const snapshot = mirrorOf([...units], machines, {}, [{ ...running, name: 'web.service', machineId: 'm1' }])
+    expect(drainProgress(snapshot, new Set(['m1']), [])).toMatchObject({ leaving: [], stopping })
   })
 
   it('units are not moved to a machine that is drained already', () => {

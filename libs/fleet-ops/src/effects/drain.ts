@@ -3,7 +3,7 @@
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import { describeWait } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout/internal'
-import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
@@ -19,7 +19,7 @@ export type DrainProgress = {
   readonly staying: readonly string[]
   /** Those of `staying` that stay with their data, or with that of a companion. */
   readonly sticky: readonly string[]
-  /** Units that are assigned elsewhere, but that a drained machine has yet to stop. */
+  /** Units that a drained machine has yet to stop: assigned elsewhere, unloaded or destroyed. */
   readonly stopping: readonly string[]
 }
 
@@ -66,15 +66,16 @@ export function drainProgress(
   const { units, states } = snapshot
   const here = unitsAssignedTo(snapshot, machines)
   const moving = new Set(findUnitsStillToMove(snapshot, here, { drained: [...machines] }))
-  const stopping = states.flatMap(({ name, machineId }) => {
-    const place = units.get(name)?.machineId
-    // Skip unassigned units: a global unit stays, and any other is counted once it has a new machine.
-    return machines.has(machineId) && place !== undefined && !machines.has(place) ? [name] : []
-  })
   // The engine unassigns and reassigns a unit in two writes, so a snapshot can fall between them.
   const between = [...before].filter((name) => {
     const unit = units.get(name)
     return unit !== undefined && unit.machineId === undefined && unit.targetState !== 'inactive'
+  })
+  const stopping = states.flatMap(({ name, machineId }) => {
+    const unit = units.get(name)
+    const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
+    const isCounted = machines.has(unit?.machineId ?? '') || between.includes(name)
+    return machines.has(machineId) && !isGlobal && !isCounted ? [name] : []
   })
   const homed = new Set(snapshot.state.units.flatMap(({ name, constraints }) => (constraints?.home ? name : [])))
   return {
