@@ -8,6 +8,7 @@ import {
   isGlobal,
   isServing,
   isSkipped,
+  namesExactly,
   type Observation,
   type Process,
 } from './observation.ts'
@@ -36,6 +37,7 @@ export async function checkBudget(observation: Observation, stopped: Process): P
     ? Math.max(1, Math.floor((wanted.length * Number.parseInt(budget, 10)) / 100))
     : Number(budget)
   if (!wanted.includes(unit) || serving.size >= wanted.length - allowed) return
+  if (isStoppedOnRequest(observation, stopped, wanted) || (await isDeselected(observation, stopped))) return
   const cause = wanted.some((each) => isSkipped(observation, each)) && !isGlobal(text) ? 'skipped-instance' : 'step'
   report(
     'budget',
@@ -67,18 +69,29 @@ function isExcused(observation: Observation, stopped: Process): boolean {
   const isRelabelled = commandsSince(observation, firstStopMs - detectionMs, 'machine label').length > 0
   if (isGlobal(text) && readSetting(text, 'MachineMetadata') !== undefined && isRelabelled) return true
   // An instance in a restart loop is not ready.
-  if (
-    processes.filter(
-      (each) => each.unit === unit && each.stopMs === undefined && (each.endMs ?? 0) > startMs - detectionMs,
-    ).length > 1
+  const crashes = processes.filter(
+    (each) => each.unit === unit && each.stopMs === undefined && (each.endMs ?? 0) > startMs - detectionMs,
   )
-    return true
-  return commandsSince(observation, startMs, 'stop', 'unload', 'destroy', 'restart').some((command) => {
-    // apps/fleetctl/README.md: the restart of a single unit works at once.
-    const isRolling =
-      command.name === 'restart' && (command.argv.length > 2 || command.argv.some((word) => word.endsWith('*')))
+  return crashes.length > 1
+}
+
+/** Whether a command that ignores budgets has named the unit. */
+function isStoppedOnRequest(observation: Observation, stopped: Process, wanted: readonly string[]): boolean {
+  return commandsSince(observation, stopped.startMs, 'stop', 'unload', 'destroy', 'restart').some((command) => {
+    // apps/fleetctl/README.md: the restart of a single unit works at once, also if the other names match nothing.
+    const patterns = command.argv.flatMap((word) => (word.endsWith('*') ? word.slice(0, -1) : []))
+    const named = wanted.filter((unit) => namesExactly(command, unit) || patterns.some((each) => unit.startsWith(each)))
+    const isRolling = command.name === 'restart' && named.length > 1
     return !isRolling && affects(observation, command, stopped)
   })
+}
+
+/** docs/decisions/039: a global unit leaves the machines that its new text excludes, when that text becomes the stored one. */
+async function isDeselected({ query }: Observation, { unit, text }: Process): Promise<boolean> {
+  if (!isGlobal(text)) return false
+  const stored = (await query(['cat', unit])).stdout
+  const selector = readSetting(stored, 'MachineMetadata')
+  return selector !== undefined && selector !== readSetting(text, 'MachineMetadata')
 }
 
 /** The instances of the unit's group that are meant to run, without spares; a global unit once for each machine. */
