@@ -96,6 +96,8 @@ ExecStart=/bin/sleep infinity\nExecStop=+/bin/touch /run/stopped\nDynamicUser=ye
   } finally {
     await sh('systemctl kill --signal CONT fleetd')
   }
+  // The only member was paused, and may answer 503 at first. A new permit shows that its store works again.
+  await untilPrints('systemctl is-active single || true', 'active')
   await sh('sed -i /DrainSec/d single.service; fleetctl start --replace single')
 })
 
