@@ -115,6 +115,11 @@ describe('drain and what-if', () => {
     ['waits for a unit that is destroyed', [], ['web.service']],
     ['waits for a unit that is unloaded', [{ ...web, machineId: undefined, targetState: 'inactive' }], ['web.service']],
     ['does not wait for a global unit', [{ ...web, machineId: undefined, options: [global] }], []],
+    [
+      'waits for a global unit that is unloaded',
+      [{ ...web, machineId: undefined, options: [global], targetState: 'inactive' }],
+      ['web.service'],
+    ],
   ] as const)('a drain %s and still runs on the machine', (_, units, stopping) => {
     const running = { hash: '', loadState: 'loaded', activeState: 'deactivating', subState: 'stop-sigterm' }
     const snapshot = mirrorOf([...units], machines, {}, [{ ...running, name: 'web.service', machineId: 'm1' }])

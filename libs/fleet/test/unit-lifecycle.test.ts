@@ -258,6 +258,30 @@ describe('another text, or a restart', () => {
   })
 })
 
+it.each([
+  ['has moved', '', undefined],
+  ['is destroyed', '', ['DELETE']],
+  ['is global and unloaded', 'Global=true', ['PUT', { desiredState: 'inactive' }]],
+] as const)('a machine is listed as drained only when a unit that %s has stopped there', async (_, option, request) => {
+  const cluster = await start({ size: 2 })
+  await cluster.put('a.service', sleepServiceText(option))
+  await cluster.put('stays.service', sleepServiceText('Global=true'))
+  await cluster.clock.advance(100)
+  const [at = 0] = cluster.runsOn('a.service')
+  const listed = async () => (await cluster.ask('GET', '/fleet/v1/inventory')).json
+  const machineIn = (state: string) => ({
+    machines: expect.arrayContaining([expect.objectContaining({ id: machineIdAt(at), state })]),
+  })
+  cluster.machine(at).systemd.slowStop('a.service')
+  if (request !== undefined) await cluster.ask(request[0], '/fleet/v1/units/a.service', request[1])
+  await drain(cluster, at)
+  await cluster.clock.advance(30_000)
+  expect(await listed()).toMatchObject(machineIn('draining'))
+  cluster.machine(at).systemd.finishStop('a.service')
+  await cluster.clock.advance(100)
+  expect(await listed()).toMatchObject(machineIn('drained'))
+})
+
 describe('two instances of a unit never run', () => {
   const slowly = async (cluster: TestCluster, unit: string, move: () => Promise<unknown>): Promise<void> => {
     const from = cluster.runsOn(unit)[0] ?? 0

@@ -73,9 +73,9 @@ export function drainProgress(
   })
   const stopping = states.flatMap(({ name, machineId }) => {
     const unit = units.get(name)
-    const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
+    const staysAsGlobal = unit !== undefined && unit.targetState !== 'inactive' && isGlobalUnit(name, unit.options)
     const isCounted = machines.has(unit?.machineId ?? '') || between.includes(name)
-    return machines.has(machineId) && !isGlobal && !isCounted ? [name] : []
+    return machines.has(machineId) && !staysAsGlobal && !isCounted ? [name] : []
   })
   const homed = new Set(snapshot.state.units.flatMap(({ name, constraints }) => (constraints?.home ? name : [])))
   return {

@@ -45,7 +45,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       if (live === undefined) return record?.isShutDown || reboot?.state === 'cleared' ? 'shut-down' : 'lost'
       if (live.shutdown !== undefined || reboot?.state === 'cleared') return 'shutting-down'
       if (reboot?.state === 'leaving') return 'draining'
-      return cordon === 'draining' && !placed.has(id) ? 'drained' : (cordon ?? 'up')
+      return cordon === 'draining' && !placed.has(id) && !hasUnitToStop(view, id) ? 'drained' : (cordon ?? 'up')
     }
     return {
       id,
@@ -73,6 +73,16 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       downSinceMs: live === undefined ? record?.downSinceMs : undefined,
     }
   })
+}
+
+/** Whether a machine without placed units still reports one that it must stop: moved, unloaded or destroyed. */
+function hasUnitToStop({ units, states }: ClusterView, machineId: string): boolean {
+  for (const [name, byMachine] of states) {
+    const unit = units.get(name)
+    const staysAsGlobal = unit?.requirements.global && (unit.targetState ?? 'inactive') !== 'inactive'
+    if (byMachine.has(machineId) && !staysAsGlobal) return true
+  }
+  return false
 }
 
 function versionSkewOf(machine: Parameters<typeof lacksVersion>[0], view: ClusterView) {
