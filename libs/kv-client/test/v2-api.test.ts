@@ -15,6 +15,28 @@ const failureOf = (asked: Promise<unknown>): Promise<V2ApiError> =>
 /** Nobody listens there: the discard port. */
 const closed = 'http://127.0.0.1:9'
 
+describe('a server that takes longer than the timeout to hash a password', () => {
+  const startSlowServer = () =>
+    startV2Server((_, response) => void setTimeout(() => sendEvent(response, { action: 'get', node: file('v') }), 100))
+  const login = { username: 'ann', password: 'pw' }
+
+  it('is awaited for a new password and for a login, and not otherwise', async () => {
+    await using server = await startSlowServer()
+    await using guest = apiAt([server.url], { requestTimeoutMs: 20 })
+    await guest.auth.addUser('ann', 'pw')
+    expect((await failureOf(guest.auth.grantRoles('ann', ['root']))).code).toBe('kv-client/unavailable')
+    await using ann = apiAt([server.url], { requestTimeoutMs: 20, ...login })
+    expect((await ann.keys.get('/a')).node.value).toBe('v')
+  })
+
+  it('is left for the next endpoint, if there is one', async () => {
+    await using slow = await startSlowServer()
+    await using next = await startV2Server((_, response) => sendEvent(response, { action: 'get', node: file('next') }))
+    await using api = apiAt([slow.url, next.url], { requestTimeoutMs: 20, ...login })
+    expect((await api.keys.get('/a')).node.value).toBe('next')
+  })
+})
+
 describe('keys', () => {
   it('are requested in the same form as by etcd’s own client', async () => {
     await using server = await startV2Server((_, response) => sendEvent(response, { action: 'set', node: file('v') }))

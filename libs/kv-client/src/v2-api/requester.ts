@@ -40,6 +40,8 @@ export type V2RequestSender = ReturnType<typeof createV2RequestSender>
 
 /** Minimum timeout for the response headers of a watch. */
 const longPollToHeadersMs = 30_000
+/** Minimum timeout while the server hashes a password. A slow machine needs seconds to start that thread and hash. */
+const hashingToHeadersMs = 5000
 
 /** Creates the object that sends HTTP requests with endpoint failover; the keys, members and auth APIs share it. */
 export function createV2RequestSender(client: HttpClient, options: V2ApiOptions) {
@@ -48,7 +50,7 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
   let { endpoints } = options
   let first = 0
 
-  /** @param trusted the endpoints that may see the credentials */
+  /** @param trusted the endpoints that may see the credentials, in the order in which they are tried */
   async function fetchWhole(endpoint: string, trusted: readonly string[], call: V2RequestOptions): Promise<V2Response> {
     const { method, body, isLongPoll = false, signal } = call
     // fleetd's socket passes a request on to the member that its Host header names, with the machine's certificate.
@@ -58,7 +60,13 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
       ...resolveEndpoint(endpoint, call.target),
     }
     const report = (url: string) => onRequest?.({ ...place, method, url, body: body?.shown ?? body?.text })
-    const timeToHeadersMs = isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs
+    // A login waits longer only at the last endpoint, so that it does not delay a failover.
+    const setsPassword = body?.shown !== undefined && body.shown !== body.text
+    const isHashed = setsPassword || (authorization !== undefined && endpoint === trusted.at(-1))
+    const timeToHeadersMs = Math.max(
+      requestTimeoutMs,
+      isLongPoll ? longPollToHeadersMs : isHashed ? hashingToHeadersMs : 0,
+    )
     const idleTimeoutMs = isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs
     const response = await fetchWithRedirects(
       { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcdError },
@@ -87,7 +95,7 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
       { isIdempotent: !call.isOnce },
       async (endpoint) => {
         try {
-          const answer = await fetchWhole(endpoint, asked, call)
+          const answer = await fetchWhole(endpoint, order, call)
           const { status, text } = answer
           if (status < 500 || isKeyError(answer)) return { kind: 'answered', value: answer }
           if (parseErrorMessage(text) !== undefined) explained ??= answer
