@@ -23,6 +23,8 @@ type KvctlErrorCode =
   | 'kvctl/bad-argument'
   /** The program that a v3 `watch` runs has failed. */
   | 'kvctl/program-failed'
+  /** A command that ends by an interrupt could not finish its work. */
+  | 'kvctl/incomplete'
 
 /** An error that ends a command. Its message is printed, and `exit` becomes the exit code. */
 export class KvctlError extends ClusterError<KvctlErrorCode> {

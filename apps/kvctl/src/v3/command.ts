@@ -51,7 +51,7 @@ export const defineV3Command = <F extends Flags = Record<never, never>>(
         await declaration.run(context, invocation)
         return exitCode.done
       } catch (error) {
-        if (context.signal.aborted) return exitCode.interrupted
+        if (context.signal.aborted && !isClusterError(error, 'kvctl/incomplete')) return exitCode.interrupted
         if (!isClusterError(error)) throw error
         const advice = error instanceof GrpcError ? hintForCall(error) : error.hint
         const hint = advice === undefined ? '' : `${advice}\n`

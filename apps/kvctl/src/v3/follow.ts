@@ -35,7 +35,7 @@ export async function* follow(
         if (!created) yield response
       }
     } catch (error) {
-      if (!wasCreated || !isTransient(error)) throw error
+      if (!wasCreated || signal.aborted || !isTransient(error)) throw error
     }
   }
 }

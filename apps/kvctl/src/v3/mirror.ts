@@ -1,0 +1,168 @@
+/** The phases of `make-mirror`: copy the keys, follow their changes until the mirror has drained, and compare. */
+import type { EtcdApi, KeyValue } from '@cluster/etcd-api'
+import type { V3Context } from './command.ts'
+import { follow } from './follow.ts'
+import { type Change, countNextBatch, toChanges } from './mirror-queue.ts'
+import { selectRange } from './operations.ts'
+
+/** A store, and the prefix of the mirrored keys in it. */
+type Side = { readonly api: EtcdApi; readonly prefix: Buffer }
+
+export type Mirror = {
+  /** Its signal does not fire at an interrupt, so that the mirror can drain. */
+  readonly context: V3Context
+  readonly source: Side
+  readonly destination: Side
+}
+
+const pageKeys = 1000
+/** The watch is not read while this many changes wait. */
+const queueMax = 10_000
+const reportEveryMs = 1000
+
+async function* readPages({ api, prefix }: Side, revision: number): AsyncGenerator<readonly KeyValue[]> {
+  const range = selectRange({ prefix: true }, [prefix])
+  for (let key: Buffer | undefined = range.key; key !== undefined; ) {
+    const page = await api.range({ ...range, key, limit: pageKeys, revision })
+    yield page.kvs
+    const last = page.more ? page.kvs.at(-1)?.key : undefined
+    key = last && Buffer.concat([last, Buffer.of(0)])
+  }
+}
+
+export const readRevision = async ({ api, prefix }: Side): Promise<number> =>
+  (await api.range({ key: selectRange({ prefix: true }, [prefix]).key, countOnly: true })).header?.revision ?? 0
+
+const rename = ({ source, destination }: Mirror, key: Uint8Array): Buffer =>
+  Buffer.concat([destination.prefix, key.subarray(source.prefix.length)])
+
+/** Writes the next transaction, and removes its changes from the queue. Returns false if no change is due. */
+async function writeBatch(mirror: Mirror, queue: Change[], revisionMax?: number): Promise<boolean> {
+  const success = queue.slice(0, countNextBatch(queue, revisionMax)).map(({ key, value }) => {
+    const target = { key: rename(mirror, key) }
+    return value === undefined ? { requestDeleteRange: target } : { requestPut: { ...target, value } }
+  })
+  if (success.length > 0) await mirror.destination.api.txn({ success })
+  return queue.splice(0, success.length).length > 0
+}
+
+/** Copies the keys as of a revision, and returns their number. */
+export async function copyKeys(mirror: Mirror, revision: number): Promise<number> {
+  let count = 0
+  for await (const page of readPages(mirror.source, revision)) {
+    const queue = page.map(({ key, value }) => ({ revision, key, value }))
+    count += queue.length
+    while (queue.length > 0) await writeBatch(mirror, queue)
+  }
+  return count
+}
+
+/**
+ * Applies the changes after `revision`, and reports the lag. After `stop`, it goes on up to the source's revision at that
+ * time, and returns that.
+ */
+export async function followChanges(mirror: Mirror, revision: number, stop: AbortSignal): Promise<number> {
+  const { context, source } = mirror
+  const { clock, io } = context
+  await using feed = openFeed(mirror, revision)
+  let [target, newest, reportAtMs, reported] = [Number.POSITIVE_INFINITY, revision, 0, '']
+  for (;;) {
+    const isStopping = stop.aborted && target === Number.POSITIVE_INFINITY
+    const isReportDue = isStopping || clock.monotonicMs() >= reportAtMs
+    if (isReportDue) {
+      newest = await readRevision(source)
+      if (isStopping) target = newest
+      reportAtMs = clock.monotonicMs() + reportEveryMs
+    }
+    const applied = feed.appliedRevision()
+    if (applied >= target) return target
+    const lag = Math.min(newest, target) - applied
+    const text = lag > 0 ? `Behind by ${lag} revisions` : 'Caught up'
+    if (isStopping) io.stderr.write(`Draining ${lag} revisions; interrupt again to abandon them\n`)
+    else if (isReportDue && text !== reported) {
+      io.stderr.write(`${text} at revision ${applied}\n`)
+      reported = text
+    }
+    if (await writeBatch(mirror, feed.queue, target)) continue
+    // The missing revisions may have changed only other keys.
+    if (isReportDue && lag > 0) feed.requestProgress()
+    await clock.sleep(reportEveryMs, AbortSignal.any([feed.arrival(), ...(stop.aborted ? [] : [stop])]))
+  }
+}
+
+/** Reads the watch into a queue, while the caller writes. */
+function openFeed({ context, source }: Mirror, revision: number) {
+  const queue: Change[] = []
+  const closed = new AbortController()
+  let [received, arrived, requestProgress] = [revision, new AbortController(), (): void => undefined]
+  let failure: { readonly error: unknown } | undefined
+  const request = { ...selectRange({ prefix: true }, [source.prefix]), startRevision: revision + 1 }
+  const read = async (): Promise<void> => {
+    const responses = follow({ ...context, signal: closed.signal }, source.api, request, (ask) => {
+      requestProgress = ask
+    })
+    for await (const { events, header } of responses) {
+      for (const change of toChanges(events)) queue.push(change)
+      received = Math.max(received, events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0)
+      arrived.abort()
+      while (queue.length > queueMax && !closed.signal.aborted) await context.clock.sleep(10, closed.signal)
+    }
+  }
+  const reading = read().catch((error: unknown) => {
+    failure = { error }
+    arrived.abort()
+  })
+  return {
+    queue,
+    requestProgress: () => requestProgress(),
+    /** The revision up to which all changes have left the queue. @throws the failure of the watch */
+    appliedRevision(): number {
+      if (failure !== undefined) throw failure.error
+      if (arrived.signal.aborted) arrived = new AbortController()
+      return queue[0] === undefined ? received : queue[0].revision - 1
+    },
+    /** Fires at the first response since `appliedRevision` was called. */
+    arrival: (): AbortSignal => arrived.signal,
+    async [Symbol.asyncDispose](): Promise<void> {
+      closed.abort()
+      await reading
+    },
+  }
+}
+
+export type Comparison = {
+  readonly keys: number
+  /** The keys of the source that have a lease. */
+  readonly leasedKeys: number
+  /** The keys that only one side has, or whose values differ; and the first of them, as the destination names it. */
+  readonly differences: number
+  readonly firstDifference: Buffer | undefined
+}
+
+/** Compares the source at a revision with the destination as it is now. */
+export async function compareSides(mirror: Mirror, revision: number): Promise<Comparison> {
+  const { source, destination } = mirror
+  const copies = flatten(readPages(destination, await readRevision(destination)))
+  let [keys, leasedKeys, differences] = [0, 0, 0]
+  let firstDifference: Buffer | undefined
+  const differs = (key: Uint8Array): void => {
+    differences += 1
+    firstDifference ??= Buffer.from(key)
+  }
+  let copy = (await copies.next()).value
+  for await (const original of flatten(readPages(source, revision))) {
+    const key = rename(mirror, original.key)
+    keys += 1
+    leasedKeys += Number(original.lease !== 0n)
+    for (; copy !== undefined && key.compare(copy.key) > 0; copy = (await copies.next()).value) differs(copy.key)
+    const isPresent = copy !== undefined && key.equals(copy.key)
+    if (!isPresent || Buffer.compare(original.value, copy?.value ?? Buffer.of()) !== 0) differs(key)
+    if (isPresent) copy = (await copies.next()).value
+  }
+  for (; copy !== undefined; copy = (await copies.next()).value) differs(copy.key)
+  return { keys, leasedKeys, differences, firstDifference }
+}
+
+async function* flatten(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<KeyValue, undefined> {
+  for await (const page of pages) yield* page
+}
