@@ -171,7 +171,7 @@ export const systemSuites = [
     name: 'etcd-conformance',
     needs: ['etcd'],
     files: [
-      ...systemFiles('tools/conformance', 'coming-from-etcd differential discovery etcdctl-tour locks'),
+      ...systemFiles('tools/conformance', 'coming-from-etcd differential discovery etcdctl-tour locks moving-v3'),
       // These two use Debian's etcdctl if it is installed, and `npm test` does not install it.
       'tools/conformance/test/{cluster,etcd-ca}.test.ts',
     ],
@@ -186,7 +186,7 @@ export const systemSuites = [
     needs: ['etcd35'],
     files: [
       ...systemFiles('libs/kv-client', 'contract contract-v3 real-etcd-v3'),
-      ...systemFiles('tools/conformance', 'differential-v3'),
+      ...systemFiles('tools/conformance', 'differential-v3 moving-v3'),
       ...systemFiles('tools/lab', 'etcd-v3-move'),
       ...systemFiles('tools/vectors', 'etcd-v3-deviations'),
     ],
@@ -196,6 +196,11 @@ export const systemSuites = [
     needs: ['kubernetes'],
     files: systemFiles('tools/conformance', 'kubernetes'),
     env: { CLUSTER_TEST_SAMPLE: 'full' },
+  },
+  {
+    name: 'kubernetes-move',
+    needs: ['kubernetes', 'etcd35'],
+    files: systemFiles('tools/conformance', 'kubernetes-move'),
   },
   { name: 'v3-clients', needs: ['patroni', 'traefik'], files: systemFiles('tools/conformance', 'v3-clients') },
 

@@ -2,8 +2,9 @@
  * Reads the keys from a snapshot of etcd 0.4. Pure. The file is the store's JSON, or a JSON object with that JSON in
  * `state` as base64; a checksum line may come first.
  */
+
+import { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from '@cluster/kv-server/internal/backups'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from './etcd-node.ts'
 import type { ImportedKey } from './imported-keys.ts'
 
 /** Returns a snapshot's keys in name order. Hidden keys are omitted unless they are below a path in `hidden`. */

@@ -28,6 +28,13 @@ export function* walkStoreKeys(store: Store, directory: StorePath = '/1'): Gener
   }
 }
 
+/** The number of a store's keys, without directories. */
+export function countV2Keys(store: Store): number {
+  let count = 0
+  for (const { value } of walkStoreKeys(store)) count += Number(value !== undefined)
+  return count
+}
+
 /** Like `walkStoreKeys`, for a tree that a server returned. */
 export function* walkNodeKeys(root: V2Node): Generator<ImportedKey> {
   const open = [root]

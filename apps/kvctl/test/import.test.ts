@@ -2,12 +2,12 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { readEtcdDirectory, restoreSnapshot } from '@cluster/kv-server/internal/backups'
 import { decodeUtf8ByteString } from '@cluster/prelude'
 import { decodeSnapshotMetadata } from '@cluster/replica/internal/formats'
 import { openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { inspectDataDirectory, restoreSnapshot } from '../src/data-directory.ts'
-import { readEtcdDirectory } from '../src/etcd-directory.ts'
+import { inspectDataDirectory } from '../src/data-directory.ts'
 import { startFakeStore } from './fake-store.ts'
 import { run } from './run-kvctl.ts'
 
@@ -117,7 +117,7 @@ describe('the data directory of a real etcd', () => {
     const from = etcdDirectory()
     expect(await run(['import', '--data-dir', from, '--to', to])).toEqual({
       exit: 0,
-      stdout: `11 keys copied from ${from} to ${to}, with users, roles and indexes\n`,
+      stdout: `Copied ${from} to ${to}, with users and roles\nv2: 11 keys\nv3: 0 keys and 0 leases at revision 1\n`,
       stderr: '',
     })
     const { snapshots, findings } = inspectDataDirectory(to)
@@ -162,10 +162,8 @@ describe('the data directory of a real etcd', () => {
       log.writeUInt8(log.readUInt8(at) ^ 1, at)
       return log
     }
-    expect(() => readEtcdDirectory(etcdDirectory(damage))).toThrow(
-      /\.wal is damaged|wal\/\S+ is damaged: the record at/,
-    )
-    expect(() => readEtcdDirectory(folder)).toThrow('no such file or directory')
+    expect(() => readEtcdDirectory(etcdDirectory(damage))).toThrow(/\.wal is damaged or incomplete: the record at/)
+    expect(() => readEtcdDirectory(folder)).toThrow('is not the data directory of an etcd')
   })
 })
 

@@ -1,10 +1,10 @@
 /** `kvctl v3` against a store in this process, for what the recorded command lines cannot show. */
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createEtcdApi, prefixRangeEnd } from '@cluster/etcd-api'
+import { createEtcdApi, type EtcdApi, prefixRangeEnd } from '@cluster/etcd-api'
 import { createGrpcClient } from '@cluster/grpc'
 import { type OpenStoreOptions, openStore } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
@@ -143,6 +143,68 @@ it('watch takes its key from ETCDCTL_WATCH_KEY', async () => {
   const env = { ETCDCTL_WATCH_KEY: 'a', ETCDCTL_WATCH_RANGE_END: 'c' }
   // The failing program ends the watch.
   expect((await kvctl(['watch', '--rev', '1', '--', '/bin/sh', '-c', 'exit 1'], { env })).stdout).toBe('PUT\nb\n1\n')
+})
+
+describe('make-mirror', () => {
+  const put = (api: EtcdApi, key: string, value = key) => api.put({ key: Buffer.from(key), value: Buffer.from(value) })
+
+  /** Runs `work` while the mirror of `/a/` follows, and then interrupts it. */
+  async function mirror(work: (source: EtcdApi, destination: EtcdApi) => Promise<unknown>) {
+    const [source, destination] = [await startStore(), await startStore()]
+    await put(source.api, '/a/first')
+    const interrupt = new AbortController()
+    const words = ['make-mirror', '--prefix', '/a/', '--dest-prefix', '/b/', destination.url]
+    const ended = source.kvctl(words, { signal: interrupt.signal })
+    await expect.poll(() => destination.keysBelow('/b/')).toEqual(['/b/first'])
+    await work(source.api, destination.api)
+    interrupt.abort()
+    return { ...(await ended), keys: await destination.keysBelow('/b/') }
+  }
+
+  it('copies every earlier write when it is interrupted, and says that both sides agree', async () => {
+    const { exit, stderr, keys } = await mirror(async (source) => {
+      await Promise.all(Array.from({ length: 2000 }, (_, at) => put(source, `/a/${at % 1500}`, `${at}`)))
+      await source.deleteRange({ key: Buffer.from('/a/first') })
+      await source.put({ key: Buffer.from('/a/lock'), lease: (await source.leaseGrant({ ttl: 600 })).id })
+      await put(source, '/not-mirrored')
+    })
+    expect([exit, keys.length]).toEqual([0, 1501])
+    expect(stderr).toMatch(/Draining \d+ revisions.*the same 1501 keys at revision 2005\n1 of them have a lease/s)
+  })
+
+  it.each([
+    ['another key', (api: EtcdApi) => put(api, '/b/extra')],
+    ['another last key', (api: EtcdApi) => put(api, '/b/last')],
+    ['another value', (api: EtcdApi) => put(api, '/b/first')],
+    ['no key', (api: EtcdApi) => api.deleteRange({ key: Buffer.from('/b/first') })],
+  ])('fails if the destination has %s', async (_, change) =>
+    expect(await mirror((_, destination) => change(destination))).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('1 keys differ at revision 2'),
+    }),
+  )
+})
+
+it('a snapshot is exported for etcd and imported again, and a truncated one leaves nothing', async () => {
+  const { folder, api, kvctl } = await startStore()
+  await api.put({ key: Buffer.from('a'), lease: (await api.leaseGrant({ ttl: 600 })).id })
+  const [saved = '', exported = '', to = ''] = ['saved', 'exported', 'new'].map((name) => join(folder, name))
+  await kvctl(['snapshot', 'save', saved])
+  expect((await kvctl(['snapshot', 'export', saved, exported])).stdout).toContain('1 keys and 1 leases at revision 2')
+  expect(statSync(exported).mode & 0o777).toBe(0o600)
+  expect((await run(['import', '--snap', exported, '--to', to])).stdout).toContain(
+    'v3: 1 keys and 1 leases at revision 2',
+  )
+  rmSync(to, { recursive: true })
+  for (const file of [saved, exported]) {
+    truncateSync(file, statSync(file).size - 32)
+    for (const words of [
+      ['restore', file, '--data-dir', to],
+      ['export', file, to],
+    ])
+      expect(await kvctl(['snapshot', ...words])).toMatchObject({ exit: 1, stderr: expect.stringContaining('damaged') })
+  }
+  expect(readdirSync(folder).sort()).toEqual(['data', 'exported', 'saved'])
 })
 
 describe('snapshot restore', () => {

@@ -6,6 +6,8 @@ export type KvServerErrorCode =
   | 'kv-server/lost-log'
   /** The snapshot in the data directory was written by a newer version, or by another program. */
   | 'kv-server/unknown-snapshot'
+  /** A snapshot, or the data directory of an etcd, is damaged or incomplete. */
+  | 'kv-server/damaged-backup'
   /** A log entry was written by a newer version, or by another program. */
   | 'kv-server/unknown-entry'
   /** The data directory belongs to a different member or cluster than the configured one. */
@@ -24,7 +26,7 @@ export type KvServerErrorCode =
   | 'kv-server/no-answer'
   /** A discovery URL or SRV records do not lead to a cluster with this member. */
   | 'kv-server/discovery-failed'
-  /** The data directory cannot be used for discovery, or by a proxy. */
+  /** The data directory cannot be used for discovery, by a proxy, or for an import. */
   | 'kv-server/data-directory'
   /** This member was removed from its cluster. */
   | 'kv-server/removed'

@@ -4,8 +4,7 @@
  * @packageDocumentation
  */
 import { randomBytes } from 'node:crypto'
-import { type Store, snapshotVersion } from '@cluster/kv-store/v2'
-import { createMvccStore, type MvccStore } from '@cluster/kv-store/v3'
+import { snapshotVersion } from '@cluster/kv-store/v2'
 import {
   encodeInitialMembers,
   encodeSnapshotMetadata,
@@ -18,10 +17,10 @@ import type { StoreDump } from './dump.ts'
 import { deriveClusterId } from './membership.ts'
 import { createMembershipStore } from './replica/membership-store.ts'
 import { createStoresRestorer, snapshotParts } from './replica/store-machine.ts'
+import type { StoresAtEntry } from './replica/stores.ts'
 
 export { defaultMember } from './defaults.ts'
 export { findInitialClusterProblem, findUrlProblem, parseInitialCluster, peerUrlsByMember } from './initial-cluster.ts'
-export { decodeSnapshotFile } from './snapshot-file.ts'
 
 /** The newest `version` of a dump that `restoreStoreDirectory` reads. */
 export const dumpVersionMax: number = snapshotVersion
@@ -35,26 +34,19 @@ export type RestoredMember = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 
   readonly snapshotId: string
 }
 
-/**
- * Writes what `dump` of an open store has given. See {@link writeStoreDirectory}.
- *
- * @param options `bumpRevision` is added to the v3 revision, and the history before the sum is compacted
- */
+/** Writes what `dump` of an open store has given. See {@link writeStoreDirectory}. */
 export async function restoreStoreDirectory(
   directory: string,
   { index, term, parts }: StoreDump,
   nowMs: number,
-  { member, bumpRevision = 0 }: { readonly member?: RestoredMember | undefined; readonly bumpRevision?: number } = {},
 ): Promise<void> {
   const restorer = createStoresRestorer()
   for (const part of parts) restorer.add(part)
-  const stores = restorer.finish()
-  if (bumpRevision > 0) stores.mvcc.bumpRevision(bumpRevision)
-  await writeStoreDirectory(directory, { ...stores, index, term }, nowMs, member)
+  await writeStoreDirectory(directory, { ...restorer.finish(), index, term }, nowMs)
 }
 
 /**
- * Writes a store's tree, and its v3 keys if given, into a new directory, and flushes it. A failure leaves a part of it,
+ * Writes both stores into a new directory, and flushes it. A failure leaves a part of it,
  * so give it a temporary name.
  *
  * @param member if absent, the directory has random IDs, and its only member registers itself at its first start
@@ -62,12 +54,7 @@ export async function restoreStoreDirectory(
  */
 export async function writeStoreDirectory(
   directory: string,
-  {
-    store,
-    mvcc = createMvccStore(),
-    index,
-    term,
-  }: { readonly store: Store; readonly mvcc?: MvccStore; readonly index: number; readonly term: number },
+  { store, mvcc, index, term }: StoresAtEntry,
   nowMs: number,
   member?: RestoredMember,
 ): Promise<void> {

@@ -5,12 +5,11 @@
 import { createHash } from 'node:crypto'
 import * as v from 'valibot'
 import type { StoreDump } from './dump.ts'
-import { KvServerError } from './errors.ts'
+import { damagedBackup, digestBytes, type InputFile, verifyDigest } from './input-file.ts'
 
 const magic = Buffer.from('kvd snapshot 1\n')
 /** etcdctl refuses a file unless its size is a multiple of this, plus the digest. */
-const blockBytes = 512
-const digestBytes = 32
+export const snapshotBlockBytes = 512
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const headSchema = v.object({ index: count, term: count, version: count, revision: count, keys: count })
@@ -36,7 +35,7 @@ export function* encodeSnapshotFile({ parts, ...head }: SavedSnapshot): Generato
     before = []
   }
   yield hashed(...before, lengthOf(0))
-  yield hashed(Buffer.alloc((blockBytes - (size % blockBytes)) % blockBytes))
+  yield hashed(Buffer.alloc((snapshotBlockBytes - (size % snapshotBlockBytes)) % snapshotBlockBytes))
   yield hash.digest()
 }
 
@@ -46,34 +45,28 @@ function lengthOf(length: number): Buffer<ArrayBuffer> {
   return bytes
 }
 
+export const isSnapshotFile = (file: InputFile): boolean =>
+  file.sizeBytes >= magic.length && file.read(0, magic.length).equals(magic)
+
 /**
- * Checks a file's digest and reads its head. The parts are views of `file`.
+ * Checks a file's digest and reads its head. The parts are read as they are iterated.
  *
- * @throws KvServerError `kv-server/unknown-snapshot`
+ * @throws KvServerError `kv-server/damaged-backup`
  */
-export function decodeSnapshotFile(file: Buffer): SavedSnapshot {
-  if (!file.subarray(0, magic.length).equals(magic)) {
-    throw new KvServerError('kv-server/unknown-snapshot', 'the file is not a snapshot of kvd', {
-      hint: 'restore a snapshot of an etcd with etcdutl, and copy its keys with etcdctl make-mirror',
-    })
-  }
-  const body = file.subarray(0, -digestBytes)
-  if (!createHash('sha256').update(body).digest().equals(file.subarray(-digestBytes))) throw damaged()
-  const frames: Buffer[] = []
-  for (let at = magic.length; ; ) {
-    if (at + 4 > body.length) throw damaged()
-    const length = body.readUInt32BE(at)
-    if (length === 0) break
-    frames.push(body.subarray(at + 4, at + 4 + length))
-    at += 4 + length
-  }
-  const [json, ...parts] = frames
-  const head = v.safeParse(v.pipe(v.string(), v.parseJson(), headSchema), json?.toString())
-  if (!head.success) throw damaged()
-  return { ...head.output, parts }
+export function decodeSnapshotFile(file: InputFile): SavedSnapshot & { readonly digest: Buffer } {
+  const digest = verifyDigest(file)
+  const parts = readFrames(file)
+  const head = v.safeParse(v.pipe(v.string(), v.parseJson(), headSchema), parts.next().value?.toString())
+  if (!head.success) throw damagedBackup(file.path, 'its head is invalid')
+  return { ...head.output, parts, digest }
 }
 
-const damaged = (): KvServerError =>
-  new KvServerError('kv-server/unknown-snapshot', 'the snapshot is damaged or incomplete', {
-    hint: 'use another copy, or save a new snapshot',
-  })
+function* readFrames(file: InputFile): Generator<Buffer, undefined> {
+  for (let at = magic.length; ; ) {
+    const length = file.read(at, 4).readUInt32BE()
+    if (length === 0) return
+    if (at + 4 + length > file.sizeBytes - digestBytes) throw damagedBackup(file.path, 'a part is cut off')
+    yield file.read(at + 4, length)
+    at += 4 + length
+  }
+}

@@ -43,6 +43,7 @@ export { createMvccStore, type MvccStoreOptions } from './v3/store.ts'
 export type {
   CommandTermAndTime,
   Lease,
+  MvccContent,
   MvccRestorer,
   MvccStats,
   MvccStore,

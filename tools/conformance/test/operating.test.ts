@@ -29,7 +29,7 @@ describe('the guide', () => {
   it('has no procedure that is not run here', () => {
     const marks = [...guideBlocks().keys()].map((mark) => mark.replace('procedure:', ''))
     // Those for several machines have tests of their own, which ask the same.
-    expect(marks.filter((mark) => !/^(member-|fleetd-|cluster:)/.test(mark)).sort()).toEqual(
+    expect(marks.filter((mark) => !/^(member-|move-|fleetd-|cluster:)/.test(mark)).sort()).toEqual(
       [
         'auth',
         'backup',

@@ -1,8 +1,9 @@
 /** `check`: reads a whole data directory and reports any damage. */
 
 import { renderLines } from '@cluster/cli'
+import { checkDataDirectory } from '@cluster/kv-server/internal/backups'
 import { exitCode } from '../command.ts'
-import { checkDataDirectory, inspectDataDirectory } from '../data-directory.ts'
+import { inspectDataDirectory } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'

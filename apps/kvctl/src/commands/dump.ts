@@ -1,12 +1,12 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
-import type { LoggedCommand } from '@cluster/kv-server/internal/entry'
+import { decodeLogEntry, type LoggedCommand } from '@cluster/kv-server/internal/backups'
 import type { CompareCondition } from '@cluster/kv-store/v2'
 import { isMvccCommand } from '@cluster/kv-store/v3'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'
-import { decodeLogEntry, inspectDataDirectory } from '../data-directory.ts'
+import { inspectDataDirectory } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { reportFormatFlag } from '../flags.ts'
 import { requireDirectoryArgument } from './check.ts'

@@ -1,27 +1,28 @@
 /**
- * `import`: copies keys from an etcd (a 2.x or 3.x data directory, a running server, or a 0.4 snapshot) into a running
+ * `import`: copies keys from an etcd (a 2.x or 3.x data directory, a running server, or a snapshot) into a running
  * store or a new data directory.
  */
 
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
+import { openSnapshot, readEtcdDirectory, type StoresAtEntry } from '@cluster/kv-server/internal/backups'
 import { writeStoreDirectory } from '@cluster/kv-server/internal/restore'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { createDataDirectory } from '../create-data-directory.ts'
+import { withFileErrors } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { parseEtcd04SnapshotKeys } from '../etcd-04-snapshot.ts'
-import { readEtcdDirectory } from '../etcd-directory.ts'
 import { asServerErrorResponse, kvctlError } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
-import { type ImportedKey, walkNodeKeys, walkStoreKeys } from '../imported-keys.ts'
+import { countV2Keys, type ImportedKey, walkNodeKeys, walkStoreKeys } from '../imported-keys.ts'
 import { requestTimeoutMsFromFlags, totalTimeoutSignal, withEtcdV2Client } from '../open-api.ts'
 
 const importFlags = {
   dataDir: stringFlag({ placeholder: 'DIR', help: 'Read this data directory of an etcd 2.x or 3.x' }),
   to: stringFlag({ placeholder: 'DIR', help: 'Create this data directory instead of writing to a running store' }),
   from: stringFlag({ placeholder: 'URL', help: 'Read from this etcd' }),
-  snap: stringFlag({ placeholder: 'FILE', help: 'Read this snapshot of etcd 0.4' }),
+  snap: stringFlag({ placeholder: 'FILE', help: 'Read this snapshot: of etcd 3 with --to, or else of etcd 0.4' }),
   hidden: repeatedFlag({
     placeholder: 'KEY',
     help: 'Also copy this hidden key, whose name begins with _ (repeatable)',
@@ -33,8 +34,11 @@ type ImportFlags = FlagValues<typeof importFlags>
 
 /** As in etcdctl, snapshot file errors go to stdout, with exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
 export const importCommand = defineKvctlCommand({
-  usage: '--from URL | --data-dir DIR [--to DIR]',
-  description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',
+  usage: '--from URL | --data-dir DIR [--to DIR] | --snap FILE [--to DIR]',
+  description: [
+    'With --to, writes a new data directory for kvd: the keys of both APIs with their revisions, leases, users and roles.',
+    'Without it, writes only the keys of the v2 API into a running store.',
+  ].join('\n'),
   examples: [
     { line: 'kvctl import --from http://10.0.0.1:2379', about: 'From an etcd that runs' },
     {
@@ -49,31 +53,40 @@ export const importCommand = defineKvctlCommand({
     const given = [directory, url, flags.snap].filter((text) => text !== '')
     if (given.length > 1)
       throw kvctlError('--data-dir, --from and --snap cannot be used together', 'use only one of them')
-    if (to !== '' && directory === '') throw kvctlError('--to needs --data-dir', 'name the data directory of the etcd')
-    if (directory !== '' && to !== '') return await takeOver(context, directory, to)
+    if (to !== '' && directory !== '') return await takeOver(context, directory, readDirectory(directory), to)
+    if (to !== '' && flags.snap !== '') return await takeOver(context, flags.snap, readSnapshot(flags.snap), to)
+    if (to !== '')
+      throw kvctlError('--to needs --data-dir or --snap', 'name the data directory or a snapshot of the etcd')
     if (directory !== '') return await importDirectory(context, flags, directory)
     return url === '' ? await importSnapshot(context, flags) : await importFrom(context, flags, url)
   },
 })
 
-/**
- * Writes an etcd's tree as a kvd data directory: keys with their indexes and TTLs, users, roles and the auth flag. The
- * membership is not copied, so the directory starts a new cluster.
- */
-async function takeOver({ io, clock }: KvctlContext, directory: string, to: string): Promise<number> {
-  const found = readEtcdDirectory(directory)
-  const count = [...walkStoreKeys(found.store)].filter(({ value }) => value !== undefined).length
+const readDirectory = (directory: string): StoresAtEntry =>
+  withFileErrors('read', directory, () => readEtcdDirectory(directory))
+
+const readSnapshot = (path: string): StoresAtEntry =>
+  withFileErrors('open', path, () => {
+    using snapshot = openSnapshot(path)
+    return snapshot.load()
+  })
+
+/** Writes a kvd data directory. The membership is not copied, so the directory starts a new cluster. */
+async function takeOver({ io, clock }: KvctlContext, from: string, found: StoresAtEntry, to: string): Promise<number> {
+  const { store, mvcc } = found
   await createDataDirectory(to, (aside) => writeStoreDirectory(aside, found, clock.nowMs()))
-  io.stdout.write(`${count} keys copied from ${directory} to ${to}, with users, roles and indexes\n`)
-  if (count === 0) io.stderr.write(noKeys)
+  io.stdout.write(`Copied ${from} to ${to}, with users and roles\n`)
+  io.stdout.write(`v2: ${countV2Keys(store)} keys\n`)
+  io.stdout.write(`v3: ${mvcc.stats.keys} keys and ${mvcc.leases.size} leases at revision ${mvcc.revision}\n`)
   return exitCode.done
 }
 
-const noKeys =
-  'it has no keys of the v2 API; keys of the v3 API (written by etcdctl with ETCDCTL_API=3) are not copied\n'
-
 async function importDirectory(context: KvctlContext, flags: ImportFlags, directory: string): Promise<number> {
-  const { store } = readEtcdDirectory(directory)
+  const { store, mvcc } = readDirectory(directory)
+  if (mvcc.stats.keys > 0) {
+    const message = `${directory} has ${mvcc.stats.keys} keys of the v3 API, which a running store cannot import`
+    throw kvctlError(message, 'add --to NEW-DIRECTORY; or copy only the v2 keys from the running etcd, with --from URL')
+  }
   const exit = await write(context, flags, directory, [...walkStoreKeys(store)])
   const users = store.childrenOf('/2/users') ?? []
   if (users.length > 0) {

@@ -1,31 +1,30 @@
-/** `snapshot save`, `status` and `restore`. A snapshot holds the keys of both APIs. */
+/** `snapshot save`, `status`, `restore` and `export`. A snapshot of kvd holds the keys of both APIs. */
 
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { open, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { booleanFlag, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
+import { openSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal/backups'
 import {
-  decodeSnapshotFile,
   defaultMember,
-  dumpVersionMax,
   findInitialClusterProblem,
   findUrlProblem,
   parseInitialCluster,
   peerUrlsByMember,
   type RestoredMember,
-  restoreStoreDirectory,
+  writeStoreDirectory,
 } from '@cluster/kv-server/internal/restore'
 import { isClusterError } from '@cluster/prelude'
 import { createDataDirectory } from '../create-data-directory.ts'
+import { withFileErrors } from '../data-directory.ts'
 import { defineGroup } from '../define-command.ts'
 import { describeFileError } from '../file-errors.ts'
+import { countV2Keys } from '../imported-keys.ts'
 import { defineV3Command, failure, operands, v3Exit } from './command.ts'
 import { connect, endpointsOf } from './connection.ts'
 import { Struct } from './go-json.ts'
 import { print, printLines, renderSize } from './output.ts'
-
-const digestBytes = 32
 
 const save = defineV3Command({
   usage: 'FILE',
@@ -42,23 +41,28 @@ const save = defineV3Command({
     const stream = await api.snapshot()
     stream.send({})
     stream.end()
-    const partial = `${path}.part`
-    try {
-      await writeVerified(partial, stream)
-      await rename(partial, path)
-      const parent = await open(dirname(path), 'r')
-      await parent.sync().finally(() => parent.close())
-    } catch (error) {
-      await rm(partial, { force: true }).catch(() => undefined)
-      throw isClusterError(error) ? error : failure(describeFileError('write', path, error), v3Exit.canceled)
-    }
+    await createFile(path, (partial) => writeVerified(partial, stream))
     printLines(context, [`Snapshot saved at ${path}`])
   },
 })
 
+/** `fill` creates and flushes a temporary file, which then gets its name. */
+async function createFile(path: string, fill: (partial: string) => Promise<void> | void): Promise<void> {
+  const partial = `${path}.part`
+  try {
+    await rm(partial, { force: true })
+    await fill(partial)
+    await rename(partial, path)
+    const parent = await open(dirname(path), 'r')
+    await parent.sync().finally(() => parent.close())
+  } catch (error) {
+    await rm(partial, { force: true }).catch(() => undefined)
+    throw isClusterError(error) ? error : failure(describeFileError('write', path, error), v3Exit.canceled)
+  }
+}
+
 /** The last message of the stream is the SHA-256 of all others. */
 async function writeVerified(path: string, stream: AsyncIterable<{ readonly blob: Uint8Array }>): Promise<void> {
-  await rm(path, { force: true })
   const file = await open(path, 'wx', 0o600)
   try {
     const hash = createHash('sha256')
@@ -76,25 +80,27 @@ async function writeVerified(path: string, stream: AsyncIterable<{ readonly blob
   }
 }
 
-const read = (path: string, verb: 'stat' | 'open'): Promise<Buffer> =>
-  readFile(path).catch((error: unknown) => {
-    throw failure(describeFileError(verb, path, error))
+const load = (path: string, options: Parameters<typeof openSnapshot>[1] = {}) =>
+  withFileErrors('open', path, () => {
+    using snapshot = openSnapshot(path, options)
+    return { digest: snapshot.digest, stores: snapshot.load() }
   })
 
 const status = defineV3Command({
   usage: 'FILE',
   description: 'Verifies the checksum, and prints the hash, the revision, the number of v3 keys and the size.',
   async run(context, { args }) {
-    const file = await read(operands(args, 1, 'snapshot status requires exactly one argument')[0], 'stat')
-    const { revision, keys } = decodeSnapshotFile(file)
-    const hash = file.readUInt32BE(file.length - digestBytes)
+    const [path] = operands(args, 1, 'snapshot status requires exactly one argument')
+    using snapshot = withFileErrors('stat', path, () => openSnapshot(path))
+    const { revision, keys, sizeBytes } = snapshot
+    const hash = snapshot.digest.readUInt32BE()
     print(context, {
-      json: new Struct({ hash, revision, totalKey: keys, totalSize: file.length }),
+      json: new Struct({ hash, revision, totalKey: keys, totalSize: sizeBytes }),
       table: [
         ['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE'],
-        [hash.toString(16), String(revision), String(keys), renderSize(file.length)],
+        [hash.toString(16), String(revision), String(keys), renderSize(sizeBytes)],
       ],
-      fields: Object.entries({ Hash: hash, Revision: revision, Keys: keys, Size: file.length }),
+      fields: Object.entries({ Hash: hash, Revision: revision, Keys: keys, Size: sizeBytes }),
     })
   },
 })
@@ -118,6 +124,7 @@ const restoreFlags = {
     help: 'Add N to the revision, so that clients with a cache read all keys again; needs --mark-compacted',
   }),
   markCompacted: booleanFlag({ help: 'Compact the history before the new revision; needs --bump-revision' }),
+  skipHashCheck: booleanFlag({ help: 'Accept the file member/snap/db of an etcd, which has no checksum' }),
 }
 
 /** The member that the flags describe. Undefined if they name no URL: kvd then takes its own at its first start. */
@@ -137,7 +144,7 @@ const restore = defineV3Command({
   usage: 'FILE --data-dir DIR',
   description: [
     'Writes the data directory of one member of a new cluster. For several members, restore the same FILE on each,',
-    'with the same --initial-cluster. Without that flag, the cluster has one member.',
+    'with the same --initial-cluster. Without that flag, the cluster has one member. FILE may also be from etcd 3.4 or 3.5.',
   ].join('\n'),
   flags: restoreFlags,
   async run({ clock, io }, { flags, args }) {
@@ -149,22 +156,34 @@ const restore = defineV3Command({
     const directory = flags.dataDir || `${flags.name}.etcd`
     if (existsSync(directory) && (await readdir(directory).catch(() => [''])).length > 0)
       throw failure(`data-dir ${JSON.stringify(directory)} exists`)
-    const file = await read(path, 'open')
-    const snapshot = decodeSnapshotFile(file)
+    const { digest, stores } = load(path, { allowsMissingDigest: flags.skipHashCheck })
+    const { revision } = stores.mvcc
+    if (markCompacted) stores.mvcc.bumpRevision(bumpRevision)
     // Members that bump by different numbers have different states, so they must not share a cluster ID.
-    const snapshotId = (file.readBigUInt64BE(file.length - 8) ^ BigInt(bumpRevision)).toString(16)
-    if (snapshot.version > dumpVersionMax)
-      throw failure(`${path} was saved by a newer kvd`, undefined, 'restore it with the kvctl of that version')
+    const snapshotId = (digest.readBigUInt64BE(digest.length - 8) ^ BigInt(bumpRevision)).toString(16)
     await createDataDirectory(directory, (aside) =>
-      restoreStoreDirectory(aside, snapshot, clock.nowMs(), {
-        member: member && { ...member, snapshotId },
-        bumpRevision,
-      }),
+      writeStoreDirectory(aside, stores, clock.nowMs(), member && { ...member, snapshotId }),
     )
-    const bumped = markCompacted ? ` as revision ${snapshot.revision + bumpRevision}` : ''
-    io.stderr.write(
-      `Restored revision ${snapshot.revision}${bumped} in ${directory}. Start kvd with this --data-dir.\n`,
-    )
+    const bumped = markCompacted ? ` as revision ${stores.mvcc.revision}` : ''
+    io.stderr.write(`Restored revision ${revision}${bumped} in ${directory}. Start kvd with this --data-dir.\n`)
+  },
+})
+
+const exportForEtcd = defineV3Command({
+  usage: 'FILE ETCD-FILE',
+  description: [
+    'Converts a snapshot for "etcdutl snapshot restore": the v3 keys with their history, leases, users and roles.',
+    'A snapshot of etcd has no keys of the v2 API.',
+  ].join('\n'),
+  async run(context, { args }) {
+    const [path, target] = operands(args, 2, 'snapshot export requires a snapshot, and the file to write')
+    if (existsSync(target)) throw failure(`${target} exists`, undefined, 'name a file that does not exist yet')
+    const { stores } = load(path)
+    await createFile(target, (partial) => writeEtcdSnapshot(partial, stores))
+    const [{ stats, leases, revision }, v2Keys] = [stores.mvcc, countV2Keys(stores.store)]
+    printLines(context, [`Exported ${stats.keys} keys and ${leases.size} leases at revision ${revision} to ${target}`])
+    if (v2Keys > 0)
+      context.io.stderr.write(`${v2Keys} keys of the v2 API are not in it; copy them with kvctl import --from URL\n`)
   },
 })
 
@@ -172,4 +191,5 @@ export const snapshot = defineGroup([
   { name: 'save', summary: 'Write the content of the store to a file', ...save },
   { name: 'status', summary: 'Verify a snapshot, and print its size', ...status },
   { name: 'restore', summary: 'Make a data directory from a snapshot', ...restore },
+  { name: 'export', summary: 'Convert a snapshot for etcd', ...exportForEtcd },
 ])

@@ -5,6 +5,7 @@
 import type { Store } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
+import { setCommand } from '../replica/commands.ts'
 import { proposeAndWait } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 
@@ -46,6 +47,11 @@ function decode(stored: ByteString | undefined): V3AuthDraft {
 
 const encode = ({ tokenKey, revision, users, roles }: V3AuthState): ByteString =>
   byteStringOf(JSON.stringify({ tokenKey, revision, users: [...users], roles: [...roles] }))
+
+/** Stores an imported state in a tree that no member runs yet. */
+export function loadV3Auth(store: Store, state: V3AuthState, index: number): void {
+  if (state.users.size + state.roles.size > 0) store.apply(setCommand(path, encode(state)), { index, timeMs: 0 })
+}
 
 /** Returns a function that reads the current state. It returns the same object until the state changes. */
 export function createV3AuthReader(store: Store): () => V3AuthState {

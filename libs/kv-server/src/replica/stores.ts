@@ -8,3 +8,5 @@ export type LoggedCommand = StoreCommand | MvccCommand
 export type LoggedOutcome = StoreCommandResult | MvccOutcome
 /** The whole state of a member. */
 export type Stores = { readonly store: Store; readonly mvcc: MvccStore }
+/** That state, with the index and term of the last entry that it includes. */
+export type StoresAtEntry = Stores & { readonly index: number; readonly term: number }

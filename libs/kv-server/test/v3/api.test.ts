@@ -10,6 +10,7 @@ import { decodeSnapshotFile } from '../../src/snapshot-file.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
 import { createCompactionSchedule, startAutoCompaction } from '../../src/v3/auto-compaction.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
+import { memoryFile } from '../memory-file.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -336,10 +337,10 @@ describe('Maintenance', () => {
     }
     const file = Buffer.concat(blobs)
     expect(file.length % 512).toBe(32)
-    expect(decodeSnapshotFile(file)).toMatchObject({ revision: 11, keys: 10 })
+    expect(decodeSnapshotFile(memoryFile(file))).toMatchObject({ revision: 11, keys: 10 })
     expect(file.includes('later')).toBe(false)
-    expect(() => decodeSnapshotFile(file.subarray(0, -512))).toThrow('damaged or incomplete')
-    expect(() => decodeSnapshotFile(file.fill(1, 50_000, 50_001))).toThrow('damaged or incomplete')
+    expect(() => decodeSnapshotFile(memoryFile(file.subarray(0, -512)))).toThrow('damaged or incomplete')
+    expect(() => decodeSnapshotFile(memoryFile(file.fill(1, 50_000, 50_001)))).toThrow('damaged or incomplete')
   })
 
   it('streams four snapshots at once, and frees the places of clients that stop reading', async () => {

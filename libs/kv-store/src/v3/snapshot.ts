@@ -2,12 +2,14 @@
  * Writes and reads snapshots; see docs/formats/mvcc.md. Versions never change and the history only grows, so a reader
  * needs no copy: it only keeps `reclaim` from freeing what was not compacted when it began.
  */
+import type { ByteString } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import { ByteReader, ByteWriter } from '../varint.ts'
 import { mvccTag, readAlarm, writeAlarm } from './command-codec.ts'
 import { afterAllKeys } from './key-range.ts'
-import { type EncodedKeyValue, fieldsOf, keyOf } from './key-value.ts'
+import { type EncodedKeyValue, fieldsOf, type KeyValueFields, keyOf } from './key-value.ts'
 import type { State } from './state.ts'
+import type { MvccContent } from './store-port.ts'
 import { mvccLimits } from './validate.ts'
 
 const formatVersion = 1
@@ -158,10 +160,7 @@ export class SnapshotReader {
     } else if (tag === recordTag.alarm) state.alarms = [...state.alarms, readAlarm(reader)]
     else if (tag === recordTag.lease || tag === recordTag.ownedLease) {
       const [id, ttlSeconds, deadlineMs] = [reader.int64(), reader.varint(), reader.varint()]
-      check(
-        id !== 0n && !state.leases.byId.has(id) && ttlSeconds <= mvccLimits.leaseTtlSecondsMax,
-        'a lease is invalid',
-      )
+      checkLease(state, id, ttlSeconds)
       const owner = tag === recordTag.ownedLease ? reader.byteString(state.options.codec) : undefined
       state.leases.add(id, ttlSeconds, deadlineMs, owner)
     } else if (tag === recordTag.keyValue) this.#addVersion(reader.lengthPrefixed())
@@ -170,12 +169,8 @@ export class SnapshotReader {
   #addVersion(encoded: EncodedKeyValue): void {
     const state = this.#state
     const [key, fields] = [keyOf(encoded, state.options.codec), fieldsOf(encoded)]
-    const { modRevision, version, lease } = fields
-    check(key !== '' && modRevision > 1 && modRevision <= this.#revision, 'a key or its revision is invalid')
-    check(
-      version < 2 ** 52 && fields.createRevision <= modRevision && (version > 0 || lease === 0n),
-      'a version is invalid',
-    )
+    const { modRevision, version } = fields
+    checkVersion(key, fields, this.#revision)
     if (modRevision >= state.compactRevision) {
       check(modRevision >= state.revision, 'its changes are out of order')
       state.write(key, fields)
@@ -184,6 +179,49 @@ export class SnapshotReader {
       state.addVersion(key, fields)
     }
   }
+}
+
+/** Fills a new state from the content of another store. Versions that are compacted are left to `reclaim`. */
+export function loadContent(state: State, { compactRevision, leases, versions }: MvccContent): State {
+  check(compactRevision <= revisionMax, 'its compacted revision is invalid')
+  for (const { id, ttlSeconds } of leases) {
+    checkLease(state, id, ttlSeconds)
+    state.leases.add(id, Math.max(ttlSeconds, 1), 0)
+  }
+  for (const { key, ...fields } of versions) {
+    checkVersion(key, fields, revisionMax)
+    check(fields.modRevision >= state.revision, 'its changes are out of order')
+    state.write(key, fields)
+  }
+  state.compactRevision = compactRevision
+  state.revision = Math.max(state.revision, compactRevision)
+  return state
+}
+
+/** All versions that are kept, by revision. The state must not change meanwhile. */
+export function* versionsInOrder(state: State): Generator<EncodedKeyValue, void> {
+  const { table, index, compactRevision } = state
+  const older: number[] = []
+  index.walk('', afterAllKeys, compactRevision, (_, version) => {
+    if (table.revisionOf(version) < compactRevision) older.push(version)
+    return true
+  })
+  older.sort((one, other) => table.revisionOf(one) - table.revisionOf(other))
+  for (const version of older) yield table.encodedOf(version)
+  for (let at = state.positionOf(compactRevision); at < state.historyEnd; at++)
+    yield table.encodedOf(state.changeAt(at))
+}
+
+const revisionMax = 2 ** 52
+
+const checkLease = ({ leases }: State, id: bigint, ttlSeconds: number): void =>
+  check(id !== 0n && !leases.byId.has(id) && ttlSeconds <= mvccLimits.leaseTtlSecondsMax, 'a lease is invalid')
+
+function checkVersion(key: ByteString, fields: KeyValueFields, revision: number): void {
+  const { createRevision, modRevision, version, lease } = fields
+  check(key !== '' && modRevision > 1 && modRevision <= revision, 'a key or its revision is invalid')
+  const isInRange = version >= 0 && version < 2 ** 52 && createRevision >= 0 && createRevision <= modRevision
+  check(isInRange && (version > 0 || lease === 0n), 'a version is invalid')
 }
 
 function check(condition: boolean, problem: string): void {

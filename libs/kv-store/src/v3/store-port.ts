@@ -10,7 +10,7 @@ import type {
   RangeRequest,
   TxnRequest,
 } from './command.ts'
-import type { EncodedKeyValue } from './key-value.ts'
+import type { EncodedKeyValue, KeyValue } from './key-value.ts'
 
 /** The Raft term of a command's entry, and the cluster time at which it was proposed. */
 export type CommandTermAndTime = { readonly term: number; readonly timeMs: number }
@@ -69,6 +69,16 @@ export type MvccRestorer = {
   finish(): void
 }
 
+/** The content of another store, such as an etcd. Its revision is that of its last version, or the compacted one. */
+export type MvccContent = {
+  /** -1 if the store was never compacted. */
+  readonly compactRevision: number
+  /** Each gets its full TTL from the first leader. */
+  readonly leases: Iterable<Pick<Lease, 'id' | 'ttlSeconds'>>
+  /** By ascending `modRevision`. A deletion has the `version` 0. */
+  readonly versions: Iterable<KeyValue>
+}
+
 /** The numbers behind `Status` and the metrics. They are local: members reclaim memory at different times. */
 export type MvccStats = {
   readonly keys: number
@@ -121,6 +131,10 @@ export interface MvccStore {
    * same commands give the same bytes. A store that no command has changed has no parts. Format: docs/formats/mvcc.md.
    */
   snapshot(): Generator<Uint8Array, void>
+  /** All versions that are not compacted, deletions too, by revision. Apply no command while you read them. */
+  versions(): Iterable<EncodedKeyValue>
+  /** Replaces the state. @throws KvStoreError `kv-store/invalid-snapshot`; the state is then unchanged */
+  load(content: MvccContent): void
   /**
    * Raises the revision without a change, and compacts there. It is for a store that was restored from a backup and has no
    * watchers yet: clients that have seen later revisions then read all keys again.

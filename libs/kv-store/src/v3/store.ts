@@ -3,7 +3,7 @@ import type { Latin1Codec } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import { type Alarm, type LeaseId, type MvccCommand, type MvccErrorCode, type MvccOutcome, refuse } from './command.ts'
 import { deadlineOf } from './leases.ts'
-import { hashHistory, SnapshotReader, writeSnapshot } from './snapshot.ts'
+import { hashHistory, loadContent, SnapshotReader, versionsInOrder, writeSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import type { CommandTermAndTime, MvccStore } from './store-port.ts'
 import { checkRevision, runOperation } from './txn.ts'
@@ -82,6 +82,11 @@ export function createMvccStore({
     },
     *snapshot() {
       yield* writeSnapshot(state)
+    },
+    versions: () => versionsInOrder(state),
+    load: (content) => {
+      state = loadContent(new State(options), content)
+      hub.skipTo(state)
     },
     bumpRevision: (by) => {
       state.revision += by

@@ -1,7 +1,7 @@
 /** Random commands against a naive model, while watchers lag, snapshots are read and memory is reclaimed. */
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
-import { createMvccStore, type MvccStore, type WatchRequest } from '../../src/v3.ts'
+import { createMvccStore, decodeKeyValue, type MvccStore, type WatchRequest } from '../../src/v3.ts'
 import { createDraws } from './draw-command.ts'
 import { NaiveStore } from './naive-store.ts'
 import { finish, partsOf, reclaimAll, render, restore, throughLog } from './support.ts'
@@ -36,6 +36,17 @@ function follow(store: MvccStore, model: NaiveStore, request: WatchRequest): () 
   }
 }
 
+/** The way through another store's files: the versions in order, and a snapshot of the store that has loaded them. */
+function expectSameAfterLoad(store: MvccStore): void {
+  const loaded = createMvccStore(sizes)
+  const versions = Array.from(store.versions(), (encoded) => decodeKeyValue(encoded))
+  loaded.load({ compactRevision: store.compactRevision, leases: store.leases.values(), versions })
+  const summaryOf = ({ revision, leases, versions }: MvccStore) =>
+    render([revision, [...versions()], Array.from(leases.values(), ({ id, keys }) => [id, [...keys].sort()])])
+  const restored = restore(createMvccStore(sizes), partsOf(loaded))
+  expect([summaryOf(restored), restored.stats.keys]).toEqual([summaryOf(store), store.stats.keys])
+}
+
 function run(seed: number): void {
   const model = new NaiveStore()
   const leader = createMvccStore(sizes)
@@ -52,6 +63,7 @@ function run(seed: number): void {
     if (missesLeft === 0) expect(render(follower.apply(throughLog(command), at))).toBe(expected)
     else if (--missesLeft === 0) restore(follower, partsOf(leader))
     if (chance(0.4)) leader.reclaim()
+    if (timeMs % 3000 === 0) expectSameAfterLoad(leader)
     if (missesLeft > 0) continue
 
     if (chance(0.05)) {

@@ -43,7 +43,11 @@ export function kubernetesSkipReason(): string | undefined {
  * Starts the three programs, and resolves when the API server is ready. Secrets bypass its cache, so their lists and
  * watches go to the store. Compaction and the expiry of events are frequent, so that a short run sees both.
  */
-export async function startControlPlane(storeUrls: readonly string[], folder: string): Promise<ControlPlane> {
+export async function startControlPlane(
+  storeUrls: readonly string[],
+  folder: string,
+  { eventTtlSeconds = 30 } = {},
+): Promise<ControlPlane> {
   const [port, token] = [await freePort(), randomUUID()]
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   writeFileSync(join(folder, 'sa.key'), privateKey.export({ type: 'pkcs1', format: 'pem' }))
@@ -108,7 +112,7 @@ export async function startControlPlane(storeUrls: readonly string[], folder: st
       ...['--advertise-address=192.0.2.1', '--service-cluster-ip-range=10.0.0.0/24', '--token-auth-file=tokens.csv'],
       ...['--service-account-key-file=sa.key', '--service-account-signing-key-file=sa.key'],
       ...['--service-account-issuer=https://k.test', '--watch-cache-sizes=secrets#0'],
-      ...['--etcd-compaction-interval=30s', '--event-ttl=30s'],
+      ...['--etcd-compaction-interval=30s', `--event-ttl=${eventTtlSeconds}s`],
     )
     await plane.until('the API server is ready', async () => (await text(await plane.open('/readyz'))) === 'ok')
     const common = ['--kubeconfig=kubeconfig', '--secure-port=0']

@@ -4,7 +4,7 @@
  *
  * @see docs/rules/etcd-v2.md §1.5, §1.6, §2.1
  */
-import { canonicalKey } from '@cluster/kv-client/internal'
+import { cleanGoPath } from '@cluster/go-text'
 import type { CompareCondition, DeadlineMs, StoreCommand } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { bigintField, bytesField, numberField, type ProtoMessage, readProtoMessage } from './protobuf.ts'
@@ -91,7 +91,7 @@ function requestOf(request: ProtoMessage, method: string): readonly StoreCommand
 
 /** Normalizes a path as etcd's store does. etcd's own requests for users and roles end in a slash. */
 function cleaned(path: ByteString): ByteString {
-  const key = canonicalKey(path)
+  const key = cleanGoPath(path)
   return key.length > 1 && key.endsWith('/') ? key.slice(0, -1) : key
 }
 

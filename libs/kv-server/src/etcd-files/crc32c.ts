@@ -9,6 +9,6 @@ const table = Uint32Array.from({ length: 256 }, (_, byte) => {
 /** Extends the running checksum `before` with more bytes. Start with 0. */
 export function crc32c(before: number, bytes: Uint8Array): number {
   let sum = ~before
-  for (const byte of bytes) sum = (table[(sum ^ byte) & 255] ?? 0) ^ (sum >>> 8)
+  for (let at = 0; at < bytes.length; at++) sum = (table[(sum ^ (bytes[at] ?? 0)) & 255] ?? 0) ^ (sum >>> 8)
   return ~sum >>> 0
 }

@@ -1,0 +1,105 @@
+/**
+ * Reads a backup in any of its forms, and writes one that etcd restores. Files are read and written in pieces; only the
+ * store itself is in memory, as it is in a member.
+ * @packageDocumentation
+ */
+import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs'
+import { createStore, snapshotVersion } from '@cluster/kv-store/v2'
+import { createV3AuthReader } from './auth/v3-state.ts'
+import { KvServerError } from './errors.ts'
+import { readEtcdBackend, toEtcdBuckets } from './etcd-files/backend.ts'
+import { isBoltFile } from './etcd-files/bolt-reader.ts'
+import { writeBoltFile } from './etcd-files/bolt-writer.ts'
+import { joinEtcdStores } from './etcd-files/directory.ts'
+import { damagedBackup, digestBytes, digestOf, type InputFile, openInputFile, verifyDigest } from './input-file.ts'
+import { createStoresRestorer } from './replica/store-machine.ts'
+import type { StoresAtEntry } from './replica/stores.ts'
+import { decodeSnapshotFile, isSnapshotFile, snapshotBlockBytes } from './snapshot-file.ts'
+
+export { checkDataDirectory, type DecodedEntry, decodeLogEntry, restoreSnapshot } from './data-directory.ts'
+export { readEtcdDirectory } from './etcd-files/directory.ts'
+export { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from './etcd-files/v2-node.ts'
+export type { LoggedCommand, StoresAtEntry } from './replica/stores.ts'
+
+/** A verified snapshot of kvd or of etcd. */
+export type Snapshot = {
+  /** The SHA-256 of the file, without the checksum at its end. */
+  readonly digest: Buffer
+  readonly sizeBytes: number
+  readonly revision: number
+  /** The number of v3 keys. */
+  readonly keys: number
+  /** Returns the content. Call it once, while the file is open. @throws KvServerError, KvStoreError */
+  readonly load: () => StoresAtEntry
+}
+
+/**
+ * Verifies a file that `snapshot save` has written, from kvd or from etcd 3.4 or 3.5. Dispose of the result.
+ *
+ * @param options `allowsMissingDigest` accepts the file `member/snap/db` of an etcd, which has no checksum
+ * @throws KvServerError `kv-server/damaged-backup`, `kv-server/unknown-snapshot`; the errors of `open` and `read`
+ */
+export function openSnapshot(path: string, options: SnapshotOptions = {}): Snapshot & Disposable {
+  const file = openInputFile(path)
+  try {
+    return { ...readSnapshot(file, options), [Symbol.dispose]: file[Symbol.dispose] }
+  } catch (error) {
+    file[Symbol.dispose]()
+    throw error
+  }
+}
+
+type SnapshotOptions = { readonly allowsMissingDigest?: boolean }
+
+/** Like `openSnapshot`, for a file that is open. */
+export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: SnapshotOptions = {}): Snapshot {
+  const { path, sizeBytes } = file
+  if (isSnapshotFile(file)) {
+    const { parts, version, index, term, ...summary } = decodeSnapshotFile(file)
+    const load = (): StoresAtEntry => {
+      if (version > snapshotVersion) {
+        const hint = 'restore it with the kvctl of that version'
+        throw new KvServerError('kv-server/unknown-snapshot', `${path} was saved by a newer kvd`, { hint })
+      }
+      const restorer = createStoresRestorer()
+      for (const part of parts) restorer.add(part)
+      return { ...restorer.finish(), index, term }
+    }
+    return { ...summary, sizeBytes, load }
+  }
+  if (!isBoltFile(file)) {
+    const hint = 'name a file that "snapshot save" has written'
+    throw new KvServerError('kv-server/unknown-snapshot', `${path} is not a snapshot of kvd or etcd`, { hint })
+  }
+  const hasDigest = sizeBytes % snapshotBlockBytes === digestBytes
+  if (!hasDigest && !allowsMissingDigest) {
+    const hint = 'use another copy; only for the file member/snap/db of an etcd, add --skip-hash-check'
+    throw damagedBackup(path, 'it does not end with a checksum', hint)
+  }
+  const digest = hasDigest ? verifyDigest(file) : digestOf(file, sizeBytes)
+  const stores = joinEtcdStores({ store: createStore(), index: 0, term: 0 }, readEtcdBackend(file))
+  return { digest, sizeBytes, revision: stores.mvcc.revision, keys: stores.mvcc.stats.keys, load: () => stores }
+}
+
+/**
+ * Writes the v3 history, leases, users and roles as a snapshot of etcd, and flushes it. Only its owner can read the file.
+ * A failure leaves a part of it, so give it a temporary name.
+ *
+ * @throws the errors of `open` and `write`, also if the file exists
+ */
+export function writeEtcdSnapshot(path: string, { store, ...rest }: StoresAtEntry): void {
+  const descriptor = openSync(path, 'wx', 0o600)
+  try {
+    const write = (bytes: Buffer, position: number): void => {
+      for (let done = 0; done < bytes.length; )
+        done += writeSync(descriptor, bytes, done, bytes.length - done, position + done)
+    }
+    writeBoltFile(toEtcdBuckets({ ...rest, auth: createV3AuthReader(store)() }), write)
+    // The meta pages at the start are written last, so the checksum needs a second pass.
+    using written = openInputFile(path)
+    write(digestOf(written, written.sizeBytes), written.sizeBytes)
+    fsyncSync(descriptor)
+  } finally {
+    closeSync(descriptor)
+  }
+}
