@@ -90,10 +90,11 @@ export async function readClientTls({ globals, io }: KvctlContext): Promise<Clie
       throw kvctlError(describeFileError('open', file, error))
     })
   }
-  return await readTlsFiles(files).catch((error: unknown) => {
+  const credentials = await readTlsFiles(files).catch((error: unknown) => {
     if (isClusterError(error)) throw kvctlError(error.message, error.hint)
     throw error
   })
+  return { ...credentials, allowsMissingExtKeyUsage: true }
 }
 
 export type Credentials = { readonly username?: string; readonly password?: string }

@@ -58,7 +58,7 @@ const verifying = { ca: expect.anything(), cert: expect.anything(), insecureSkip
 it.each([
   ['--peer-client-cert-auth', 'required'],
   ['--peer-client-cert-auth=false', 'none'],
-  ['--peer-auto-tls', 'none'],
+  ['--peer-auto-tls', 'required'],
 ])('a member with peer certificates and %s verifies the members that it calls', async (flag, clientAuth) => {
   expect(await optionsOf(`--listen-peer-urls https://127.0.0.1:1 ${peerFiles} ${flag}`)).toMatchObject({
     peerPort: { listen: [{ tls: { ...verifying, clientAuth } }] },

@@ -43,8 +43,12 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
   const hasHttps = [...config.listenClientUrls, ...config.listenMetricsUrls].some((url) => url.startsWith('https:'))
   // As in etcd, the TLS files are read only if a listener uses HTTPS.
-  const tls = hasHttps ? await readTls(clientFiles) : undefined
-  const peerTls = await readPeerTls(peerFiles)
+  const policy = { ...config.tlsProtocol, allowsMissingExtKeyUsage: true }
+  const tls = hasHttps
+    ? { ...(await readTls(clientFiles)), ...policy, allowedHostnames: clientFiles.allowedHostnames }
+    : undefined
+  const { allowedCommonNames, allowedHostnames } = config.peerTls
+  const peerTls = { ...(await readPeerTls(peerFiles)), ...policy, allowedCommonNames, allowedHostnames }
   if (hasHttps) {
     for (const warning of await tlsWarnings(clientFiles, httpsNames(config), clock.nowMs())) log.warn(warning)
   }
@@ -89,6 +93,8 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
     processFacts,
     v3: config.v3,
     servesV2: config.servesV2,
+    servesGateway: config.servesGateway,
+    allowsAnonymousV2Writes: config.allowsAnonymousV2Writes,
     listenMetrics: listenOn(config.listenMetricsUrls, tls),
     onFatal,
   })

@@ -42,6 +42,8 @@ describe('a configuration', () => {
           trustedCaFile: undefined,
           isClientCertRequired: false,
           isAuto: false,
+          allowedCommonNames: [],
+          allowedHostnames: [],
         },
         corsOrigins: [],
         hostWhitelist: [],
@@ -51,8 +53,12 @@ describe('a configuration', () => {
           trustedCaFile: undefined,
           isClientCertRequired: false,
           isAuto: false,
+          allowedHostnames: [],
         },
+        tlsProtocol: { minVersion: 'TLSv1.2' },
         servesV2: true,
+        servesGateway: true,
+        allowsAnonymousV2Writes: false,
         v3: { tokenTtlMs: 300_000, requestBytesMax: 1_572_864, txnOperationsMax: 128, progressNotifyMs: 600_000 },
         listenMetricsUrls: [],
         isDebug: false,
@@ -202,8 +208,12 @@ describe('a configuration', () => {
   )
 
   it.each([
-    [`${clientsAt(secure)} --trusted-ca-file a`, secure, 'add -client-cert-auth'],
-    [`${peersAt(secure)} --peer-trusted-ca-file a`, secure, 'add -peer-client-cert-auth'],
+    [`${clientsAt(secure)} --trusted-ca-file a --client-cert-auth=false`, secure, '-client-cert-auth is false'],
+    [
+      `${peersAt(secure)} --peer-trusted-ca-file a --peer-client-cert-auth=false`,
+      secure,
+      '-peer-client-cert-auth is false',
+    ],
     [`${peersAt(plain)} --peer-trusted-ca-file a`, plain, 'no effect without https'],
     [`${clientsAt(plain)} --client-cert-auth --trusted-ca-file a`, plain, 'no effect without https'],
     [`${clientsAt(`${secure},${plain}`)} --client-cert-auth --trusted-ca-file a`, plain, 'no effect without https'],
@@ -219,6 +229,20 @@ describe('a configuration', () => {
       expect(configOf(flags)).toMatchObject({
         value: { warnings: expect.arrayContaining([expect.stringContaining(`${plain} is not encrypted`)]) },
       }),
+  )
+
+  it.each([
+    [`${peersAt(secure)} --peer-cert-allowed-cn a`, 'need -peer-client-cert-auth'],
+    [`${peersAt(plain)} --peer-trusted-ca-file a --peer-cert-allowed-hostname a`, 'need -peer-client-cert-auth'],
+    [`${clientsAt(secure)} --client-cert-allowed-hostname a`, 'needs -client-cert-auth'],
+    ['--tls-min-version TLS1.1', 'must be TLS1.2 or TLS1.3'],
+    ['--tls-max-version 1.3', 'must be TLS1.2 or TLS1.3'],
+    ['--tls-min-version TLS1.3 --tls-max-version TLS1.2', 'is above'],
+    ['--cipher-suites AES', 'is not the name of a cipher suite'],
+    ['--cipher-suites TLS_RSA_WITH_AES_128_CBC_SHA', 'must include one of'],
+    ['--auth-token jwt,pub-key=a', 'must be simple'],
+  ])('refuses a restriction that it cannot enforce: %s', (flags, error) =>
+    expect(configOf(flags)).toEqual({ ok: false, error: expect.stringContaining(error) }),
   )
 
   it('has no warning once the remedies are applied', () => {

@@ -12,6 +12,7 @@ import {
 import { err, ok } from '@cluster/prelude'
 import { flags as flagTable } from './flag-table.ts'
 import type { KvdFlagValues } from './flags.ts'
+import { parseTlsProtocol } from './tls-config.ts'
 import { parseV3Flags } from './v3-config.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
@@ -73,7 +74,12 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     return err(`an https URL in -listen-${flag}-urls needs -cert-file and -key-file`)
   }
   const trustedCaFile = unlessEmpty(values.trustedCaFile) ?? caFile
-  const isClientCertRequired = values.clientCertAuth || caFile !== undefined
+  // Since 3.4, etcd demands a certificate as soon as a CA is named.
+  const isImplied = hasHttps && trustedCaFile !== undefined && !isGiven('clientCertAuth')
+  const isClientCertRequired = values.clientCertAuth || caFile !== undefined || isImplied
+  const allowedHostnames = values.clientCertAllowedHostname
+  if (allowedHostnames.length > 0 && !(isClientCertRequired && hasHttps))
+    return err('-client-cert-allowed-hostname needs -client-cert-auth and an https URL')
   if (isClientCertRequired && trustedCaFile === undefined) return err('-client-cert-auth needs -trusted-ca-file')
   const crlFile = unlessEmpty(values.clientCrlFile)
   if (crlFile !== undefined && !isClientCertRequired) return err('-client-crl-file needs -client-cert-auth')
@@ -83,17 +89,26 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   }
   // A single member opens its peer port only if the flag was given, which allows adding members later.
   const listenPeerUrls = intent !== 'proxy' && (!isAlone || isGiven('listenPeerUrls')) ? values.listenPeerUrls : []
+  const isPeerAuthImplied =
+    values.peerTrustedCaFile !== '' && !isGiven('peerClientCertAuth') && listenPeerUrls.some((url) => !isPlainHttp(url))
   const peerTls = {
     certFile: unlessEmpty(values.peerCertFile),
     keyFile: unlessEmpty(values.peerKeyFile),
     trustedCaFile: unlessEmpty(values.peerTrustedCaFile) ?? unlessEmpty(values.peerCaFile),
-    isClientCertRequired: values.peerClientCertAuth || values.peerCaFile !== '',
+    isClientCertRequired: values.peerClientCertAuth || values.peerCaFile !== '' || isPeerAuthImplied,
+    allowedCommonNames: values.peerCertAllowedCn,
+    allowedHostnames: values.peerCertAllowedHostname,
     crlFile: unlessEmpty(values.peerCrlFile),
     isAuto: values.peerAutoTls && values.peerCertFile === '' && values.peerKeyFile === '',
   }
   if (peerTls.crlFile !== undefined && !peerTls.isClientCertRequired) {
     return err('-peer-crl-file needs -peer-client-cert-auth')
   }
+  if (peerTls.allowedCommonNames.length + peerTls.allowedHostnames.length > 0 && !peerTls.isClientCertRequired) {
+    return err('-peer-cert-allowed-cn and -peer-cert-allowed-hostname need -peer-client-cert-auth')
+  }
+  const tlsProtocol = parseTlsProtocol(values)
+  if (!tlsProtocol.ok) return tlsProtocol
   const hasPeerHttps = listenPeerUrls.some((url) => url.startsWith('https:'))
   if (hasPeerHttps && !peerTls.isAuto && (!peerTls.certFile || !peerTls.keyFile)) {
     return err('an https URL in -listen-peer-urls needs -peer-cert-file and -peer-key-file')
@@ -168,9 +183,12 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     isStrictReconfiguration: values.strictReconfigCheck,
     corsOrigins: values.cors,
     hostWhitelist: values.hostWhitelist,
-    tls: { certFile, keyFile, trustedCaFile, isClientCertRequired, crlFile, isAuto },
+    tls: { certFile, keyFile, trustedCaFile, isClientCertRequired, crlFile, isAuto, allowedHostnames },
+    tlsProtocol: tlsProtocol.value,
     v3: v3.value,
     servesV2: values.enableV2,
+    servesGateway: values.enableGrpcGateway,
+    allowsAnonymousV2Writes: values.allowAnonymousV2Writes,
     listenMetricsUrls: values.listenMetricsUrls,
     isDebug: values.debug || values.logLevel === 'debug',
     logFormat,
@@ -190,10 +208,7 @@ const isBesideOtherStore = (urls: readonly string[], localSocket: string): boole
 
 const isPlainHttp = (url: string): boolean => url.startsWith('http:')
 
-/**
- * Warns of each URL that lets everybody in although a CA is named. Since 3.4, etcd demands a certificate as soon as one
- * is named, so settings that come from there look closed.
- */
+/** Warns of each URL that lets everybody in although a CA is named. */
 function unprotectedUrlWarnings(
   prefix: '' | 'peer-',
   urls: readonly string[],
@@ -204,7 +219,7 @@ function unprotectedUrlWarnings(
   return urls.flatMap((url) => {
     const open = `everybody is let in at ${url}, without a certificate`
     if (isPlainHttp(url)) return `${open}: ${tls.isClientCertRequired ? auth : ca} has no effect without https`
-    return url.startsWith('https:') && !tls.isClientCertRequired ? `${open}: ${ca} alone demands none; add ${auth}` : []
+    return url.startsWith('https:') && !tls.isClientCertRequired ? `${open}: ${auth} is false` : []
   })
 }
 

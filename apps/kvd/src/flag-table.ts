@@ -58,7 +58,10 @@ const v3 = {
     '0',
     'history to keep: a duration such as 30m, or hours (periodic), or a number of revisions; 0: only clients compact',
   ),
-  quotaBackendBytes: countFlag(0, 'memory for keys and history, above which the NOSPACE alarm is raised; 0: 2 GiB'),
+  quotaBackendBytes: countFlag(
+    0,
+    'memory for the keys of both APIs and their history, above which the NOSPACE alarm is raised; 0: 2 GiB',
+  ),
   maxRequestBytes: countFlag(
     defaultV3Settings.requestBytesMax,
     'size limit of a write request; values above 15 MiB count as 15 MiB',
@@ -71,6 +74,9 @@ const v3 = {
   experimentalWatchProgressNotifyInterval: durationFlag(0, "etcd 3.5's name for watch-progress-notify-interval"),
   authTokenTtl: countFlag(defaultV3Settings.tokenTtlMs / 1000, 'seconds after which an unused auth token expires'),
   enableV2: toggleFlag('serve the v2 API too; --enable-v2=false turns it off', true),
+  enableGrpcGateway: toggleFlag('serve the v3 API as JSON too; --enable-grpc-gateway=false turns it off', true),
+  allowAnonymousV2Writes: toggleFlag('let everybody write v2 keys, although the v3 API has authentication'),
+  authToken: textFlag('simple', 'the kind of auth token; only simple is supported'),
 }
 
 const clustering = {
@@ -110,7 +116,13 @@ const security = {
   certFile: textFlag('', 'certificate for https client URLs (PEM)'),
   keyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
   clientCertAuth: toggleFlag('accept only clients with a certificate from the trusted authority'),
-  trustedCaFile: textFlag('', 'certificate of the trusted authority (PEM)'),
+  trustedCaFile: textFlag(
+    '',
+    'certificate of the trusted authority (PEM); turns client-cert-auth on, unless that is set',
+  ),
+  clientCertAllowedHostname: nameListFlag(
+    'accept only clients whose certificate is for one of these names or addresses',
+  ),
   clientCrlFile: textFlag('', 'refuse clients whose certificate is in this revocation list (PEM)'),
   autoTls: toggleFlag(
     'generate a self-signed certificate for https client URLs if none is given: DATA-DIR-tls/client/cert.pem',
@@ -119,12 +131,20 @@ const security = {
   peerCertFile: textFlag('', 'certificate for https peer URLs (PEM)'),
   peerKeyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
   peerClientCertAuth: toggleFlag('accept only members with a certificate from the trusted authority'),
-  peerTrustedCaFile: textFlag('', 'certificate of the trusted authority for members (PEM)'),
+  peerTrustedCaFile: textFlag(
+    '',
+    'certificate of the trusted authority for members (PEM); turns peer-client-cert-auth on, unless that is set',
+  ),
+  peerCertAllowedCn: nameListFlag('accept only members whose certificate has one of these common names'),
+  peerCertAllowedHostname: nameListFlag('accept only members whose certificate is for one of these names or addresses'),
   peerAutoTls: toggleFlag(
     'generate a self-signed certificate for https peer URLs if none is given; members do not check each other then',
   ),
   peerCrlFile: textFlag('', 'refuse members whose certificate is in this revocation list (PEM)'),
   peerCaFile: textFlag('', 'deprecated: sets peer-trusted-ca-file and peer-client-cert-auth'),
+  cipherSuites: nameListFlag('the cipher suites of TLS 1.2 to offer, comma separated; weak ones are never offered'),
+  tlsMinVersion: textFlag('TLS1.2', 'the oldest protocol for clients and members: TLS1.2 or TLS1.3'),
+  tlsMaxVersion: textFlag('', 'the newest one; default: TLS1.3'),
 }
 
 const logging = {
@@ -175,6 +195,8 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'backend-batch-limit',
     'backend-bbolt-freelist-type',
     'experimental-compaction-batch-limit',
+    'experimental-compact-hash-check-time',
+    'experimental-compaction-sleep-interval',
     'experimental-corrupt-check-time',
     'experimental-warning-apply-duration',
     'feature-gates',
@@ -191,7 +213,9 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'snapshot',
     'v',
     'vv',
-    'enable-grpc-gateway',
+    'experimental-memory-mlock',
+    'experimental-txn-mode-write-with-shared-buffer',
+    'socket-reuse-address',
     'experimental-v3demo',
     'experimental-compact-hash-check-enabled',
     'experimental-initial-corrupt-check',
@@ -208,4 +232,15 @@ export const refusedFlags: ReadonlyMap<string, string> = new Map([
   ['bind-addr', 'listen-client-urls'],
   ['peer-addr', 'listen-peer-urls and initial-advertise-peer-urls'],
   ['peer-bind-addr', 'listen-peer-urls'],
+])
+
+/**
+ * Settings of etcd 3.5 that kvd lacks, and that restrict access or may hold a restriction. Like any unknown flag they are
+ * refused, but unlike other unknown variables, theirs are refused too. Each has its remedy.
+ */
+export const unsupportedVariables: ReadonlyMap<string, string> = new Map([
+  ['ETCD_CONFIG_FILE', 'set what that file has as variables'],
+  ['ETCD_LISTEN_CLIENT_HTTP_URLS', 'kvd serves HTTP and gRPC at each of ETCD_LISTEN_CLIENT_URLS'],
+  ['ETCD_BCRYPT_COST', 'kvd hashes new passwords with the cost 10'],
+  ['ETCD_V2_DEPRECATION', 'to turn the v2 API off, set ETCD_ENABLE_V2=false'],
 ])

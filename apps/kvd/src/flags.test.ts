@@ -119,3 +119,8 @@ describe('environment', () => {
       message: 'invalid value "many" for ETCD_SNAPSHOT_COUNT: parse error',
     }))
 })
+
+it.each(['ETCD_CONFIG_FILE', 'ETCD_LISTEN_CLIENT_HTTP_URLS', 'ETCD_BCRYPT_COST', 'ETCD_V2_DEPRECATION'])(
+  'refuses %s, because ignoring it could lift a restriction',
+  (variable) => expect(readFlags([], { [variable]: 'x' }, '')).toMatchObject({ kind: 'refused' }),
+)

@@ -1,7 +1,7 @@
 /** Reads kvd's flags and environment, with etcd's error messages. Pure. */
 import { type Flag, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoFlagNotice, readGoStyleFlags } from '@cluster/daemon'
-import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
+import { flagGroups, flags, ignoredFlags, refusedFlags, unsupportedVariables } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
 export type KvdFlagValues = ParsedFlags<typeof flags>
@@ -32,6 +32,8 @@ export function readFlags(
   const read = readGoStyleFlags(declaration, { argv, environment })
   switch (read.kind) {
     case 'run':
+      for (const [variable, remedy] of unsupportedVariables)
+        if (environment[variable]) return { kind: 'refused', message: `${variable} is not supported: ${remedy}` }
       return { kind: 'run', settings: read, notes: read.remarks.map(noteOf) }
     case 'help':
       return { kind: 'print', text: usage }

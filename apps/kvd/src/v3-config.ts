@@ -13,6 +13,8 @@ const progressNotifyMsMin = 100
 export function parseV3Flags(values: Values): Result<V3Options, string> {
   const { maxRequestBytes, maxTxnOps, quotaBackendBytes } = values
   if (maxRequestBytes < 1) return err('-max-request-bytes must be at least 1')
+  if (values.authToken !== 'simple')
+    return err('-auth-token must be simple: kvd signs its tokens with a key of the cluster')
   if (maxTxnOps < 1) return err('-max-txn-ops must be at least 1')
   const autoCompaction = parseAutoCompaction(values)
   if (!autoCompaction.ok) return autoCompaction

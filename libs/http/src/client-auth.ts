@@ -5,6 +5,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { createSecureContext, type SecureContextOptions, type TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
+import { matchesHostname } from '@cluster/pki/internal'
 import type { Logger } from '@cluster/prelude'
 import { everySecond, reverifyIntervalMs } from './every-second.ts'
 import { cachePeerCertificate } from './peer.ts'
@@ -40,7 +41,7 @@ const createServerContext = (options: SecureContextOptions) =>
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function createClientCertVerifier(given: ServerTls, refusals: RefusedConnectionLog, log: Logger) {
   const tls = new TlsContext(given, log)
-  const { clientAuth = 'required', allowedClients = 'any' } = given
+  const { clientAuth = 'required', allowedClients = 'any', allowedCommonNames = [], allowedHostnames = [] } = given
   const requestCert = tls.hasAuthorities && clientAuth !== 'none'
   let used = tls.context()
   let secureContext = createServerContext(used)
@@ -51,9 +52,17 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     const verdict = tls.verifyPeer(chain, { purpose: 'client', opensslError: opensslVerifyError(socket) })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
+    const { subject, extensions } = certificate
+    const hasCommonName = allowedCommonNames.length === 0 || allowedCommonNames.includes(commonNameOf(subject) ?? '')
+    const hasHostname =
+      allowedHostnames.length === 0 || allowedHostnames.some((name) => matchesHostname(extensions.subjectAltName, name))
+    if (!hasCommonName || !hasHostname) {
+      const hint = `show a certificate for ${(hasCommonName ? allowedHostnames : allowedCommonNames).join(' or ')}`
+      return rejectedCertVerdict('wrong-name', 'its name is not allowed here', hint, certificate)
+    }
     const isAgent = readCertificateRole(certificate)?.role === 'agent'
     // A store member's certificate is one that is also valid for servers. So is one without extKeyUsage, which is
-    // accepted only if it is pinned (listed in the CA file itself).
+    // accepted only if it is pinned (listed in the CA file itself), or with `allowsMissingExtKeyUsage`.
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
@@ -152,6 +161,7 @@ export const certificateRefusalReasons: Readonly<Partial<Record<PeerCertRejectio
   'not-yet-valid': 'client certificate that is not valid yet',
   'unknown-authority': 'client certificate of another authority',
   'wrong-purpose': 'certificate that is not for clients',
+  'wrong-name': 'client certificate with another name',
   revoked: 'revoked client certificate',
   'revocation-unknown': 'no current revocation list',
   'weak-key': 'client certificate with a weak key',

@@ -53,5 +53,6 @@ export {
   type ServerTls,
   type TlsCredentials,
   type TlsFiles,
+  tls12CipherSuites,
 } from './tls.ts'
 export { withHttpProxy } from './web-proxy.ts'

@@ -24,7 +24,14 @@ import { describeError, type Logger, silentLogger } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { screenedCipherSuites } from './handshake-screen.ts'
 import { toDerCertificateChain } from './peer-chain.ts'
-import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles, wrapTlsFileErrors } from './tls.ts'
+import {
+  type ClientTls,
+  loadTlsFiles,
+  type TlsCredentials,
+  type TlsFiles,
+  tls12CipherSuites,
+  wrapTlsFileErrors,
+} from './tls.ts'
 
 /** The reason why a peer's certificate is refused. */
 export type PeerCertRejection = {
@@ -122,11 +129,15 @@ export class TlsContext {
     })
     // A pinned certificate, which is itself in the CA file, is accepted for any purpose.
     const isPinned = this.#authorities.some(({ fingerprint }) => fingerprint === certificate.fingerprint)
+    const { basicConstraints, extKeyUsage } = certificate.extensions
+    const isUnrestricted = this.#options.allowsMissingExtKeyUsage && (extKeyUsage ?? basicConstraints) === undefined
     const hasPolicyRule = [...shown, ...this.#authorities].some(({ extensions }) =>
       extensions.unknownCritical.some((oid) => unenforcedPolicyOids.includes(oid)),
     )
     const [worst] = findings
-      .filter(({ severity, kind }) => severity === 'error' && !(isPinned && kind === 'wrong-purpose'))
+      .filter(
+        ({ severity, kind }) => severity === 'error' && !((isPinned || isUnrestricted) && kind === 'wrong-purpose'),
+      )
       // Allow critical extensions unknown to us if OpenSSL accepted the chain, except policy ones, which it ignores.
       .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined || hasPolicyRule)
       .toSorted(byImportance)
@@ -157,14 +168,16 @@ export class TlsContext {
 
   /** Validates new credentials and switches to them. If it throws, nothing has changed. */
   #take(options: TlsCredentials): void {
-    const { key, cert, ca, crl, files } = options
+    const { key, cert, ca, crl, files, minVersion, maxVersion, cipherSuites = tls12CipherSuites } = options
     const authorities = ca === undefined ? [] : readFrom(files?.caFile ?? 'ca', () => readCertificates(ca))
     const lists = crl === undefined ? undefined : readFrom(files?.crlFile ?? 'crl', () => readRevocationLists(crl))
     const context = {
       ...(key === undefined ? {} : { key }),
       ...(cert === undefined ? {} : { cert }),
       ...(ca === undefined ? {} : { ca: renderTrustStore(authorities) }),
-      ciphers,
+      ciphers: [...screenedCipherSuites, ...cipherSuites.map(toOpensslName)].join(':'),
+      ...(minVersion && { minVersion }),
+      ...(maxVersion && { maxVersion }),
       ecdhCurve: keyExchangeGroups,
       // No session tickets: a resumed session would keep its old certificate, which may have expired or been revoked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
@@ -186,16 +199,9 @@ export const rejectedCertVerdict = (
   certificate?: Certificate,
 ): PeerCertVerdict => ({ kind: 'refused', refusal: { kind, message, hint, certificate } })
 
-/** The TLS 1.3 ciphers, and those of TLS 1.2 that have forward secrecy and no known weakness. */
-const ciphers = [
-  ...screenedCipherSuites,
-  'ECDHE-ECDSA-AES128-GCM-SHA256',
-  'ECDHE-RSA-AES128-GCM-SHA256',
-  'ECDHE-ECDSA-AES256-GCM-SHA384',
-  'ECDHE-RSA-AES256-GCM-SHA384',
-  'ECDHE-ECDSA-CHACHA20-POLY1305',
-  'ECDHE-RSA-CHACHA20-POLY1305',
-].join(':')
+/** OpenSSL's name of one of `tls12CipherSuites`. */
+const toOpensslName = (suite: string): string =>
+  suite.replace(/^TLS_|WITH_|(?<=AES)_|(?<=POLY1305)_SHA256/g, '').replaceAll('_', '-')
 
 /**
  * OpenSSL's defaults without the finite-field groups, of which a peer could choose one that takes a hundred times as

@@ -17,7 +17,24 @@ export type TlsCredentials = {
   readonly crl?: string
   /** The files that the texts came from. If given, they are reloaded when they change. */
   readonly files?: TlsFiles
+  /** The range of protocol versions. Default: TLS 1.2 and 1.3. */
+  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3' | undefined
+  readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3' | undefined
+  /** Limits TLS 1.2 to these of `tls12CipherSuites`. */
+  readonly cipherSuites?: readonly string[] | undefined
+  /** Accepts a peer's certificate without extKeyUsage for any purpose, as RFC 5280 and etcd do. Default: false. */
+  readonly allowsMissingExtKeyUsage?: boolean | undefined
 }
+
+/** The cipher suites of TLS 1.2 that have forward secrecy and no known weakness, by their IANA names. */
+export const tls12CipherSuites: readonly string[] = [
+  'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256',
+  'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256',
+  'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384',
+  'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384',
+  'TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256',
+  'TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256',
+]
 
 /** TLS options of a listener. Client certificates are requested only if `ca` is given. */
 export type ServerTls = TlsCredentials & {
@@ -28,6 +45,10 @@ export type ServerTls = TlsCredentials & {
    * `machines`: those, and the profile `agent`. Default: `any`.
    */
   readonly allowedClients?: 'any' | 'machines' | 'peers' | undefined
+  /** If not empty, a client's certificate must have one of these common names. */
+  readonly allowedCommonNames?: readonly string[] | undefined
+  /** If not empty, a client's certificate must be valid for one of these host names or IP addresses. */
+  readonly allowedHostnames?: readonly string[] | undefined
 }
 
 /** TLS options of a client. */

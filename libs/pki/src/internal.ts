@@ -2,6 +2,8 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
+
+export { matchesHostname } from './alternative-names.ts'
 export { hasIssuerName, screenCertificate } from './certificate.ts'
 export { chainLengthMax } from './check.ts'
 export { parsingFile } from './errors.ts'

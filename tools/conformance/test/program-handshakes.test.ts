@@ -58,6 +58,10 @@ function casesOf<Case extends readonly [string, ...unknown[]]>(table: readonly C
   return table.filter((one) => setupCases.includes(one[0]) || sample.includes(one))
 }
 
+/** Like etcd, kvd and kvctl accept a certificate without a purpose. etcd-settings.test.ts checks that. */
+const refusedBy = <Case extends readonly [string, ...unknown[]]>(program: string, table: readonly Case[]) =>
+  table.filter(([what]) => !program.startsWith('kv') || what !== 'without a purpose')
+
 describe('listeners', () => {
   const doors = new Map<string, { readonly port: number; readonly program: Program }>()
   beforeAll(async () => {
@@ -93,7 +97,7 @@ describe('listeners', () => {
     // The client port of a store has HTTP/2, for gRPC. It must check certificates there as well.
     const hasHttp2 = name === 'kvd: clients' || name === 'fleetd: store'
     // handshakes.test.ts has no listener with HTTP/2, so one gets the whole table here.
-    const table = name === 'kvd: clients' ? refusedByAll : casesOf(refusedByAll)
+    const table = refusedBy(name, name === 'kvd: clients' ? refusedByAll : casesOf(refusedByAll))
     const certificates = [
       ['none', 'no client certificate', {}] as const,
       ['P-224', 'client certificate with a weak key', withP224('client')] as const,
@@ -148,8 +152,8 @@ describe('clients', () => {
       (urls) => `fleetctl --driver=etcd --request-timeout=200 ${files} --endpoint=${urls} list-units`,
     ],
     ['kvd as a member', member],
-  ])('%s sends nothing to a server with a bad certificate, and says why', async (_, lineFor) => {
-    const table = casesOf(refusedByClients)
+  ])('%s sends nothing to a server with a bad certificate, and says why', async (name, lineFor) => {
+    const table = refusedBy(name, casesOf(refusedByClients))
     const shown = [...table.map(([, , make]) => pair(make())), ours.server]
     const servers = await Promise.all(shown.map(startHostile))
     const line = await lineFor(servers.map(({ url }) => url))

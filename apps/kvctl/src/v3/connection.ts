@@ -120,6 +120,7 @@ async function createClients({ globals, io }: V3Context, endpoints: readonly str
   const options = {
     tls: {
       ...(await readTlsFiles({ caFile, certFile, keyFile, crlFile: defaultCrlFileForCa(caFile) })),
+      allowsMissingExtKeyUsage: true,
       insecureSkipVerify: globals.insecureSkipTlsVerify,
     },
     serverOwners: chooseServerOwnerPolicy({ usesLocalStore: globals.endpoints.length === 0, username }),

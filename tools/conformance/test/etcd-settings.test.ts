@@ -1,0 +1,133 @@
+/** The settings with which etcd's operators restrict access, as variables of a real kvd. */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { get, type RequestOptions } from 'node:https'
+import { join } from 'node:path'
+import { freePort } from '@cluster/testing/support/free-port'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { openPrograms } from './programs.ts'
+
+const programs = openPrograms()
+afterAll(() => programs[Symbol.asyncDispose]())
+
+// Plain openssl: no certificate has an extended key usage.
+beforeAll(() => {
+  const script = `
+    new() { openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout $1.key -subj /CN=$1 "\${@:2}"; }
+    sign() { new $1 | openssl x509 -req -CA ca.crt -CAkey ca.key -CAcreateserial -out $1.crt "\${@:2}"; }
+    new ca -x509 -out ca.crt
+    sign member -extfile <(echo subjectAltName=IP:127.0.0.1,DNS:member.test)
+    sign other`
+  execFileSync('bash', ['-euo', 'pipefail', '-c', script], { cwd: programs.folder, stdio: 'pipe' })
+})
+
+const read = (name: string): Buffer => readFileSync(join(programs.folder, name))
+const as = (name: string) => ({ cert: read(`${name}.crt`), key: read(`${name}.key`) })
+const statusAt = (url: string, options: RequestOptions = {}): Promise<number | 'refused' | undefined> =>
+  new Promise((resolve) => {
+    const request = get(url, { ca: read('ca.crt'), agent: false, ...options }, (answer) =>
+      resolve(answer.resume().statusCode),
+    )
+    request.on('error', () => resolve('refused'))
+  })
+
+async function spawnKvd(settings: Readonly<Record<string, string>>, scheme = 'https') {
+  const [url, peerUrl] = [`${scheme}://127.0.0.1:${await freePort()}`, `${scheme}://127.0.0.1:${await freePort()}`]
+  const files = { CERT_FILE: 'member.crt', KEY_FILE: 'member.key', TRUSTED_CA_FILE: 'ca.crt' }
+  const all = {
+    ...Object.fromEntries(
+      Object.entries(scheme === 'https' ? files : {}).flatMap(([name, file]) => [
+        [name, file],
+        [`PEER_${name}`, file],
+      ]),
+    ),
+    DATA_DIR: new URL(url).port,
+    ELECTION_TIMEOUT: '50000',
+    LISTEN_CLIENT_URLS: url,
+    ADVERTISE_CLIENT_URLS: url,
+    LISTEN_PEER_URLS: peerUrl,
+    INITIAL_ADVERTISE_PEER_URLS: peerUrl,
+    ...settings,
+  }
+  const variables = Object.fromEntries(Object.entries(all).map(([name, value]) => [`ETCD_${name}`, `${value}`]))
+  const kvd = programs.start('kvd', { variables })
+  onTestFinished(async () => void (await kvd.stop()))
+  await expect.poll(() => kvd.hasEnded() || kvd.said().includes('listening for client requests')).toBe(true)
+  const kvctl = async (words: string): Promise<string> => {
+    const program = programs.start(`kvctl v3 --endpoints ${url} --command-timeout 60s ${words}`)
+    await program.ended
+    return program.said()
+  }
+  return { url, peerUrl, kvd, kvctl }
+}
+
+it('a CA alone demands certificates, and those of plain openssl are accepted', async () => {
+  const { url, peerUrl, kvctl } = await spawnKvd({})
+  for (const target of [`${url}/version`, `${peerUrl}/status`])
+    expect([await statusAt(target), await statusAt(target, as('other'))]).toEqual(['refused', 200])
+  expect(await kvctl('--cacert ca.crt --cert other.crt --key other.key put a 1')).toBe('OK\n')
+})
+
+it.each([
+  ['PEER_CERT_ALLOWED_CN', 'old,member', 'peerUrl'],
+  ['PEER_CERT_ALLOWED_HOSTNAME', 'member.test', 'peerUrl'],
+  ['CLIENT_CERT_ALLOWED_HOSTNAME', 'member.test', 'url'],
+] as const)('ETCD_%s=%s keeps other certificates of the same CA out', async (name, value, port) => {
+  const target = `${(await spawnKvd({ [name]: value }))[port]}/status`
+  expect([await statusAt(target, as('member')), await statusAt(target, as('other'))]).toEqual([200, 'refused'])
+})
+
+const tls12With = (ciphers: string) => ({ maxVersion: 'TLSv1.2', ciphers }) as const
+
+it.each([
+  ['TLS_MIN_VERSION', 'TLS1.3', { minVersion: 'TLSv1.3' }, { maxVersion: 'TLSv1.2' }],
+  ['TLS_MAX_VERSION', 'TLS1.2', { maxVersion: 'TLSv1.2' }, { minVersion: 'TLSv1.3' }],
+  [
+    'CIPHER_SUITES',
+    'TLS_RSA_WITH_AES_128_CBC_SHA,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305',
+    tls12With('ECDHE-ECDSA-CHACHA20-POLY1305'),
+    tls12With('ECDHE-ECDSA-AES128-GCM-SHA256'),
+  ],
+] as const)('ETCD_%s=%s holds for clients and for members', async (name, value, allowed, other) => {
+  const { url, peerUrl } = await spawnKvd({ [name]: value })
+  for (const target of [`${url}/status`, `${peerUrl}/status`]) {
+    expect(await statusAt(target, { ...as('member'), ...allowed })).toBe(200)
+    expect(await statusAt(target, { ...as('member'), ...other })).toBe('refused')
+  }
+})
+
+const json = { method: 'POST', body: '{"key": "YQ=="}' }
+
+it('ETCD_ENABLE_GRPC_GATEWAY=false closes the gateway, and gRPC stays', async () => {
+  const { url, kvctl } = await spawnKvd({ ENABLE_GRPC_GATEWAY: 'false' }, 'http')
+  expect([(await fetch(`${url}/v3/kv/put`, json)).status, await kvctl('put a 1')]).toEqual([404, 'OK\n'])
+})
+
+const putV2 = async (url: string, key: string, { value = '1', headers = {} } = {}): Promise<number> =>
+  (await fetch(`${url}/v2/keys/${key}`, { method: 'PUT', headers, body: new URLSearchParams({ value }) })).status
+
+it.each([
+  ['false', 401],
+  ['true', 201],
+])(
+  'with users only in v3 and ETCD_ALLOW_ANONYMOUS_V2_WRITES=%s, an anonymous write gets %i',
+  async (allows, status) => {
+    const { url, kvctl } = await spawnKvd({ ALLOW_ANONYMOUS_V2_WRITES: allows }, 'http')
+    await kvctl('user add root:pw')
+    expect(await kvctl('auth enable')).toContain('Enabled')
+    expect(await putV2(url, 'anonymous')).toBe(status)
+    expect(await putV2(url, 'root', { headers: { authorization: `Basic ${btoa('root:pw')}` } })).toBe(201)
+    expect((await fetch(`${url}/v2/keys/root`)).status).toBe(200)
+  },
+)
+
+it('one quota covers both APIs, and a deletion makes room', async () => {
+  const { url, kvctl } = await spawnKvd({ QUOTA_BACKEND_BYTES: '300000' }, 'http')
+  const large = { value: 'x'.repeat(250_000) }
+  expect([await putV2(url, 'a', large), await putV2(url, 'b', large)]).toEqual([201, 500])
+  await expect.poll(() => kvctl('alarm list')).toContain('NOSPACE')
+  await kvctl('alarm disarm')
+  expect(await kvctl(`put c ${'x'.repeat(100_000)}`)).toContain('database space exceeded')
+  await fetch(`${url}/v2/keys/a`, { method: 'DELETE' })
+  expect(await putV2(url, 'b', large)).toBe(201)
+})
