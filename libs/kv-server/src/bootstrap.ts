@@ -88,6 +88,7 @@ export async function bootstrap(
     throw fromReplicaError(foreignDataDirectoryError(memberId, ids))
   }
   if (readMember(store, memberId) === undefined) {
+    if ((settings.founders?.length ?? 1) > 1 && settings.isForcedNewCluster !== true) throw restoredAloneError()
     await write(replica, addMemberCommand(memberId, settings.peerUrls.map(byteStringOf)))
   }
   const peerUrls = settings.peerUrls.map(byteStringOf).sort()
@@ -109,6 +110,16 @@ export async function bootstrap(
   if (replica.members.length === 1) await write(replica, version)
   else await proposeAndWait(replica, { ...version, kind: 'create' })
 }
+
+/** Each of the named members would otherwise become a cluster of its own, and all would report health. */
+const restoredAloneError = (): KvServerError =>
+  new KvServerError(
+    'kv-server/wrong-identity',
+    'the data directory was restored or imported for a single member, but the settings name several',
+    {
+      hint: 'restore the snapshot on each member with --name and --initial-cluster; or name only this member in --initial-cluster, and add the others later',
+    },
+  )
 
 /** Updates this member's stored peer URLs. A failure is only logged, as peers also learn them when it connects. */
 async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[], log: Logger): Promise<void> {

@@ -10,6 +10,8 @@ const etcdNames: Readonly<Record<string, string>> = {
   kv_proposals_failed_total: 'etcd_server_proposals_failed_total',
 }
 
+export const hasLeaderGauge = ['etcd_server_has_leader', '1 while this member knows a leader'] as const
+
 /** Returns a meter that also records those metrics under etcd's names. */
 export function withEtcdNames(meter: Meter): Meter {
   const each = <Metric>(
@@ -55,19 +57,23 @@ export function countLeaderChanges(meter: Meter): (leaderId: string | undefined)
 export function createStateMetrics(meter: Meter, replica: Replica): () => void {
   const { store, quotaBytes } = replica.v3
   const gauges: readonly (readonly [name: string, help: string, read: () => number | boolean])[] = [
-    ['etcd_server_has_leader', '1 while this member knows a leader', () => replica.status.leaderId !== undefined],
+    [...hasLeaderGauge, () => replica.status.leaderId !== undefined],
     ['etcd_server_is_leader', '1 while this member leads', () => replica.status.isLeader],
     [
       'etcd_server_is_learner',
       '1 while this member does not vote',
       () => !replica.status.voters.includes(replica.status.memberId),
     ],
-    ['etcd_server_quota_backend_bytes', 'The quota of the v3 keyspace', () => quotaBytes],
-    ['etcd_mvcc_db_total_size_in_bytes', 'Memory allocated for the v3 keyspace', () => store.stats.sizeBytes],
+    ['etcd_server_quota_backend_bytes', 'The quota of the keys of both APIs', () => quotaBytes],
+    [
+      'etcd_mvcc_db_total_size_in_bytes',
+      'Memory allocated for the keys of both APIs',
+      () => store.stats.sizeBytes + replica.store.sizeInUseBytes,
+    ],
     [
       'etcd_mvcc_db_total_size_in_use_in_bytes',
       'The part of it that counts toward the quota',
-      () => store.stats.sizeInUseBytes,
+      () => store.sizeInUseBytes + replica.store.sizeInUseBytes,
     ],
     ['etcd_debugging_mvcc_current_revision', 'The revision of the v3 keyspace', () => store.revision],
     [

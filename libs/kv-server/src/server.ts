@@ -1,6 +1,6 @@
 /**
  * The whole server of one member: log, threads, store, API and listeners. They start in the order in which they need
- * each other, and close in reverse. It listens only when the store is ready.
+ * each other, and close in reverse. It listens for clients only when the store is ready.
  */
 
 import { randomBytes, randomInt } from 'node:crypto'
@@ -59,10 +59,12 @@ import { defaultMember } from './defaults.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
 import { countLeaderChanges, createStateMetrics, withEtcdNames } from './etcd-metrics.ts'
+import type { RouteHandler } from './http/api-ports.ts'
 import { createClientApiHandler, onlyMetricsAndProbes } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
 import type { ExpvarProcessInfo } from './http/member-info.ts'
 import type { MetricsText } from './http/metrics.ts'
+import { createStartingHandler } from './http/starting.ts'
 import { createLoopDelay } from './loop-delay.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
@@ -105,6 +107,10 @@ export type ServerOptions = {
   readonly newRootPassword?: string | undefined
   /** False: the routes below `/v2` answer 404, and only the v3 API is served. Default: true. */
   readonly servesV2?: boolean | undefined
+  /** False: the JSON gateway below `/v3` answers 404. Default: true. */
+  readonly servesGateway?: boolean | undefined
+  /** Whether v2 takes writes without a password or certificate while only v3 has authentication. Default: false. */
+  readonly allowsAnonymousV2Writes?: boolean | undefined
   /** Allowed CORS origins; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
   /** Extra names allowed in the `Host` header. Hosts of the client URLs, IP addresses and localhost always are. */
@@ -123,7 +129,7 @@ export type ServerOptions = {
   readonly setLogLevel?: (level: LogLevel) => void
   readonly processFacts?: ExpvarProcessInfo | undefined
   readonly v3?: V3Options | undefined
-  /** Further listeners that serve only `/metrics`, `/health`, `/livez` and `/readyz`. */
+  /** Further listeners that serve only `/metrics`, `/health`, `/livez` and `/readyz`. They open first, without a quorum. */
   readonly listenMetrics?: ServerOptions['listen'] | undefined
   /**
    * Called once when the store has failed: a thread died, or the log is broken. Nothing is acknowledged any more; end
@@ -179,6 +185,15 @@ export async function openServer(given: ServerOptions): Promise<Server> {
   try {
     const { keep, ...limits } = options.snapshots ?? {}
     const entryBytesMax = entryBytesMaxForSegment(options.segmentSizeBytes ?? 64 * 1024 * 1024)
+    const access = accessOf(options)
+    let probed = createStartingHandler(meter, options.renderMetrics ?? noMetrics)
+    const metricsListeners: HttpListener[] = []
+    for (const { address, tls } of options.listenMetrics ?? []) {
+      const probes = onlyMetricsAndProbes((exchange) => probed(exchange))
+      const listener = await serveExchanges(probes, { listen: address, tls, access, log })
+      metricsListeners.push(listener)
+      closers.push(() => listener.close(0))
+    }
     const pipeline = await pipelineOf(options, clock, log)
     let updateMetrics: (() => void) | undefined
     const replica: RunningReplica = await startStoreReplica({
@@ -238,15 +253,13 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     closers.push(async () => {
       await Promise.all(listeners.map((listener) => listener.close(graceMs)))
     })
-    const access = accessOf(options)
     const http2: Http2Acceptor = async (handover) => (await loadV3()).acceptHttp2(handover)
     for (const { address, tls } of options.listen) {
       listeners.push(
         await serveExchanges(handler, { listen: address, tls, access, http2, log, limits: options.limits ?? {} }),
       )
     }
-    for (const { address, tls } of options.listenMetrics ?? [])
-      listeners.push(await serveExchanges(onlyMetricsAndProbes(handler), { listen: address, tls, access, log }))
+    probed = handler
     let closing: Promise<void> | undefined
     const close = (withinMs: number): Promise<void> => {
       graceMs = withinMs
@@ -259,7 +272,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       restoredIndex: replica.opened.snapshot?.index ?? 0,
       kv: createEmbeddedKv({ replica, closed: closed.signal, failure: () => failure, entryBytesMax }),
       v3: loadV3,
-      listeners,
+      listeners: [...listeners, ...metricsListeners],
       snapshot: () => replica.snapshot(),
       close,
       [Symbol.asyncDispose]: () => close(1000),
@@ -343,7 +356,8 @@ function assembleHandler(
     onFailure,
   })
   const readV3Auth = createV3AuthReader(replica.store)
-  const authorizer = createAuthorizer({ replica, records, passwords, readV3Auth })
+  const { allowsAnonymousV2Writes } = options
+  const authorizer = createAuthorizer({ replica, records, passwords, readV3Auth, allowsAnonymousV2Writes })
   let v3: Promise<V3Api> | undefined
   const loadV3 = (): Promise<V3Api> => {
     v3 ??= import('./v3/api.ts').then(({ createV3Api }) =>
@@ -365,6 +379,14 @@ function assembleHandler(
     )
     return v3
   }
+  const gateway: RouteHandler = (exchange, path, query) =>
+    void loadV3().then(
+      ({ gateway }) => gateway(exchange, path, query),
+      (error) => {
+        onFailure(error)
+        exchange.respond(500, '', '')
+      },
+    )
   const updateStateMetrics = createStateMetrics(meter, replica)
   const handler = createClientApiHandler({
     replica,
@@ -373,14 +395,7 @@ function assembleHandler(
     servesV2: options.servesV2,
     members: createMembersHandler({ replica, authorizer, onFailure }),
     auth: createAuthHandler({ replica, authorizer, records, hasher, onFailure }),
-    gateway: (exchange, path, query) =>
-      void loadV3().then(
-        ({ gateway }) => gateway(exchange, path, query),
-        (error) => {
-          onFailure(error)
-          exchange.respond(500, '', '')
-        },
-      ),
+    gateway: options.servesGateway === false ? undefined : gateway,
     name: byteStringOf(options.member?.name ?? defaultMember.name),
     renderMetrics: async () => {
       updateStateMetrics()

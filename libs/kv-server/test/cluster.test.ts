@@ -641,7 +641,9 @@ describe('three members', () => {
     await settle(propose(leader, append('x')))
     network.passes = () => false
     void propose(leader, append('x'))
-    leader.changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'], votesAtOnce: true }).catch(String)
+    leader
+      .changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'], votesAtOnce: true }, { isForced: true })
+      .catch(String)
     await pass(100)
     for (const isForced of [true, false]) {
       const disk = disks.get(memberId)

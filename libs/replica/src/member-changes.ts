@@ -12,7 +12,7 @@ export type MembershipChange =
       readonly kind: 'add'
       readonly id: MemberId
       readonly peerUrls: readonly string[]
-      /** Adds the member as a voter. Until it runs, it counts as a failed member. */
+      /** Adds the member as a voter. Until it runs, it counts as a failed member. A cluster of one voter ignores this. */
       readonly votesAtOnce?: boolean
       /** The member stays a learner until a `promote` change. The `MembershipStore` must list it in `manualLearners`. */
       readonly isPromotedManually?: boolean
@@ -43,7 +43,7 @@ export type MemberChangeRequest = {
   readonly checkedIndex?: number
   /** The cluster time of the request. */
   readonly timeMs?: number
-  /** Removes the member even if the remaining reachable voters would have no quorum. */
+  /** Makes the change even if the reachable voters would have no quorum. */
   readonly isForced?: boolean | undefined
 }
 

@@ -66,3 +66,18 @@ it.each([
     expect(checkMembershipChange({ kind, id, peerUrls: [id] }, state, { isStrict: true })?.reason).toBe(reason)
   },
 )
+
+it.each([
+  ['abc', '', true, undefined],
+  ['ab', '', true, undefined],
+  ['abc', 'c', true, 'too-few-answer'],
+  ['abc', 'c', false, undefined],
+  ['abcde', 'e', true, undefined],
+  ['abcde', 'de', true, 'too-few-answer'],
+])(
+  'adding to the voters %s while "%s" are silent, with a vote at once: %s, gives %s',
+  (voters, silent, votesAtOnce, reason) => {
+    const change = { kind: 'add', id: 'n', peerUrls: ['n'], votesAtOnce } as const
+    expect(checkMembershipChange(change, stateOf(voters, { silent }))?.reason).toBe(reason)
+  },
+)

@@ -4,7 +4,7 @@
  */
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from './errors.ts'
-import type { MembershipChange } from './member-changes.ts'
+import type { LoggedMembershipChange, MembershipChange } from './member-changes.ts'
 import type { MembershipChangeOptions } from './replica.ts'
 import type { MembershipView } from './transport/peers.ts'
 
@@ -107,12 +107,30 @@ function checkStarted(change: MembershipChange, { members }: MembershipState): M
   return new MemberChangeError('too-few-started', change, 'the members that have started would be no majority', hint)
 }
 
-/** Checks that the reachable voters keep a quorum. Removing an unreachable member or a learner is always allowed. */
+/**
+ * The voters after a change that can cost the majority; undefined for any other. A learner is promoted only while it
+ * answers, which never costs it.
+ */
+export function votersAfter(
+  change: LoggedMembershipChange,
+  voters: readonly MemberId[],
+): readonly MemberId[] | undefined {
+  if (change.kind === 'add') return change.votesAtOnce === true ? [...voters, change.id] : undefined
+  return change.kind === 'remove' && voters.includes(change.id) ? voters.filter((id) => id !== change.id) : undefined
+}
+
+/** Checks that the reachable voters keep a quorum. A new voter has not started yet. An unreachable one may always go. */
 function checkAnswering(change: MembershipChange, { voters, silent }: MembershipState): MemberChangeError | undefined {
-  if (change.kind !== 'remove' || !voters.includes(change.id) || silent.includes(change.id)) return undefined
-  const remaining = voters.filter((voter) => voter !== change.id)
-  const down = remaining.filter((voter) => silent.includes(voter))
-  if (2 * down.length < remaining.length) return undefined
-  const why = `it would leave the cluster without a majority: no answer from ${down.join(', ')}`
+  const after = votersAfter(change, voters)
+  if (after === undefined || silent.includes(change.id)) return undefined
+  const down = after.filter((voter) => silent.includes(voter))
+  if (2 * (down.length + Number(change.kind === 'add')) < after.length) return undefined
+  const why = `it would leave the cluster without a majority: no answer from ${down.join(', ') || change.id}`
   return new MemberChangeError('too-few-answer', change, why, 'first repair or remove the members that do not answer')
 }
+
+/** A second voter would be needed for every write before it has started, so a sole voter adds it as a learner. */
+export const withSafeRole = (change: MembershipChange, voters: readonly MemberId[]): MembershipChange =>
+  change.kind === 'add' && change.votesAtOnce === true && voters.length === 1
+    ? { ...change, votesAtOnce: false }
+    : change

@@ -45,6 +45,8 @@ export type ReplicaStatus = {
   readonly hasRoom: boolean
   /** The current problems, one sentence each. They are also logged. */
   readonly problems: readonly string[]
+  /** True while this member hears from a second cluster with the same ID, so that clients may see two histories. */
+  readonly isForked?: boolean | undefined
   /** Those of `problems` that are about another member. */
   readonly peerProblems: readonly PeerProblem[]
   /** Why this member cannot acknowledge entries. Absent if it can. */

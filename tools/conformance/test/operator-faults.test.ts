@@ -41,8 +41,13 @@ async function createMembers(founderCount: number) {
         return started
       },
       /** Runs kvctl against this member, and returns its output. */
-      kvctl: async (words: string): Promise<string> => {
-        const kvctl = programs.start(`kvctl --endpoints ${url} --timeout 60s --total-timeout 120s ${words}`)
+      kvctl: async (words: string, endpoints = url): Promise<string> => {
+        const kvctl = programs.start(`kvctl --endpoints ${endpoints} --timeout 60s --total-timeout 120s ${words}`)
+        await kvctl.ended
+        return kvctl.said()
+      },
+      kvctlV3: async (words: string, endpoints = url): Promise<string> => {
+        const kvctl = programs.start(`kvctl v3 --endpoints ${endpoints} --command-timeout 60s ${words}`)
         await kvctl.ended
         return kvctl.said()
       },
@@ -121,6 +126,72 @@ it('a member that was forced while the others did not answer ends none of them, 
   await c.start()
   await b.put('kept')
   expect(first.hasEnded()).toBe(false)
+
+  await expect.poll(() => ask(`${b.url}/readyz`)).toContain('a second cluster has the same ID')
+  expect(await ask(`${b.url}/health`)).toContain('split')
+  expect(await a.kvctlV3('endpoint health', `${b.url},${a.url}`)).toContain('not members of the same cluster')
+  for (const endpoints of [`${a.url},${b.url}`, `${b.url},${a.url}`])
+    expect(await a.kvctl('cluster-health', endpoints)).toContain('cluster is unhealthy')
+  await a.stop()
+  await expect.poll(() => ask(`${b.url}/readyz`)).toBe('ok\n')
+})
+
+it('a refused --force-new-cluster does not act at a later start, at which the others are down', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await a.stop()
+  await b.put('acknowledged')
+  expect(await a.spawn(forced).ended).toBe(1)
+  await stopAll(b, c)
+  await expect.poll(a.spawn(forced).said).toContain('acts only once')
+  await b.start()
+  await expect.poll(a.keys).toEqual(['acknowledged'])
+})
+
+it('no API adds a voter while a member is down, and writes go on', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await c.stop()
+  const typo = await freeUrl()
+  expect(await a.add(typo)).toContain('without a majority')
+  expect(await a.kvctlV3(`member add n3 --peer-urls ${typo}`)).toContain('unhealthy cluster')
+  expect(await a.add(typo, '?learner=true')).toContain(typo)
+  await b.put('later')
+})
+
+it('a single member takes writes while the second one does not start, and that votes once it runs', async () => {
+  const [a, b] = await createMembers(1)
+  await a.start()
+  expect(await a.kvctlV3(`member add n1 --peer-urls ${b.peerUrl}`)).toContain('added to cluster')
+  await a.put('meanwhile')
+  await b.start(joining)
+  await expect.poll(async () => (await a.status()).voters).toHaveLength(2)
+})
+
+it('a snapshot that was restored for one member does not start beside others, and separate clusters are not healthy', async () => {
+  const [a, b, c] = await createMembers(3)
+  await c.start(`--initial-cluster n2=${c.peerUrl}`)
+  await c.kvctlV3('snapshot save saved')
+  await c.kvctlV3(`snapshot restore saved --data-dir ${a.name}`)
+  const refused = a.spawn()
+  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('but the settings name several')])
+  await a.start(`--initial-cluster n0=${a.peerUrl}`)
+  expect(await b.kvctlV3('endpoint health', `${a.url},${c.url}`)).toContain('not members of the same cluster')
+  expect(await b.kvctl('cluster-health', `${a.url},${c.url}`)).toMatch(
+    /belongs to another cluster\ncluster is unhealthy/,
+  )
+})
+
+it('a member that starts without a quorum serves its metrics, and is live but not ready', async () => {
+  const [a, b] = await createMembers(3)
+  const url = await freeUrl()
+  a.spawn(`--listen-metrics-urls ${url}`)
+  await expect.poll(() => ask(`${url}/livez`)).toBe('ok\n')
+  expect(await ask(`${url}/metrics`)).toContain('etcd_server_has_leader 0')
+  for (const path of ['/readyz', '/health']) expect((await fetch(url + path)).status).toBe(503)
+  await b.start()
+  await expect.poll(() => ask(`${url}/readyz`)).toBe('ok\n')
+  expect(await ask(`${url}/metrics`)).toContain('etcd_server_has_leader 1')
 })
 
 it('an addition whose client hung up while there was no leader is not made when there is one again', async () => {
@@ -192,6 +263,7 @@ it('--force-new-cluster is refused while the others have a leader or a longer lo
   await expectRefusal('the old one still works')
   await c.stop()
   await expect.poll(b.knowsLeader).toBe(false)
+  rmSync(join(a.directory, '.forced'))
   await expectRefusal('has a longer log')
   await b.stop()
   expect((await b.start(forced)).said()).toMatch(/forcing a new cluster of this member alone dropped="?\w+, \w+/)

@@ -1,5 +1,6 @@
 /**
- * `cluster-health`: checks every known member. The cluster counts as healthy if at least one member is.
+ * `cluster-health`: checks every known member. The cluster counts as healthy if at least one member is, and all
+ * endpoints belong to it.
  *
  * @see docs/rules/etcd-v2.md §7.5
  */
@@ -33,6 +34,7 @@ async function look(context: KvctlContext, { isForever }: { readonly isForever: 
     let isHealthy = false
     for (const member of members)
       if (!context.signal.aborted && (await checkMember(context, api, member))) isHealthy = true
+    if (await reportSplit(context, api, members)) isHealthy = false
     if (context.signal.aborted) return isForever ? exitCode.done : exitCode.interrupted
     context.io.stdout.write(`cluster is ${isHealthy ? 'healthy' : 'unhealthy'}\n`)
     if (!isForever) return isHealthy ? exitCode.done : exitCode.unhealthy
@@ -40,6 +42,20 @@ async function look(context: KvctlContext, { isForever }: { readonly isForever: 
     await context.clock.sleep(pauseMs, context.signal)
     if (context.signal.aborted) return exitCode.done
   }
+}
+
+/** Prints each endpoint whose member is not listed, or knows of a fork. Returns whether there is one. */
+async function reportSplit({ io, signal }: KvctlContext, api: V2Api, members: readonly V2Member[]): Promise<boolean> {
+  const endpoints = api.endpoints().length > 1 ? api.endpoints() : []
+  const findings = endpoints.map(async (url) => {
+    const { memberId, isForked } = await readStatus(api, url, signal)
+    if (isForked) return [`member ${memberId} at ${url} knows of a second cluster with the same ID\n`]
+    const isListed = memberId === undefined || members.some(({ id }) => id === memberId)
+    return isListed ? [] : [`member ${memberId} at ${url} belongs to another cluster\n`]
+  })
+  const lines = (await Promise.all(findings)).flat()
+  io.stdout.write(lines.join(''))
+  return lines.length > 0
 }
 
 async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {
@@ -71,7 +87,7 @@ async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }
 }
 
 const readStatus = (api: V2Api, url: string, signal: AbortSignal): ReturnType<V2Api['status']> =>
-  api.status(url, { signal }).catch(() => ({ memberId: undefined, problems: [] }))
+  api.status(url, { signal }).catch(() => ({ memberId: undefined, problems: [], isForked: false }))
 
 /** Prints the problems that a member reports. Skipped under the name `etcdctl`, because scripts parse its output. */
 function printProblems({ io }: KvctlContext, url: string, problems: readonly string[]): void {

@@ -62,6 +62,28 @@ async function checkHealth(api: EtcdApi): Promise<void> {
   if (alarms.length > 0) throw failure(`Active Alarm(s): ${alarms.map(({ alarm }) => `${alarm} `).join('')}`)
 }
 
+/**
+ * Why healthy endpoints are not one cluster; empty if they are. The halves of a cluster that was forced apart have the
+ * same cluster ID, but one of them does not list the other's members.
+ */
+async function findSplit(context: V3Context, endpoints: readonly string[]): Promise<string> {
+  if (endpoints.length < 2) return ''
+  const asked = endpoints.map((endpoint) =>
+    callAt(context, endpoint, (api) => api.memberList({})).then(
+      ({ header, members }) => [{ endpoint, header, members }],
+      () => [],
+    ),
+  )
+  const views = (await Promise.all(asked)).flat()
+  for (const { endpoint, header, members } of views) {
+    const other = views.find(
+      (one) => one.header?.clusterId !== header?.clusterId || !members.some(({ id }) => id === one.header?.memberId),
+    )
+    if (other !== undefined) return `${endpoint} and ${other.endpoint} are not members of the same cluster`
+  }
+  return ''
+}
+
 const health = defineV3Command({
   flags: { cluster },
   async run(context, { flags }) {
@@ -71,7 +93,12 @@ const health = defineV3Command({
       const error = await callAt(context, endpoint, checkHealth).then(() => '', reasonOf)
       return { endpoint, health: error === '', took: renderGoDuration(clock.monotonicMs() - startMs), error }
     }
-    const results = await Promise.all((await targetsOf(context, flags.cluster)).map(probe))
+    const probed = await Promise.all((await targetsOf(context, flags.cluster)).map(probe))
+    const split = await findSplit(
+      context,
+      probed.flatMap((one) => (one.health ? one.endpoint : [])),
+    )
+    const results = probed.map((one) => (one.health && split !== '' ? { ...one, health: false, error: split } : one))
     const [healthy, failed] = [results.filter((one) => one.health), results.filter((one) => !one.health)]
     print(context, {
       json: results.map(({ error, ...rest }) => new Struct({ ...rest, ...(error && { error }) })),
@@ -86,7 +113,8 @@ const health = defineV3Command({
       ]),
     })
     for (const { endpoint, error } of globals.writeOut === 'simple' ? failed : [])
-      io.stderr.write(`${endpoint} is unhealthy: failed to commit proposal: ${error}\n`)
+      io.stderr.write(`${endpoint} is unhealthy: ${error === split ? '' : 'failed to commit proposal: '}${error}\n`)
+    if (split !== '') throw failure('unhealthy cluster', undefined, 'stop the members that have the wrong data')
     if (failed.length > 0) throw failure('unhealthy cluster')
   },
 })

@@ -34,11 +34,16 @@ export type V2Api = AsyncDisposable & {
   readonly resetClock: (options?: V2AbortOptions) => Promise<number>
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2AbortOptions) => Promise<V2Health>
-  /** kvd only: gets one member's ID and self-reported problems from `/status`. @throws HttpError if it is down */
+  /** kvd only: gets from `/status` one member's ID, its problems, and whether it knows of a second cluster with its ID.
+   * @throws HttpError if it is down */
   readonly status: (
     clientUrl: string,
     options?: V2AbortOptions,
-  ) => Promise<{ readonly memberId: string | undefined; readonly problems: readonly string[] }>
+  ) => Promise<{
+    readonly memberId: string | undefined
+    readonly problems: readonly string[]
+    readonly isForked: boolean
+  }>
 }
 
 /**
@@ -89,15 +94,19 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     },
     status: async (clientUrl, { signal } = {}) => {
       const { text } = await requester.getFrom(memberAt(clientUrl), '/status', signal)
-      const { member, problems = [] } = tryParseBody(statusSchema, text) ?? {}
-      return { memberId: member, problems }
+      const { member, problems = [], isForked = false } = tryParseBody(statusSchema, text) ?? {}
+      return { memberId: member, problems, isForked }
     },
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
   }
 }
 
 const healthSchema = v.object({ health: v.optional(v.unknown()), reason: v.fallback(v.string(), '') })
-const statusSchema = v.object({ member: v.optional(v.string()), problems: v.array(v.string()) })
+const statusSchema = v.object({
+  member: v.optional(v.string()),
+  problems: v.array(v.string()),
+  isForked: v.optional(v.boolean()),
+})
 
 /** Validates an endpoint, which may have a path, and removes its trailing slashes. */
 function normalizeEndpoint(endpoint: string): string {

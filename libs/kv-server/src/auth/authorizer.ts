@@ -21,6 +21,8 @@ export type AuthorizerOptions = {
   readonly passwords: PasswordChecker
   /** The users of the v3 API. Default: v3 has no authentication. */
   readonly readV3Auth?: () => V3AuthState
+  /** Whether v2 takes anonymous writes while only v3 has authentication. Default: false. */
+  readonly allowsAnonymousV2Writes?: boolean | undefined
   /** Called for each refusal, with a description of the rule. */
   readonly onRefusal?: (refusal: AccessDenial) => void
 }
@@ -58,6 +60,10 @@ export function createAuthorizer(options: AuthorizerOptions): Authorizer {
     )
   }
 
+  /** A certificate identifies a client, and so does the right to open a local socket. */
+  const isAnonymousWrite = ({ peer }: Exchange, isWrite: boolean): boolean =>
+    isWrite && options.allowsAnonymousV2Writes !== true && peer.kind === 'tcp' && peer.certificate === undefined
+
   /** Caches the login of each connection. Decoding and digesting the same header again would slow every read. */
   const logins = new WeakMap<
     HttpPeer,
@@ -70,7 +76,7 @@ export function createAuthorizer(options: AuthorizerOptions): Authorizer {
     },
     check(exchange, access, settle) {
       if (!counted.isEnabled) {
-        const v3 = access.kind === 'root' ? readV3Auth?.() : undefined
+        const v3 = access.kind === 'root' || isAnonymousWrite(exchange, access.isWrite) ? readV3Auth?.() : undefined
         return v3?.tokenKey === undefined ? settle('allowed') : checkV3Root(v3, exchange, settle)
       }
       const { peer } = exchange

@@ -50,6 +50,7 @@ export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs 
       return respondPlainError(exchange, 503, `{"health": "false", "reason": "ALARM ${alarm}"}\n`)
     const decide = (isHealthy: boolean): void => {
       if (!replica.status.hasRoom) respondPlainError(exchange, 503, '{"health": "false", "reason": "no space"}\n')
+      else if (replica.status.isForked) respondPlainError(exchange, 503, '{"health": "false", "reason": "split"}\n')
       else if (isHealthy) respondText(exchange, 200, '{"health": "true"}')
       else respondPlainError(exchange, 503, '{"health": "false"}\n')
     }

@@ -29,7 +29,8 @@ export function createStatusHandler(
     const { status, appliedIndex } = replica
     const { memberId: member, leaderId: leader, comparedIndex, problems, peerProblems, stall, voters } = status
     const own = { member, leader, appliedIndex, comparedIndex, problems, peerProblems, stall, voters }
-    respondJson(exchange, 200, byteStringOf(`${JSON.stringify({ ...own, members })}\n`))
+    const isForked = status.isForked || undefined
+    respondJson(exchange, 200, byteStringOf(`${JSON.stringify({ ...own, isForked, members })}\n`))
   }
   return (exchange, _path, query) => {
     if (query !== 'members' || readMemberStates === undefined) return respond(exchange)

@@ -15,7 +15,11 @@ export function createProbeHandlers(replica: Replica, timers: Timers, timeoutMs 
   }
   const ready: Record<string, Check> = {
     data_corruption: async () =>
-      replica.v3.store.alarms.some(({ type }) => type === 'corrupt') ? 'alarm activated: CORRUPT' : undefined,
+      replica.v3.store.alarms.some(({ type }) => type === 'corrupt')
+        ? 'alarm activated: CORRUPT'
+        : replica.status.isForked
+          ? 'a second cluster has the same ID'
+          : undefined,
     ...live,
     linearizable_read: () =>
       new Promise((resolve) => {

@@ -32,8 +32,10 @@ export type MvccFailure = { readonly kind: 'failed'; readonly failure: ProposalF
 /** The v3 half of a member (`Replica.v3`). Every callback is called exactly once. */
 export interface MvccReplica {
   readonly store: MvccStore
-  /** A write that would take the store beyond this size is refused, and raises the NOSPACE alarm. */
+  /** A write that would take both stores together beyond this size is refused, and raises the NOSPACE alarm. */
   readonly quotaBytes: number
+  /** Whether a write of v2 that adds this much stays within the quota. If not, it raises the alarm. */
+  admitV2Write(growthBytes: number): boolean
   /**
    * Validates a command and runs it: a serializable read at once, another read after ReadIndex, and a write through the
    * log, if the quota allows it. `settle` is called before any later command is applied.
@@ -85,6 +87,8 @@ export function createMvccReplica(
   let isRaisingAlarm = false
   const renewals: Renewal[] = []
 
+  const freeBytesOf = (): number => quotaBytes - store.sizeInUseBytes - tree.sizeInUseBytes
+
   const propose: MvccReplica['submit'] = (command, settle, caller) => {
     // Once v3 has keys, an older member has failed already, and must not stop the others.
     isCapable ||= store.revision > 1 || canAllMembersReadV3(tree)
@@ -109,7 +113,7 @@ export function createMvccReplica(
     }
     const copies = copiedSizesOf(request)
     const growthBytes = copies.reduce((sum, bytes) => sum + bytes, growthBytesOf(command))
-    const freeBytes = quotaBytes - store.sizeInUseBytes
+    const freeBytes = freeBytesOf()
     if (growthBytes > 0 && growthBytes > freeBytes)
       return raiseAlarm(() => settle({ kind: 'refused', code: 'no-space' }))
     if (copies.length === 0) return propose(command, settle, caller)
@@ -126,7 +130,7 @@ export function createMvccReplica(
   const raiseAlarm = (done: () => void): void => {
     if (!isRaisingAlarm && store.alarms.length === 0) {
       const hint = 'delete keys or raise the quota, then run "kvctl v3 compact REVISION" and "kvctl v3 alarm disarm"'
-      log.warn('the v3 quota is exceeded, so the NOSPACE alarm is raised', { quotaBytes, hint })
+      log.warn('the quota is exceeded, so the NOSPACE alarm is raised', { quotaBytes, hint })
     }
     isRaisingAlarm = true
     const alarm = { memberId: replica.status.memberId, type: 'no-space' } as const
@@ -191,6 +195,11 @@ export function createMvccReplica(
   return {
     store,
     quotaBytes,
+    admitV2Write: (growthBytes) => {
+      const fits = growthBytes <= freeBytesOf()
+      if (!fits && !isRaisingAlarm && store.alarms.length === 0) raiseAlarm(() => undefined)
+      return fits
+    },
     submit,
     renew,
     timeToLive,

@@ -10,6 +10,7 @@ import { createMvccReplica } from './mvcc-replica.ts'
 import { createReclaimer } from './reclaimer.ts'
 import type { Replica } from './replica.ts'
 import { createCommandCodec, createStoreStateMachine } from './store-machine.ts'
+import type { LoggedCommand } from './stores.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<StoreCommand, StoreCommandResult>,
@@ -17,7 +18,7 @@ export type StoreReplicaOptions = Omit<
 > & {
   readonly storeOptions?: StoreOptions
   readonly mvccOptions?: MvccStoreOptions
-  /** The quota of the v3 store. Default: 2 GiB. */
+  /** The quota of both stores together. Default: 2 GiB. */
   readonly quotaBytes?: number | undefined
   /** The limit for the operations of a v3 transaction. Default: 128. */
   readonly txnOperationsMax?: number | undefined
@@ -40,12 +41,13 @@ export async function startStoreReplica(given: StoreReplicaOptions): Promise<Run
   const mvcc = createMvccStore({ codec, ...mvccOptions })
   const reclaim = createReclaimer(mvcc, options.timers)
   const machine = createStoreStateMachine({ store, mvcc }, { storeOptions, onCompacted: reclaim })
+  const commandCodec = createCommandCodec(codec)
   const replica = await startReplica({
     ...options,
     machine,
     takeLeases: machine.takeLeases,
     clockReset: { offsetMs: machine.clockOffsetMs, hint: 'if those clocks are right, run kvctl reset-clock' },
-    codec: createCommandCodec(codec),
+    codec: commandCodec,
     membership: createMembershipStore(store),
     waitingLimits: serverLimits,
     metricsPrefix: 'kv',
@@ -62,6 +64,19 @@ export async function startStoreReplica(given: StoreReplicaOptions): Promise<Run
     quotaBytes,
     txnOperationsMax,
   })
+  const proposeUnchecked = replica.propose.bind(replica)
+  const propose: typeof replica.propose = (command, settle, caller) => {
+    if (!isSubjectToQuota(command) || v3.admitV2Write(commandCodec.heldBytesOf(command)))
+      proposeUnchecked(command, settle, caller)
+    else options.timers.nextTurn(() => settle({ kind: 'failed', failure: 'no-space' }))
+  }
   // A command of v2 has an outcome of v2.
-  return Object.assign(replica as Running<StoreCommand, StoreCommandResult>, { store, v3 })
+  return Object.assign(replica as Running<StoreCommand, StoreCommandResult>, { store, v3, propose })
 }
+
+/** Whether a command stores a value in the clients' keys of v2. Users and members have other paths. */
+const isSubjectToQuota = (command: LoggedCommand): boolean =>
+  'path' in command &&
+  'value' in command &&
+  command.path.startsWith('/1') &&
+  !('isRefresh' in command && command.isRefresh)

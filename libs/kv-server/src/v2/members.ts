@@ -118,6 +118,7 @@ const internalError: Answer = { status: 500, message: 'Internal Server Error' }
 const noSuchMember = (id: ByteString): Answer => ({ status: 404, message: `No such member: ${id}` })
 
 const forceHint = 'to remove it anyway, use kvctl member remove --force, or ?force=true'
+const learnerHint = 'or add it as a learner, with kvctl member add'
 
 const refusals: Readonly<Record<ChangeRefusalReason, (change: MembershipChange, error: MemberChangeError) => Answer>> =
   {
@@ -132,9 +133,9 @@ const refusals: Readonly<Record<ChangeRefusalReason, (change: MembershipChange, 
     'not-learner': () => internalError,
     'learner-not-ready': () => internalError,
     'too-few-started': () => internalError,
-    'too-few-answer': (_, { message, hint }) => ({
+    'too-few-answer': ({ kind }, { message, hint }) => ({
       status: 409,
-      message: byteStringOf(`${message}; ${hint}; ${forceHint}`),
+      message: byteStringOf(`${message}; ${hint}; ${kind === 'add' ? learnerHint : forceHint}`),
     }),
   }
 

@@ -56,8 +56,8 @@ export function createMaintenanceService(context: V3Context): Service {
         header: header(),
         version: etcdVersion,
         // Tools divide one size by the other, so neither is ever 0.
-        dbSize: Math.max(1, sizeBytes),
-        dbSizeInUse: Math.max(1, sizeInUseBytes),
+        dbSize: Math.max(1, sizeBytes + replica.store.sizeInUseBytes),
+        dbSizeInUse: Math.max(1, sizeInUseBytes + replica.store.sizeInUseBytes),
         leader: toWireId(status.leaderId ?? '0'),
         raftIndex: appliedIndex,
         raftTerm: appliedTerm,

@@ -7,7 +7,7 @@ export type V3Options = {
   readonly requestBytesMax?: number | undefined
   /** The limit for the operations of a transaction. Default 128. */
   readonly txnOperationsMax?: number | undefined
-  /** The memory for keys and their history, above which writes are refused. Default 2 GiB. */
+  /** The memory for the keys of both APIs and their history, above which writes are refused. Default 2 GiB. */
   readonly quotaBytes?: number | undefined
   /** How often an idle watcher with `progress_notify` is told the revision. Default 10 minutes. */
   readonly progressNotifyMs?: number | undefined

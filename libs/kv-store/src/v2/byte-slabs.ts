@@ -47,7 +47,13 @@ const cellsOf = (cellUnits: number): number => Math.floor(unitsPerPage / cellUni
 
 const classOf = (length: number): number => classOfUnits[(length + 15) >>> 4] ?? 0
 
+/** The memory that an allocation takes: its cell, or its pages. */
+const footprintOf = (length: number): number =>
+  length > cellBytesMax ? Math.ceil(length / pageBytes) * pageBytes : (cellSizes[classOf(length)] ?? 0)
+
 export class SlabAllocator {
+  /** The memory of all allocations that have not been freed. */
+  usedBytes = 0
   readonly #codec: Latin1Codec
   readonly #slabs: Uint8Array[] = [new Uint8Array(firstSlabPages * pageBytes)]
   readonly #slabWords: Uint32Array[] = []
@@ -66,6 +72,7 @@ export class SlabAllocator {
   /** Allocates `length` bytes. Returns 0 for length 0. */
   allocate(length: number): SlabAddress {
     if (length === 0) return 0
+    this.usedBytes += footprintOf(length)
     if (length > cellBytesMax) return this.#allocatePages(length)
     const sizeClass = classOf(length)
     const number = this.#open[sizeClass] || this.#openPage(sizeClass)
@@ -90,6 +97,7 @@ export class SlabAllocator {
   /** Frees an allocation. `length` must be the length that was allocated. */
   free(ref: SlabAddress, length: number): void {
     if (length === 0) return
+    this.usedBytes -= footprintOf(length)
     if (length > cellBytesMax) {
       this.#freeChain(ref >>> 12)
       return

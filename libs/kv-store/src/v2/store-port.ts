@@ -91,6 +91,8 @@ export interface Store {
   readonly index: number
   /** The number of nodes, including directories. */
   readonly nodeCount: number
+  /** The memory that the nodes take, with their names and values. It counts toward the quota. */
+  readonly sizeInUseBytes: number
   /** Applies a committed command. `at` gives its index in the log, and its time in ms since the Unix epoch. */
   apply(command: StoreCommand, at: CommandIndexAndTime): StoreCommandResult
   /** Reads a key or a directory. A directory or a large value is returned as a `Listing`. */

@@ -37,6 +37,9 @@ import { latestMvccEpoch, readNodeFromSlot, Tree } from './tree.ts'
 import { WatchHistory } from './watch-history.ts'
 import { QueuedWatcher, WatcherHub } from './watcher-hub.ts'
 
+/** About what a node takes besides its name and value: its slot, and its place in the index of names. */
+const nodeOverheadBytes = 80
+
 /** The options of `createStore`. All are optional. */
 export type StoreOptions = {
   /** A native Latin-1 codec such as `Buffer`'s, which is faster than the pure JavaScript default. */
@@ -133,6 +136,10 @@ export class TreeStore implements Store {
 
   get index(): number {
     return this.#state.index
+  }
+
+  get sizeInUseBytes(): number {
+    return this.#tree.slabs.usedBytes + this.nodeCount * nodeOverheadBytes
   }
 
   get nodeCount(): number {

@@ -2,7 +2,8 @@
  * Turns a recovered member into a cluster of one. The whole log is applied first, including its uncommitted tail, which
  * may hold acknowledged writes. Then a single entry replaces the membership, so no earlier change can act after it.
  */
-import type { Logger } from '@cluster/prelude'
+import { isClusterError, type Logger } from '@cluster/prelude'
+import { ReplicaError } from '../errors.ts'
 import type { ForceNewClusterMarker } from '../force-marker.ts'
 import { forkIncarnation } from '../incarnation.ts'
 import { type ForceNewClusterChange, toConfigurationChange } from '../member-changes.ts'
@@ -45,6 +46,7 @@ export function shouldForceNewCluster(
 export type ForceNewClusterHooks = {
   readonly membership: { readonly view: MembershipView; readonly members: readonly string[] }
   readonly origin: number
+  readonly marker: ForceNewClusterMarker | undefined
   /** The last entry in this member's log. */
   readonly lastIndex: number
   /** Sends a recovery step to the consensus thread, and resolves when the entries that it commits are applied. */
@@ -54,9 +56,16 @@ export type ForceNewClusterHooks = {
 /** Commits the whole log, then makes this member the only one (`--force-new-cluster`). Call it before Raft starts. */
 export async function forceNewCluster(
   { beforeForcing, log }: ForceNewClusterOptions,
-  { membership, origin, lastIndex, request }: ForceNewClusterHooks,
+  { membership, origin, marker, lastIndex, request }: ForceNewClusterHooks,
 ): Promise<void> {
-  await beforeForcing?.(membership.view, lastIndex)
+  // A refusal uses the option up. It would otherwise act at a later start, at which the other members happen to be down.
+  marker?.set(true)
+  await beforeForcing?.(membership.view, lastIndex).catch((error: unknown) => {
+    if (marker === undefined || !isClusterError(error, 'replica/cluster-alive')) throw error
+    const hint = `${error.hint}. The option is ignored from now on; to try again, delete ${marker.path}`
+    throw new ReplicaError('replica/cluster-alive', error.message, { hint })
+  })
+  marker?.set(false)
   await request({ type: 'commit-tail' })
   const { self, members, removed, incarnation } = membership.view
   const listed = members.map(({ id }) => id)

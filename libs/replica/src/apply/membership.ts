@@ -16,7 +16,7 @@ import {
   type MembershipStore,
   toConfigurationChange,
 } from '../member-changes.ts'
-import { checkMembershipChange } from '../membership-rules.ts'
+import { checkMembershipChange, withSafeRole } from '../membership-rules.ts'
 import type { MembershipChangeOptions, ProposalFailure } from '../replica.ts'
 import type { MembershipView } from '../transport/peers.ts'
 import type { ApplyThreadDeps } from './context.ts'
@@ -181,14 +181,15 @@ export class AppliedMembership {
   /** Validates and proposes a membership change repeatedly, because the leader may be dead or busy with another one. */
   #propose(request: ChangeRequest, options: MembershipChangeOptions): void {
     const { link, timers, membershipPolicy, appliedIndex } = this.#context
-    const { ticket, change } = request
+    const { ticket } = request
+    const change = withSafeRole(request.change, this.#configuration.voters)
     const state = { ...this.view, voters: this.#configuration.voters, silent: this.#silent }
     const refusal = checkMembershipChange(change, state, { ...membershipPolicy, ...options })
     if (refusal !== undefined) {
       this.#waiting.get(ticket)?.(refusal)
       return
     }
-    const checked = { ...request, checkedIndex: appliedIndex(), isForced: options.isForced }
+    const checked = { ...request, change, checkedIndex: appliedIndex(), isForced: options.isForced }
     link.send({ type: 'propose-change', change: toConfigurationChange(checked) })
     timers.after(retryMs, () => {
       const settle = this.#waiting.get(ticket)

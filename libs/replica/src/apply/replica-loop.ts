@@ -138,6 +138,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return {
       memberId,
       clusterId,
+      isForked: health.problems.has('forked') || health.problems.has('refounded'),
       forkId: membership.snapshotFields.incarnation?.split('+')[1],
       leaderId: role?.leader,
       leaderSinceMs: sinceMs,
@@ -436,7 +437,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#onRecoveredAgain = resolve
         link.send(message)
       })
-    await forceNewCluster(this.#options, { membership, lastIndex, origin: this.#options.pipeline.origin, request })
+    const { origin } = this.#options.pipeline
+    await forceNewCluster(this.#options, { membership, marker: this.#forceMarker, lastIndex, origin, request })
     membership.finishRecovery()
   }
 

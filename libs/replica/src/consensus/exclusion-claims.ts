@@ -26,3 +26,8 @@ export class PeerRejectionTracker {
 export const unconfirmedRemovalWarning = (from: MemberId): ProblemsByTopic => ({
   removed: `this member may have been removed: member ${from} says so, but too few voters confirm it; look at the member list there, and stop this member if it is missing`,
 })
+
+/** The warning of a member of a working cluster that one of its voters rejects as removed: that voter was forced. */
+export const forkWarning = (from: MemberId): ProblemsByTopic => ({
+  forked: `the cluster has split: member ${from} runs as a cluster of its own; compare their keys, and stop the side that has the wrong data`,
+})

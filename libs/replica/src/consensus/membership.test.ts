@@ -31,3 +31,16 @@ it('the leader admits the removal of a voter once a majority of the others has a
   membership.noteHeartbeatReply('c')
   expect(membership.admits(removal)).toBe(true)
 })
+
+it('the leader admits a fourth voter only when all three have answered since the request', () => {
+  const membership = new ConsensusMembership(createTestCluster().leader.raft, 0, () => false)
+  const addition = toConfigurationChange({
+    ticket: '1',
+    change: { kind: 'add', id: 'd', peerUrls: [], votesAtOnce: true },
+  })
+  expect(membership.admits(addition)).toBe(false)
+  membership.noteHeartbeatReply('b')
+  expect(membership.admits(addition)).toBe(false)
+  membership.noteHeartbeatReply('c')
+  expect(membership.admits(addition)).toBe(true)
+})

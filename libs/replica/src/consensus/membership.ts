@@ -2,6 +2,7 @@
 import type { ConfigurationChange, MemberId, Raft } from '@cluster/raft'
 import { membersOf } from '@cluster/raft/internal'
 import { decodeChangeRequest, type MemberChangeRequest } from '../member-changes.ts'
+import { votersAfter } from '../membership-rules.ts'
 import type { MembershipView } from '../transport/peers.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
@@ -12,8 +13,8 @@ export class ConsensusMembership {
   readonly #hasExpired: (timeMs: number) => boolean
   /** The index of the last applied membership change, or an upper bound for it after a restart or a snapshot. */
   #lastChangeIndex: number
-  /** On the leader, for each request to remove a member: the members that have answered a heartbeat since it came. */
-  readonly #removals = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
+  /** On the leader, for each request to add or remove a voter: the members that have answered a heartbeat since it came. */
+  readonly #voterChanges = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
   #others: readonly MemberId[] = []
   #isAlone = false
   /** The members that this member, as leader, promotes without a request. */
@@ -50,7 +51,7 @@ export class ConsensusMembership {
   /** Records that the membership has changed at `index`, by a configuration entry or a snapshot from the leader. */
   noteChange(index: number): void {
     this.#lastChangeIndex = index
-    this.#removals.clear()
+    this.#voterChanges.clear()
   }
 
   noteView({ members, manualLearners = [] }: MembershipView): void {
@@ -58,8 +59,8 @@ export class ConsensusMembership {
   }
 
   noteHeartbeatReply(from: MemberId): void {
-    for (const [ticket, { timeMs, answered }] of this.#removals) {
-      if (this.#hasExpired(timeMs)) this.#removals.delete(ticket)
+    for (const [ticket, { timeMs, answered }] of this.#voterChanges) {
+      if (this.#hasExpired(timeMs)) this.#voterChanges.delete(ticket)
       else answered.add(from)
     }
   }
@@ -77,19 +78,19 @@ export class ConsensusMembership {
   }
 
   /**
-   * The requester needs seconds to notice that a member has failed. So the leader removes a voter only after a majority of
-   * the remaining ones has answered a heartbeat. Until then it drops the request, which the requester repeats.
+   * The requester needs seconds to notice that a member has failed. So the leader changes the voters only after a majority of
+   * the new ones has answered a heartbeat. Until then it drops the request, which the requester repeats.
    * Likewise, it promotes a learner only when that has caught up.
    */
   #keepsQuorum({ ticket, change, isForced, timeMs = 0 }: MemberChangeRequest): boolean {
     const { id, role, status } = this.#raft
     const { voters } = status.configuration
     if (role.kind === 'leader' && change.kind === 'promote') return this.#caughtUpLearners().includes(change.id)
-    if (role.kind !== 'leader' || change.kind !== 'remove' || isForced || !voters.includes(change.id)) return true
-    const removal = this.#removals.get(ticket) ?? { timeMs, answered: new Set([id]) }
-    this.#removals.set(ticket, removal)
-    const remaining = voters.filter((voter) => voter !== change.id)
-    return 2 * remaining.filter((voter) => removal.answered.has(voter)).length > remaining.length
+    const after = votersAfter(change, voters)
+    if (role.kind !== 'leader' || after === undefined || isForced) return true
+    const pending = this.#voterChanges.get(ticket) ?? { timeMs, answered: new Set([id]) }
+    this.#voterChanges.set(ticket, pending)
+    return 2 * after.filter((voter) => pending.answered.has(voter)).length > after.length
   }
 
   /** On the leader, proposes promoting one learner to voter, if it has nearly caught up. */

@@ -9,7 +9,7 @@ import type { MemberRejectionReason, MembershipView, PeerMessage, PeerTransport 
 import { CommitIndexBatcher } from './commit-batching.ts'
 import { CommittedEntryFeed } from './commit-feed.ts'
 import type { ConsensusThreadDeps } from './context.ts'
-import { PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-claims.ts'
+import { forkWarning, PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-claims.ts'
 import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
 import { Lessor } from './lessor.ts'
@@ -298,6 +298,8 @@ export class RaftDriver {
       toApply.send({ type: 'excluded', why })
     else if (why === 'removed' && !isInWorkingCluster)
       toApply.send({ type: 'findings', findings: unconfirmedRemovalWarning(from) })
+    else if (why === 'removed' && configuration.voters.includes(from))
+      toApply.send({ type: 'findings', findings: forkWarning(from) })
   }
 
   #readApply(): boolean {

@@ -345,11 +345,23 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'replay-stops-early',
     about: 'a member serves after the first 512 entries of its log',
-    promise: ['ARCHITECTURE.md', 'A listener opens before the log has been read to its end.'],
+    promise: ['ARCHITECTURE.md', 'A listener for clients opens before the log has been read to its end.'],
     file: 'libs/replica/src/threads/log-replay.ts',
     find: 'if (entry === undefined) this',
     replace: 'if (entry === undefined || sent === entriesPerStep - 1) this',
     test: ['libs/kv-server/test/long-log.test.ts'],
+  },
+  {
+    name: 'addition-unguarded',
+    about: 'a new voter counts as one that answers',
+    promise: [
+      'ARCHITECTURE.md',
+      'A change of membership leaves the voters that answer without a majority, unless forced.',
+    ],
+    file: 'libs/replica/src/membership-rules.ts',
+    find: "down.length + Number(change.kind === 'add')",
+    replace: 'down.length',
+    test: ['libs/replica/src/membership-rules.test.ts'],
   },
   {
     name: 'foreign-route-removed',

@@ -607,8 +607,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'removal-unguarded',
     about: 'a removal that costs the majority is accepted',
     file: 'libs/replica/src/membership-rules.ts',
-    find: '2 * down.length < remaining.length',
-    replace: '2 * down.length <= remaining.length',
+    find: "'add')) < after.length",
+    replace: "'add')) <= after.length",
   },
   {
     name: 'stale-change-admitted',
