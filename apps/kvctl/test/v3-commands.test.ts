@@ -173,14 +173,14 @@ describe('make-mirror', () => {
   })
 
   it.each([
-    ['another key', (api: EtcdApi) => put(api, '/b/extra')],
-    ['another last key', (api: EtcdApi) => put(api, '/b/last')],
-    ['another value', (api: EtcdApi) => put(api, '/b/first')],
-    ['no key', (api: EtcdApi) => api.deleteRange({ key: Buffer.from('/b/first') })],
-  ])('fails if the destination has %s', async (_, change) =>
+    ['another key', (api: EtcdApi) => put(api, '/b/extra'), 'has 1 more'],
+    ['another last key', (api: EtcdApi) => put(api, '/b/last'), 'has 1 more'],
+    ['another value', (api: EtcdApi) => put(api, '/b/first'), '1 keys differ'],
+    ['no key', (api: EtcdApi) => api.deleteRange({ key: Buffer.from('/b/first') }), '1 keys differ'],
+  ])('fails if the destination has %s', async (_, change, message) =>
     expect(await mirror((_, destination) => change(destination))).toMatchObject({
       exit: 1,
-      stderr: expect.stringContaining('1 keys differ at revision 2'),
+      stderr: expect.stringContaining(message),
     }),
   )
 })
@@ -196,6 +196,7 @@ it('a snapshot is exported for etcd and imported again, and a truncated one leav
     'v3: 1 keys and 1 leases at revision 2',
   )
   rmSync(to, { recursive: true })
+  expect((await run(['import', '--snap', exported])).stderr).toContain('add --to')
   for (const file of [saved, exported]) {
     truncateSync(file, statSync(file).size - 32)
     for (const words of [

@@ -5,7 +5,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { createSecureContext, type SecureContextOptions, type TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
-import { matchesHostname } from '@cluster/pki/internal'
 import type { Logger } from '@cluster/prelude'
 import { everySecond, reverifyIntervalMs } from './every-second.ts'
 import { cachePeerCertificate } from './peer.ts'
@@ -41,7 +40,7 @@ const createServerContext = (options: SecureContextOptions) =>
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function createClientCertVerifier(given: ServerTls, refusals: RefusedConnectionLog, log: Logger) {
   const tls = new TlsContext(given, log)
-  const { clientAuth = 'required', allowedClients = 'any', allowedCommonNames = [], allowedHostnames = [] } = given
+  const { clientAuth = 'required', allowedClients = 'any' } = given
   const requestCert = tls.hasAuthorities && clientAuth !== 'none'
   let used = tls.context()
   let secureContext = createServerContext(used)
@@ -52,14 +51,6 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     const verdict = tls.verifyPeer(chain, { purpose: 'client', opensslError: opensslVerifyError(socket) })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
-    const { subject, extensions } = certificate
-    const hasCommonName = allowedCommonNames.length === 0 || allowedCommonNames.includes(commonNameOf(subject) ?? '')
-    const hasHostname =
-      allowedHostnames.length === 0 || allowedHostnames.some((name) => matchesHostname(extensions.subjectAltName, name))
-    if (!hasCommonName || !hasHostname) {
-      const hint = `show a certificate for ${(hasCommonName ? allowedHostnames : allowedCommonNames).join(' or ')}`
-      return rejectedCertVerdict('wrong-name', 'its name is not allowed here', hint, certificate)
-    }
     const isAgent = readCertificateRole(certificate)?.role === 'agent'
     // A store member's certificate is one that is also valid for servers. So is one without extKeyUsage, which is
     // accepted only if it is pinned (listed in the CA file itself), or with `allowsMissingExtKeyUsage`.

@@ -12,6 +12,7 @@ import {
   type CertificateFinding,
   type CertificateFindingKind,
   check,
+  commonNameOf,
   type RevocationList,
   readCertificate,
   readCertificates,
@@ -19,7 +20,7 @@ import {
   renderName,
   type TlsKeyPurpose,
 } from '@cluster/pki'
-import { renderTrustStore } from '@cluster/pki/internal'
+import { matchesHostname, renderTrustStore } from '@cluster/pki/internal'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { screenedCipherSuites } from './handshake-screen.ts'
@@ -129,8 +130,7 @@ export class TlsContext {
     })
     // A pinned certificate, which is itself in the CA file, is accepted for any purpose.
     const isPinned = this.#authorities.some(({ fingerprint }) => fingerprint === certificate.fingerprint)
-    const { basicConstraints, extKeyUsage } = certificate.extensions
-    const isUnrestricted = this.#options.allowsMissingExtKeyUsage && (extKeyUsage ?? basicConstraints) === undefined
+    const isUnrestricted = this.#options.allowsMissingExtKeyUsage && certificate.extensions.extKeyUsage === undefined
     const hasPolicyRule = [...shown, ...this.#authorities].some(({ extensions }) =>
       extensions.unknownCritical.some((oid) => unenforcedPolicyOids.includes(oid)),
     )
@@ -144,7 +144,18 @@ export class TlsContext {
     if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }
     if (opensslError !== undefined)
       return rejectedCertVerdict('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
-    return { kind: 'accepted', certificate }
+    return this.#checkName(certificate)
+  }
+
+  #checkName(certificate: Certificate): PeerCertVerdict {
+    const { allowedCommonNames = [], allowedHostnames = [] } = this.#options
+    const { subject, extensions } = certificate
+    const hasCommonName = allowedCommonNames.length === 0 || allowedCommonNames.includes(commonNameOf(subject) ?? '')
+    const hasHostname =
+      allowedHostnames.length === 0 || allowedHostnames.some((name) => matchesHostname(extensions.subjectAltName, name))
+    if (hasCommonName && hasHostname) return { kind: 'accepted', certificate }
+    const hint = `use a certificate for ${(hasCommonName ? allowedHostnames : allowedCommonNames).join(' or ')}`
+    return rejectedCertVerdict('wrong-name', 'its name is not allowed', hint, certificate)
   }
 
   #follow(files: TlsFiles): void {

@@ -24,6 +24,10 @@ export type TlsCredentials = {
   readonly cipherSuites?: readonly string[] | undefined
   /** Accepts a peer's certificate without extKeyUsage for any purpose, as RFC 5280 and etcd do. Default: false. */
   readonly allowsMissingExtKeyUsage?: boolean | undefined
+  /** If not empty, a peer's certificate must have one of these common names. Needs `ca`. */
+  readonly allowedCommonNames?: readonly string[] | undefined
+  /** If not empty, a peer's certificate must be valid for one of these host names or IP addresses. Needs `ca`. */
+  readonly allowedHostnames?: readonly string[] | undefined
 }
 
 /** The cipher suites of TLS 1.2 that have forward secrecy and no known weakness, by their IANA names. */
@@ -45,10 +49,6 @@ export type ServerTls = TlsCredentials & {
    * `machines`: those, and the profile `agent`. Default: `any`.
    */
   readonly allowedClients?: 'any' | 'machines' | 'peers' | undefined
-  /** If not empty, a client's certificate must have one of these common names. */
-  readonly allowedCommonNames?: readonly string[] | undefined
-  /** If not empty, a client's certificate must be valid for one of these host names or IP addresses. */
-  readonly allowedHostnames?: readonly string[] | undefined
 }
 
 /** TLS options of a client. */

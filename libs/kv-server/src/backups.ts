@@ -49,6 +49,12 @@ export function openSnapshot(path: string, options: SnapshotOptions = {}): Snaps
   }
 }
 
+/** Whether a file begins like a snapshot of kvd or of etcd 3. @throws the errors of `open` and `read` */
+export function isSnapshot(path: string): boolean {
+  using file = openInputFile(path)
+  return isSnapshotFile(file) || isBoltFile(file)
+}
+
 type SnapshotOptions = { readonly allowsMissingDigest?: boolean }
 
 /** Like `openSnapshot`, for a file that is open. */

@@ -87,8 +87,10 @@ export async function bootstrap(
     const ids = others.map(({ id }) => id)
     throw fromReplicaError(foreignDataDirectoryError(memberId, ids))
   }
+  const isFirstStartAlone = replica.members.length === 1 && !readMember(store, memberId)?.name
+  if (isFirstStartAlone && (settings.founders?.length ?? 1) > 1 && settings.isForcedNewCluster !== true)
+    throw restoredAloneError()
   if (readMember(store, memberId) === undefined) {
-    if ((settings.founders?.length ?? 1) > 1 && settings.isForcedNewCluster !== true) throw restoredAloneError()
     await write(replica, addMemberCommand(memberId, settings.peerUrls.map(byteStringOf)))
   }
   const peerUrls = settings.peerUrls.map(byteStringOf).sort()

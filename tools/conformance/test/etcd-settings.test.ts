@@ -17,7 +17,8 @@ beforeAll(() => {
     sign() { new $1 | openssl x509 -req -CA ca.crt -CAkey ca.key -CAcreateserial -out $1.crt "\${@:2}"; }
     new ca -x509 -out ca.crt
     sign member -extfile <(echo subjectAltName=IP:127.0.0.1,DNS:member.test)
-    sign other`
+    sign other
+    new third -x509 -CA ca.crt -CAkey ca.key -out third.crt`
   execFileSync('bash', ['-euo', 'pipefail', '-c', script], { cwd: programs.folder, stdio: 'pipe' })
 })
 
@@ -31,7 +32,11 @@ const statusAt = (url: string, options: RequestOptions = {}): Promise<number | '
     request.on('error', () => resolve('refused'))
   })
 
-async function spawnKvd(settings: Readonly<Record<string, string>>, scheme = 'https') {
+async function spawnKvd(
+  settings: Readonly<Record<string, string>>,
+  scheme = 'https',
+  awaited = 'listening for client requests',
+) {
   const [url, peerUrl] = [`${scheme}://127.0.0.1:${await freePort()}`, `${scheme}://127.0.0.1:${await freePort()}`]
   const files = { CERT_FILE: 'member.crt', KEY_FILE: 'member.key', TRUSTED_CA_FILE: 'ca.crt' }
   const all = {
@@ -52,7 +57,7 @@ async function spawnKvd(settings: Readonly<Record<string, string>>, scheme = 'ht
   const variables = Object.fromEntries(Object.entries(all).map(([name, value]) => [`ETCD_${name}`, `${value}`]))
   const kvd = programs.start('kvd', { variables })
   onTestFinished(async () => void (await kvd.stop()))
-  await expect.poll(() => kvd.hasEnded() || kvd.said().includes('listening for client requests')).toBe(true)
+  await expect.poll(() => kvd.hasEnded() || kvd.said().includes(awaited)).toBe(true)
   const kvctl = async (words: string): Promise<string> => {
     const program = programs.start(`kvctl v3 --endpoints ${url} --command-timeout 60s ${words}`)
     await program.ended
@@ -65,6 +70,7 @@ it('a CA alone demands certificates, and those of plain openssl are accepted', a
   const { url, peerUrl, kvctl } = await spawnKvd({})
   for (const target of [`${url}/version`, `${peerUrl}/status`])
     expect([await statusAt(target), await statusAt(target, as('other'))]).toEqual(['refused', 200])
+  expect(await statusAt(`${url}/version`, as('third'))).toBe(200)
   expect(await kvctl('--cacert ca.crt --cert other.crt --key other.key put a 1')).toBe('OK\n')
 })
 
@@ -75,6 +81,23 @@ it.each([
 ] as const)('ETCD_%s=%s keeps other certificates of the same CA out', async (name, value, port) => {
   const target = `${(await spawnKvd({ [name]: value }))[port]}/status`
   expect([await statusAt(target, as('member')), await statusAt(target, as('other'))]).toEqual([200, 'refused'])
+})
+
+it('a member does not talk to a peer whose name is not allowed', async () => {
+  const { peerUrl } = await spawnKvd({})
+  const own = `https://127.0.0.1:${await freePort()}`
+  const { kvd } = await spawnKvd(
+    {
+      PEER_CERT_ALLOWED_CN: 'another',
+      LISTEN_PEER_URLS: own,
+      INITIAL_ADVERTISE_PEER_URLS: own,
+      INITIAL_CLUSTER: `default=${own},peer=${peerUrl}`,
+      ELECTION_TIMEOUT: '500',
+    },
+    'https',
+    'its name is not allowed',
+  )
+  expect(kvd.hasEnded()).toBe(false)
 })
 
 const tls12With = (ciphers: string) => ({ maxVersion: 'TLSv1.2', ciphers }) as const
@@ -122,11 +145,11 @@ it.each([
 )
 
 it('one quota covers both APIs, and a deletion makes room', async () => {
-  const { url, kvctl } = await spawnKvd({ QUOTA_BACKEND_BYTES: '300000' }, 'http')
+  const { url, kvd, kvctl } = await spawnKvd({ QUOTA_BACKEND_BYTES: '300000' }, 'http')
   const large = { value: 'x'.repeat(250_000) }
   expect([await putV2(url, 'a', large), await putV2(url, 'b', large)]).toEqual([201, 500])
-  await expect.poll(() => kvctl('alarm list')).toContain('NOSPACE')
-  await kvctl('alarm disarm')
+  await expect.poll(kvd.said).toContain('because they exceed the quota')
+  expect(await kvctl('alarm list')).toBe('')
   expect(await kvctl(`put c ${'x'.repeat(100_000)}`)).toContain('database space exceeded')
   await fetch(`${url}/v2/keys/a`, { method: 'DELETE' })
   expect(await putV2(url, 'b', large)).toBe(201)

@@ -140,6 +140,8 @@ it.each([
   await api.put({ key: bytes('/later') }, root)
   // Its refused put is in the log too.
   const original = await observe(api, compacted)
+  const early = await host.run(`kvctl import --data-dir ${etcd.dataDirectory} --to "$DATA"`)
+  expect(early).toMatchObject({ exit: 1, stderr: expect.stringContaining('stop etcd first') })
   await etcd.stop(signal)
   const script = procedure('coming-from-etcd').replace('kvctl cluster-health', '')
   expect(await host.done(script, { ETCD_DATA: etcd.dataDirectory })).toContain(

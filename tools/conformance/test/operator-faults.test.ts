@@ -130,7 +130,7 @@ it('a member that was forced while the others did not answer ends none of them, 
   await expect.poll(() => ask(`${b.url}/readyz`)).toContain('a second cluster has the same ID')
   expect(await ask(`${b.url}/health`)).toContain('split')
   expect(await a.kvctlV3('endpoint health', `${b.url},${a.url}`)).toContain('not members of the same cluster')
-  for (const endpoints of [`${a.url},${b.url}`, `${b.url},${a.url}`])
+  for (const endpoints of [`${a.url},${b.url}`, b.url])
     expect(await a.kvctl('cluster-health', endpoints)).toContain('cluster is unhealthy')
   await a.stop()
   await expect.poll(() => ask(`${b.url}/readyz`)).toBe('ok\n')
@@ -173,8 +173,11 @@ it('a snapshot that was restored for one member does not start beside others, an
   await c.start(`--initial-cluster n2=${c.peerUrl}`)
   await c.kvctlV3('snapshot save saved')
   await c.kvctlV3(`snapshot restore saved --data-dir ${a.name}`)
-  const refused = a.spawn()
-  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('but the settings name several')])
+  await c.kvctlV3(
+    `snapshot restore saved --data-dir ${b.name} --name ${b.name} --initial-advertise-peer-urls ${b.peerUrl}`,
+  )
+  for (const refused of [a.spawn(), b.spawn()])
+    expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('but the settings name several')])
   await a.start(`--initial-cluster n0=${a.peerUrl}`)
   expect(await b.kvctlV3('endpoint health', `${a.url},${c.url}`)).toContain('not members of the same cluster')
   expect(await b.kvctl('cluster-health', `${a.url},${c.url}`)).toMatch(

@@ -31,10 +31,10 @@ async function look(context: KvctlContext, { isForever }: { readonly isForever: 
     throw error
   })
   for (;;) {
-    let isHealthy = false
-    for (const member of members)
-      if (!context.signal.aborted && (await checkMember(context, api, member))) isHealthy = true
-    if (await reportSplit(context, api, members)) isHealthy = false
+    const verdicts: Verdict[] = []
+    for (const member of members) if (!context.signal.aborted) verdicts.push(await checkMember(context, api, member))
+    const hasStranger = await reportStrangers(context, api, members)
+    const isHealthy = verdicts.includes('healthy') && !verdicts.includes('forked') && !hasStranger
     if (context.signal.aborted) return isForever ? exitCode.done : exitCode.interrupted
     context.io.stdout.write(`cluster is ${isHealthy ? 'healthy' : 'unhealthy'}\n`)
     if (!isForever) return isHealthy ? exitCode.done : exitCode.unhealthy
@@ -44,12 +44,18 @@ async function look(context: KvctlContext, { isForever }: { readonly isForever: 
   }
 }
 
-/** Prints each endpoint whose member is not listed, or knows of a fork. Returns whether there is one. */
-async function reportSplit({ io, signal }: KvctlContext, api: V2Api, members: readonly V2Member[]): Promise<boolean> {
+/** `forked`: the member knows of a second cluster with the same ID, so a healthy member may belong to that one. */
+type Verdict = 'healthy' | 'unhealthy' | 'forked'
+
+/** Prints each endpoint whose member is not listed. Returns whether there is one. */
+async function reportStrangers(
+  { io, signal }: KvctlContext,
+  api: V2Api,
+  members: readonly V2Member[],
+): Promise<boolean> {
   const endpoints = api.endpoints().length > 1 ? api.endpoints() : []
   const findings = endpoints.map(async (url) => {
-    const { memberId, isForked } = await readStatus(api, url, signal)
-    if (isForked) return [`member ${memberId} at ${url} knows of a second cluster with the same ID\n`]
+    const { memberId } = await readStatus(api, url, signal)
     const isListed = memberId === undefined || members.some(({ id }) => id === memberId)
     return isListed ? [] : [`member ${memberId} at ${url} belongs to another cluster\n`]
   })
@@ -58,11 +64,11 @@ async function reportSplit({ io, signal }: KvctlContext, api: V2Api, members: re
   return lines.length > 0
 }
 
-async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {
+async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }: V2Member): Promise<Verdict> {
   const { program, io, signal } = context
   if (clientUrls.length === 0) {
     io.stdout.write(`member ${id} is unreachable: no available published client urls\n`)
-    return false
+    return 'unhealthy'
   }
   for (const url of clientUrls) {
     const checked = await check(api, url, signal)
@@ -72,7 +78,7 @@ async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }
       if (program !== 'etcdctl') printProblems(context, url, (await readStatus(api, url, signal)).problems)
       continue
     }
-    const { memberId = id, problems } = await readStatus(api, url, signal)
+    const { memberId = id, problems, isForked } = await readStatus(api, url, signal)
     // After a restore, a member of a new cluster can answer at the old URL.
     const { kind, reason = '' } =
       memberId === id ? checked : { kind: 'unhealthy', reason: `member ${memberId} answers there, not this one` }
@@ -80,10 +86,10 @@ async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }
     const because = reason === '' || program === 'etcdctl' ? '' : `: ${reason}`
     io.stdout.write(`member ${id} is ${kind}: got ${kind} result from ${url}${because}\n`)
     if (program !== 'etcdctl') printProblems(context, url, problems)
-    return kind === 'healthy'
+    return isForked ? 'forked' : kind === 'healthy' ? kind : 'unhealthy'
   }
   io.stdout.write(`member ${id} is unreachable: [${clientUrls.join(' ')}] are all unreachable\n`)
-  return false
+  return 'unhealthy'
 }
 
 const readStatus = (api: V2Api, url: string, signal: AbortSignal): ReturnType<V2Api['status']> =>

@@ -6,8 +6,9 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
-import { openSnapshot, readEtcdDirectory, type StoresAtEntry } from '@cluster/kv-server/internal/backups'
+import { isSnapshot, openSnapshot, readEtcdDirectory, type StoresAtEntry } from '@cluster/kv-server/internal/backups'
 import { writeStoreDirectory } from '@cluster/kv-server/internal/restore'
+import { tryOrUndefined } from '@cluster/prelude/internal'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { createDataDirectory } from '../create-data-directory.ts'
 import { withFileErrors } from '../data-directory.ts'
@@ -129,6 +130,8 @@ function hasErrorCode(error: unknown, errorCode: number): boolean {
 async function importSnapshot(context: KvctlContext, flags: ImportFlags): Promise<number> {
   const file = flags.snap
   if (file === '') return refuse(context, 'no snapshot file provided (use --snap)')
+  if (tryOrUndefined(() => isSnapshot(file)))
+    throw kvctlError(`${file} cannot be imported into a running store`, 'add --to NEW-DIRECTORY')
   const text = await readFile(file, 'utf8').catch(() => undefined)
   if (text === undefined) return refuse(context, `cannot read snapshot file ${file}`)
   const keys = parseEtcd04SnapshotKeys(text, flags.hidden)

@@ -51,16 +51,19 @@ async function runMirror(mirror: Mirror, stop: AbortSignal): Promise<void> {
   const start = await readRevision(mirror.source)
   stderr.write(`Copied ${await copyKeys(mirror, start)} keys at revision ${start}; following changes\n`)
   const revision = await followChanges(mirror, start, stop)
-  const { keys, leasedKeys, differences, firstDifference } = await compareSides(mirror, revision)
-  if (firstDifference !== undefined)
+  const { keys, leasedKeys, missing, extra } = await compareSides(mirror, revision)
+  if (missing.count > 0)
+    throw incomplete(`${missing.count} keys differ at revision ${revision}, first ${JSON.stringify(missing.first)}`)
+  if (extra.count > 0) {
+    const message = `all ${keys} keys have arrived, but the destination has ${extra.count} more, first ${JSON.stringify(extra.first)}`
     throw incomplete(
-      `${differences} keys differ at revision ${revision}, first ${JSON.stringify(`${firstDifference}`)}`,
+      message,
+      'check whether those belong there: an earlier mirror may have left keys that were deleted since',
     )
+  }
   stderr.write(`Both sides have the same ${keys} keys at revision ${revision}\n`)
   if (leasedKeys > 0) stderr.write(`${leasedKeys} of them have a lease, and will not expire at the destination\n`)
 }
 
-const incomplete = (message: string): KvctlError =>
-  new KvctlError('kvctl/incomplete', message, {
-    hint: 'keep using the source. To try again, first delete the mirrored keys at the destination',
-  })
+const incomplete = (message: string, hint = 'keep using the source, and run the mirror again'): KvctlError =>
+  new KvctlError('kvctl/incomplete', message, { hint })

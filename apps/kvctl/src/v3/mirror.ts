@@ -134,33 +134,38 @@ export type Comparison = {
   readonly keys: number
   /** The keys of the source that have a lease. */
   readonly leasedKeys: number
-  /** The keys that only one side has, or whose values differ; and the first of them, as the destination names it. */
-  readonly differences: number
-  readonly firstDifference: Buffer | undefined
+  /** The keys of the source that the destination lacks, or has with another value. */
+  readonly missing: Differences
+  /** The keys that only the destination has. */
+  readonly extra: Differences
+}
+
+/** A number of keys, and the first of them as the destination names it. */
+type Differences = { count: number; first?: string }
+
+function addTo(differences: Differences, key: Uint8Array): void {
+  differences.count += 1
+  differences.first ??= Buffer.from(key).toString()
 }
 
 /** Compares the source at a revision with the destination as it is now. */
 export async function compareSides(mirror: Mirror, revision: number): Promise<Comparison> {
   const { source, destination } = mirror
   const copies = flatten(readPages(destination, await readRevision(destination)))
-  let [keys, leasedKeys, differences] = [0, 0, 0]
-  let firstDifference: Buffer | undefined
-  const differs = (key: Uint8Array): void => {
-    differences += 1
-    firstDifference ??= Buffer.from(key)
-  }
+  let [keys, leasedKeys] = [0, 0]
+  const [missing, extra] = [{ count: 0 }, { count: 0 }]
   let copy = (await copies.next()).value
   for await (const original of flatten(readPages(source, revision))) {
     const key = rename(mirror, original.key)
     keys += 1
     leasedKeys += Number(original.lease !== 0n)
-    for (; copy !== undefined && key.compare(copy.key) > 0; copy = (await copies.next()).value) differs(copy.key)
+    for (; copy !== undefined && key.compare(copy.key) > 0; copy = (await copies.next()).value) addTo(extra, copy.key)
     const isPresent = copy !== undefined && key.equals(copy.key)
-    if (!isPresent || Buffer.compare(original.value, copy?.value ?? Buffer.of()) !== 0) differs(key)
+    if (!isPresent || Buffer.compare(original.value, copy?.value ?? Buffer.of()) !== 0) addTo(missing, key)
     if (isPresent) copy = (await copies.next()).value
   }
-  for (; copy !== undefined; copy = (await copies.next()).value) differs(copy.key)
-  return { keys, leasedKeys, differences, firstDifference }
+  for (; copy !== undefined; copy = (await copies.next()).value) addTo(extra, copy.key)
+  return { keys, leasedKeys, missing, extra }
 }
 
 async function* flatten(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<KeyValue, undefined> {

@@ -183,7 +183,7 @@ const exportForEtcd = defineV3Command({
     const [{ stats, leases, revision }, v2Keys] = [stores.mvcc, countV2Keys(stores.store)]
     printLines(context, [`Exported ${stats.keys} keys and ${leases.size} leases at revision ${revision} to ${target}`])
     if (v2Keys > 0)
-      context.io.stderr.write(`${v2Keys} keys of the v2 API are not in it; copy them with kvctl import --from URL\n`)
+      context.io.stderr.write(`${v2Keys} keys of the v2 API are left out: a snapshot of etcd cannot hold them\n`)
   },
 })
 

@@ -6,7 +6,7 @@
  * `member/wal/SEQUENCE-INDEX.wal` holds length-prefixed records (docs/rules/etcd-v2.md §5.6).
  */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   createStore,
@@ -46,6 +46,11 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
   if (!existsSync(join(directory, 'member/wal'))) {
     throw new KvServerError('kv-server/data-directory', `${directory} is not the data directory of an etcd`, {
       hint: 'name the directory that contains member/wal',
+    })
+  }
+  if (filesIn(join(directory, 'member/wal'), '.wal').some(isLocked)) {
+    throw new KvServerError('kv-server/data-directory', `${directory} is in use, so its later writes would be lost`, {
+      hint: 'stop etcd first',
     })
   }
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
@@ -110,9 +115,17 @@ function readBackend(directory: string, snapshotIndex: number): EtcdBackend | un
   return backend
 }
 
+/** Whether the kernel lists a lock on the file, which a running etcd holds. It hides those of other PID namespaces. */
+function isLocked(path: string): boolean {
+  const { dev, ino } = statSync(path, { bigint: true })
+  const device = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)]
+  const id = ` ${device.map((number) => number.toString(16).padStart(2, '0')).join(':')}:${ino} `
+  return existsSync('/proc/locks') && readFileSync('/proc/locks', 'utf8').includes(id)
+}
+
 const notStopped = (message: string): KvServerError =>
   new KvServerError('kv-server/data-directory', message, {
-    hint: 'with etcd running, write any v3 key, then stop etcd and import again; or import a snapshot, with --snap FILE',
+    hint: 'with etcd running, write any v3 key, then stop etcd and import again; or import a snapshot (--snap), which lacks the v2 keys',
   })
 
 const damaged = (path: string, what: string): KvServerError =>

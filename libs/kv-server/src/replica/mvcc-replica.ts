@@ -32,9 +32,9 @@ export type MvccFailure = { readonly kind: 'failed'; readonly failure: ProposalF
 /** The v3 half of a member (`Replica.v3`). Every callback is called exactly once. */
 export interface MvccReplica {
   readonly store: MvccStore
-  /** A write that would take both stores together beyond this size is refused, and raises the NOSPACE alarm. */
+  /** A write that would take both stores together beyond this size is refused. One of v3 raises the NOSPACE alarm. */
   readonly quotaBytes: number
-  /** Whether a write of v2 that adds this much stays within the quota. If not, it raises the alarm. */
+  /** Whether a write of v2 that adds this much stays within the quota. It raises no alarm: v2 could not disarm it. */
   admitV2Write(growthBytes: number): boolean
   /**
    * Validates a command and runs it: a serializable read at once, another read after ReadIndex, and a write through the
@@ -75,6 +75,7 @@ type Renewal = { readonly id: LeaseId; readonly settle: Parameters<MvccReplica['
 /** A KeyValue must fit into one part of a snapshot, which is at most 16 MiB. */
 const commandBytesMax = 15 * 2 ** 20
 const renewalsPerEntryMax = 10_000
+const warnEveryMs = 60_000
 
 export function createMvccReplica(
   { store: tree, mvcc: store }: Stores,
@@ -85,6 +86,7 @@ export function createMvccReplica(
   /** What the waiting puts with `ignoreValue` may copy. Their entries are tiny, so the limits of the log do not bound it. */
   let reservedBytes = 0
   let isRaisingAlarm = false
+  let warnAtMs = 0
   const renewals: Renewal[] = []
 
   const freeBytesOf = (): number => quotaBytes - store.sizeInUseBytes - tree.sizeInUseBytes
@@ -196,9 +198,13 @@ export function createMvccReplica(
     store,
     quotaBytes,
     admitV2Write: (growthBytes) => {
-      const fits = growthBytes <= freeBytesOf()
-      if (!fits && !isRaisingAlarm && store.alarms.length === 0) raiseAlarm(() => undefined)
-      return fits
+      if (growthBytes <= freeBytesOf()) return true
+      if (replica.nowMs() >= warnAtMs) {
+        warnAtMs = replica.nowMs() + warnEveryMs
+        const hint = 'delete keys, compact the v3 history, or raise the quota'
+        log.warn('writes of v2 are refused, because they exceed the quota', { quotaBytes, hint })
+      }
+      return false
     },
     submit,
     renew,
