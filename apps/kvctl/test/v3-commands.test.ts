@@ -4,14 +4,16 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, t
 import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { memoryIo } from '@cluster/cli'
 import { createEtcdApi, type EtcdApi, prefixRangeEnd } from '@cluster/etcd-api'
-import { createGrpcClient } from '@cluster/grpc'
+import { createGrpcClient, GrpcError } from '@cluster/grpc'
 import { type OpenStoreOptions, openStore } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { freePort } from '@cluster/testing/support/free-port'
 import { selfSigned } from '@cluster/testing/support/self-signed'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { inspectDataDirectory } from '../src/data-directory.ts'
+import { followChanges } from '../src/v3/mirror.ts'
 import { type RunOptions, run } from './run-kvctl.ts'
 
 async function startStore(options: Partial<OpenStoreOptions> = {}) {
@@ -170,6 +172,19 @@ describe('make-mirror', () => {
     })
     expect([exit, keys.length]).toEqual([0, 1501])
     expect(stderr).toMatch(/Draining \d+ revisions.*the same 1501 keys at revision 2005\n1 of them have a lease/s)
+  })
+
+  it('says so and goes on while the source does not answer', async () => {
+    const [source, destination, io] = [await startStore(), await startStore(), memoryIo({})]
+    const outage = new GrpcError('grpc/unavailable', 'no leader')
+    const range = vi.fn(source.api.range).mockRejectedValueOnce(outage)
+    const [prefix, interrupt] = [Buffer.from('/'), new AbortController()]
+    const sides = { source: { api: { ...source.api, range }, prefix }, destination: { api: destination.api, prefix } }
+    const ended = followChanges({ context: { io, clock: systemClock }, ...sides }, 1, interrupt.signal)
+    await put(source.api, '/a')
+    interrupt.abort()
+    expect([await ended, await destination.keysBelow('/')]).toEqual([2, ['/a']])
+    expect(io.written.stderr).toContain('Waiting for the source')
   })
 
   it.each([

@@ -12,7 +12,7 @@ export type WatchRequest = NonNullable<EtcdRequestInit<'watch'>['createRequest']
  * @throws KvctlError if the server cancels the watch; GrpcError if the first connection fails
  */
 export async function* follow(
-  { io, clock, signal }: V3Context,
+  { io, clock, signal }: Pick<V3Context, 'io' | 'clock' | 'signal'>,
   api: EtcdApi,
   request: WatchRequest,
   onOpen?: (requestProgress: () => void) => void,

@@ -24,6 +24,7 @@ export const makeMirror = defineV3Command({
     destPassword: stringFlag({ placeholder: 'TEXT', help: 'The password of --dest-user' }),
   },
   async run({ signal: stop, ...interruptible }, { flags, args }) {
+    // The connections outlast an interrupt, so that the mirror can drain.
     const context = { ...interruptible, signal: new AbortController().signal }
     const [address] = operands(args, 1, 'make-mirror takes one destination argument')
     if (flags.noDestPrefix && flags.destPrefix !== '')

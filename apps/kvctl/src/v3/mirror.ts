@@ -1,6 +1,7 @@
 /** The phases of `make-mirror`: copy the keys, follow their changes until the mirror has drained, and compare. */
 import type { EtcdApi, KeyValue } from '@cluster/etcd-api'
 import type { V3Context } from './command.ts'
+import { isTransient } from './connection.ts'
 import { follow } from './follow.ts'
 import { type Change, countNextBatch, toChanges } from './mirror-queue.ts'
 import { selectRange } from './operations.ts'
@@ -9,8 +10,7 @@ import { selectRange } from './operations.ts'
 type Side = { readonly api: EtcdApi; readonly prefix: Buffer }
 
 export type Mirror = {
-  /** Its signal does not fire at an interrupt, so that the mirror can drain. */
-  readonly context: V3Context
+  readonly context: Pick<V3Context, 'io' | 'clock'>
   readonly source: Side
   readonly destination: Side
 }
@@ -65,19 +65,23 @@ export async function followChanges(mirror: Mirror, revision: number, stop: Abor
   const { context, source } = mirror
   const { clock, io } = context
   await using feed = openFeed(mirror, revision)
-  let [target, newest, reportAtMs, reported] = [Number.POSITIVE_INFINITY, revision, 0, '']
+  let [target, reportAtMs, reported] = [Number.POSITIVE_INFINITY, 0, '']
+  let newest: number | undefined
   for (;;) {
     const isStopping = stop.aborted && target === Number.POSITIVE_INFINITY
     const isReportDue = isStopping || clock.monotonicMs() >= reportAtMs
     if (isReportDue) {
-      newest = await readRevision(source)
-      if (isStopping) target = newest
+      // The watch outlasts an outage of the source, so the report must too.
+      newest = await readRevision(source).catch((error: unknown) =>
+        isTransient(error) && !isStopping ? undefined : Promise.reject(error),
+      )
+      if (isStopping) target = newest ?? target
       reportAtMs = clock.monotonicMs() + reportEveryMs
     }
     const applied = feed.appliedRevision()
     if (applied >= target) return target
-    const lag = Math.min(newest, target) - applied
-    const text = lag > 0 ? `Behind by ${lag} revisions` : 'Caught up'
+    const lag = Math.min(newest ?? applied, target) - applied
+    const text = newest === undefined ? 'Waiting for the source' : lag > 0 ? `Behind by ${lag} revisions` : 'Caught up'
     if (isStopping) io.stderr.write(`Draining ${lag} revisions; interrupt again to abandon them\n`)
     else if (isReportDue && text !== reported) {
       io.stderr.write(`${text} at revision ${applied}\n`)
