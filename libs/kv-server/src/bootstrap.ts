@@ -87,8 +87,9 @@ export async function bootstrap(
     const ids = others.map(({ id }) => id)
     throw fromReplicaError(foreignDataDirectoryError(memberId, ids))
   }
+  // A forced member is alone on purpose, also if its first start was cut off.
   const isFirstStartAlone = replica.members.length === 1 && !readMember(store, memberId)?.name
-  if (isFirstStartAlone && (settings.founders?.length ?? 1) > 1 && settings.isForcedNewCluster !== true)
+  if (isFirstStartAlone && (settings.founders?.length ?? 1) > 1 && status.forkId === undefined)
     throw restoredAloneError()
   if (readMember(store, memberId) === undefined) {
     await write(replica, addMemberCommand(memberId, settings.peerUrls.map(byteStringOf)))

@@ -58,14 +58,13 @@ export async function forceNewCluster(
   { beforeForcing, log }: ForceNewClusterOptions,
   { membership, origin, marker, lastIndex, request }: ForceNewClusterHooks,
 ): Promise<void> {
-  // A refusal uses the option up. It would otherwise act at a later start, at which the other members happen to be down.
-  marker?.set(true)
   await beforeForcing?.(membership.view, lastIndex).catch((error: unknown) => {
     if (marker === undefined || !isClusterError(error, 'replica/cluster-alive')) throw error
+    // A refusal uses the option up. It would otherwise act at a later start, at which the others happen to be down.
+    marker.set(true)
     const hint = `${error.hint}. The option is ignored from now on; to try again, delete ${marker.path}`
     throw new ReplicaError('replica/cluster-alive', error.message, { hint })
   })
-  marker?.set(false)
   await request({ type: 'commit-tail' })
   const { self, members, removed, incarnation } = membership.view
   const listed = members.map(({ id }) => id)

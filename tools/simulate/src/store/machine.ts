@@ -94,7 +94,8 @@ export class Machine {
     const isRemoved = code === 'kv-server/removed' && this.history.removed.has(this.id)
     if (isRemoved || this.allowedExits.includes(code)) {
       // Only a committed removal proves that a majority has everything that this member has.
-      if (!isRemoved && /\bdelete\b/.test(hint)) violated('advice to delete data is safe', `${this.name}: ${hint}`)
+      const advisesDeletion = /\bdelete\b(?! \S+\.forced$)/.test(hint)
+      if (!isRemoved && advisesDeletion) violated('advice to delete data is safe', `${this.name}: ${hint}`)
       this.#world.reach(`a member exits with ${code}`)
       this.exitCode = code
       this.#isEnabled = false
