@@ -157,6 +157,9 @@ it('the first member of a grown cluster ends when it comes back with an empty di
   }
   await using second = await join(1)
   await using third = await join(2)
+  // A member that is added to a single voter starts as a learner.
+  for (const { replica } of [second, third])
+    await expect.poll(() => replica.status.voters, { timeout: 30_000 }).toHaveLength(3)
   await first.close(100)
   await wipe(0)
   const errors: unknown[] = []
