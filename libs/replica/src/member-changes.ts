@@ -12,7 +12,7 @@ export type MembershipChange =
       readonly kind: 'add'
       readonly id: MemberId
       readonly peerUrls: readonly string[]
-      /** Adds the member as a voter. Until it runs, it counts as a failed member. A cluster of one voter ignores this. */
+      /** Adds the member as a voter. Until it runs, it counts as a failed member. A cluster of one voter ignores this, unless forced. */
       readonly votesAtOnce?: boolean
       /** The member stays a learner until a `promote` change. The `MembershipStore` must list it in `manualLearners`. */
       readonly isPromotedManually?: boolean

@@ -108,3 +108,24 @@ it('two of three are permanently gone: the third one goes on alone, with everyth
     expect([written, JSON.parse(kept).node.value, members.length]).toEqual([200, 'yes', 1])
   }
 })
+
+it('a second member that counts at once can still join when the first one has lost its majority by it', async () => {
+  await using first = await startServer({ command: kvdCommand(root), folder: join(folder, 'first') })
+  const peerUrl = `http://127.0.0.1:${await freePort()}`
+  await fetch(`${first.clientUrl}/v2/keys/a?value=before`, { method: 'PUT' })
+  await fetch(`${first.clientUrl}/v2/members`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify({ peerURLs: [peerUrl] }),
+  })
+  await expect
+    .poll(async () => (await fetch(`${first.clientUrl}/v2/members/leader`)).text())
+    .toContain('During election')
+  await using second = await startServer({
+    command: kvdCommand(root),
+    folder: join(folder, 'second'),
+    cluster: { peerUrls: [first.peerUrl, peerUrl], at: 1 },
+    flags: ['--initial-cluster-state', 'existing'],
+  })
+  expect(await (await fetch(`${second.clientUrl}/v2/keys/a`)).text()).toContain('before')
+})

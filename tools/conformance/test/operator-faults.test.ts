@@ -84,11 +84,7 @@ const forced = '--force-new-cluster'
 
 async function grow(first: Member, added: Member): Promise<Program> {
   expect(await first.add(added.peerUrl)).toContain(added.peerUrl)
-  const program = await added.start(joining)
-  // A member that is added to a single voter starts as a learner.
-  const count = await first.memberCount()
-  for (const member of [first, added]) await expect.poll(async () => (await member.status()).voters.length).toBe(count)
-  return program
+  return added.start(joining)
 }
 
 it('every founding, joined and restarted member logs the cluster version as etcd does', async () => {
@@ -285,14 +281,20 @@ it('--force-new-cluster is refused while the others have a leader or a longer lo
   expect(await c.memberCount()).toBe(2)
 })
 
-it('--force-new-cluster drops a member that has never started, and works on a removed member', async () => {
+it('--force-new-cluster is not undone by an uncommitted addition, and works on a removed member', async () => {
   const [a, b, c] = await createMembers(2)
   const [first] = await startAll(a, b)
   const idOf = async ({ url }: Member): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id
   await ask(`${a.url}/v2/members/${await idOf(a)}`, { method: 'DELETE' })
   expect(await first?.ended).toBe(0)
   await b.put('kept')
+  await b.stop()
+  // With c added and never started, b has no majority for the next addition. The long timeout keeps it leading.
+  await b.start('--election-timeout 50000')
   await b.add(c.peerUrl)
+  const { lastIndex } = await b.status()
+  void b.add(await freeUrl(), '?learner=true')
+  await expect.poll(async () => (await b.status()).lastIndex).toBeGreaterThan(lastIndex)
   await b.stop()
   for (const member of [a, b]) {
     for (const flags of [forced, '']) {

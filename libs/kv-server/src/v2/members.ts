@@ -64,7 +64,9 @@ export function createMembersHandler(options: MembersHandlerOptions): RouteHandl
     const added = { id, name: '', peerUrls: peerUrls.value, clientUrls: [] }
     // As in etcd, the member votes at once, unless the client asks for a learner, as kvctl and fleetctl do.
     const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
-    change(exchange, { kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }, {}, () =>
+    // etcd then needs the second member for every write: tools/vectors/sets/etcd-v2/zz-quorum-lost.json.
+    const isForced = votesAtOnce && replica.status.voters.length === 1
+    change(exchange, { kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }, { isForced }, () =>
       respondBody(exchange, renderMember(added), 201),
     )
   }

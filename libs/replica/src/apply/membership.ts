@@ -182,7 +182,7 @@ export class AppliedMembership {
   #propose(request: ChangeRequest, options: MembershipChangeOptions): void {
     const { link, timers, membershipPolicy, appliedIndex } = this.#context
     const { ticket } = request
-    const change = withSafeRole(request.change, this.#configuration.voters)
+    const change = options.isForced ? request.change : withSafeRole(request.change, this.#configuration.voters)
     const state = { ...this.view, voters: this.#configuration.voters, silent: this.#silent }
     const refusal = checkMembershipChange(change, state, { ...membershipPolicy, ...options })
     if (refusal !== undefined) {
