@@ -60,7 +60,7 @@ const v3 = {
   ),
   quotaBackendBytes: countFlag(
     0,
-    'memory for the keys of both APIs and their history, above which the NOSPACE alarm is raised; 0: 2 GiB',
+    'memory for the keys of both APIs and their history, above which writes are refused; 0: 2 GiB',
   ),
   maxRequestBytes: countFlag(
     defaultV3Settings.requestBytesMax,
@@ -118,7 +118,7 @@ const security = {
   clientCertAuth: toggleFlag('accept only clients with a certificate from the trusted authority'),
   trustedCaFile: textFlag(
     '',
-    'certificate of the trusted authority (PEM); turns client-cert-auth on, unless that is set',
+    'certificate of the trusted authority (PEM); implies client-cert-auth, unless that is false',
   ),
   clientCertAllowedHostname: nameListFlag(
     'accept only clients whose certificate is for one of these names or addresses',
@@ -133,7 +133,7 @@ const security = {
   peerClientCertAuth: toggleFlag('accept only members with a certificate from the trusted authority'),
   peerTrustedCaFile: textFlag(
     '',
-    'certificate of the trusted authority for members (PEM); turns peer-client-cert-auth on, unless that is set',
+    'certificate of the trusted authority for members (PEM); implies peer-client-cert-auth, unless that is false',
   ),
   peerCertAllowedCn: nameListFlag('accept only members whose certificate has one of these common names'),
   peerCertAllowedHostname: nameListFlag('accept only members whose certificate is for one of these names or addresses'),
@@ -144,7 +144,7 @@ const security = {
   peerCaFile: textFlag('', 'deprecated: sets peer-trusted-ca-file and peer-client-cert-auth'),
   cipherSuites: nameListFlag('the cipher suites of TLS 1.2 to offer, comma separated; weak ones are never offered'),
   tlsMinVersion: textFlag('TLS1.2', 'the oldest protocol for clients and members: TLS1.2 or TLS1.3'),
-  tlsMaxVersion: textFlag('', 'the newest one; default: TLS1.3'),
+  tlsMaxVersion: textFlag('', 'the newest protocol for clients and members; default: TLS1.3'),
 }
 
 const logging = {

@@ -1,4 +1,4 @@
-/** Validates the flags that restrict TLS: protocol versions, cipher suites and the names of clients. Pure. */
+/** Validates the flags that restrict TLS: protocol versions and cipher suites. Pure. */
 import { type TlsCredentials, tls12CipherSuites } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { KvdFlagValues } from './flags.ts'

@@ -16,6 +16,7 @@ const failureOf = (asked: Promise<unknown>): Promise<V2ApiError> =>
 const closed = 'http://127.0.0.1:9'
 
 describe('a server that takes longer than the timeout to hash a password', () => {
+  /** Its timer starts after the client's and is longer, so a timeout of 20 ms always fires first. */
   const startSlowServer = () =>
     startV2Server((_, response) => void setTimeout(() => sendEvent(response, { action: 'get', node: file('v') }), 100))
   const login = { username: 'ann', password: 'pw' }

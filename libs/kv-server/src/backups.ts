@@ -79,7 +79,8 @@ export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: S
   }
   const hasDigest = sizeBytes % snapshotBlockBytes === digestBytes
   if (!hasDigest && !allowsMissingDigest) {
-    const hint = 'use another copy; only for the file member/snap/db of an etcd, add --skip-hash-check'
+    const hint =
+      'use another copy; if this is the file member/snap/db of an etcd, use "kvctl v3 snapshot restore --skip-hash-check"'
     throw damagedBackup(path, 'it does not end with a checksum', hint)
   }
   const digest = hasDigest ? verifyDigest(file) : digestOf(file, sizeBytes)

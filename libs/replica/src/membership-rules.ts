@@ -125,7 +125,7 @@ function checkAnswering(change: MembershipChange, { voters, silent }: Membership
   if (after === undefined || silent.includes(change.id)) return undefined
   const down = after.filter((voter) => silent.includes(voter))
   if (2 * (down.length + Number(change.kind === 'add')) < after.length) return undefined
-  const why = `it would leave the cluster without a majority: no answer from ${down.join(', ') || change.id}`
+  const why = `it would leave the cluster without a majority: no answer from ${down.join(', ')}`
   return new MemberChangeError('too-few-answer', change, why, 'first repair or remove the members that do not answer')
 }
 

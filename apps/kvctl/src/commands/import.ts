@@ -23,7 +23,7 @@ const importFlags = {
   dataDir: stringFlag({ placeholder: 'DIR', help: 'Read this data directory of an etcd 2.x or 3.x' }),
   to: stringFlag({ placeholder: 'DIR', help: 'Create this data directory instead of writing to a running store' }),
   from: stringFlag({ placeholder: 'URL', help: 'Read from this etcd' }),
-  snap: stringFlag({ placeholder: 'FILE', help: 'Read this snapshot: of etcd 3 with --to, or else of etcd 0.4' }),
+  snap: stringFlag({ placeholder: 'FILE', help: 'Read this snapshot of etcd 3 (needs --to) or etcd 0.4' }),
   hidden: repeatedFlag({
     placeholder: 'KEY',
     help: 'Also copy this hidden key, whose name begins with _ (repeatable)',
