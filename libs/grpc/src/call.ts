@@ -2,7 +2,7 @@
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
 import { toConnectionError } from './connection.ts'
 import { GrpcError, grpcStatusToErrorCode, httpStatusToErrorCode } from './errors.ts'
-import { createFrameReader } from './frame.ts'
+import { FrameReader } from './frame.ts'
 import { decodeGrpcMessageHeader } from './headers.ts'
 
 export type ReceiveOptions = {
@@ -19,7 +19,7 @@ export type ReceiveOptions = {
 /** Reads a stream until the call ends. Returns a function that cancels the call with an error. */
 export function receiveResponse(stream: ClientHttp2Stream, options: ReceiveOptions): (reason: GrpcError) => void {
   const { place, sizeBytesMax, onProgress, onMessage, onEnd } = options
-  const frames = createFrameReader(sizeBytesMax)
+  const frames = new FrameReader(sizeBytesMax)
   let status: IncomingHttpHeaders | undefined
   let httpStatus = 200
   let isOver = false

@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { createFrameReader, encodeFrame } from './frame.ts'
+import { FrameReader, encodeFrame } from './frame.ts'
 
 it('messages come out as they went in, however the stream is cut', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 8 })
   fc.assert(
     fc.property(messages, fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1 }), (given, sizes) => {
       const bytes = Buffer.concat(given.map(encodeFrame))
-      const reader = createFrameReader(30)
+      const reader = new FrameReader(30)
       const read: Buffer[] = []
       for (let at = 0, turn = 0; at < bytes.length; turn++) {
         const size = sizes[turn % sizes.length] ?? 1
@@ -22,7 +22,7 @@ it('messages come out as they went in, however the stream is cut', () => {
 it('rejects an oversized or compressed message by its prefix', () => {
   const code = (bytes: number[]) => {
     try {
-      return createFrameReader(4).read(Buffer.from(bytes)).length
+      return new FrameReader(4).read(Buffer.from(bytes)).length
     } catch (error) {
       return error
     }

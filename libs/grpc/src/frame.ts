@@ -23,61 +23,66 @@ export function encodeFrame(message: Uint8Array): Buffer {
   return frame
 }
 
-export type FrameReader = {
+/** Splits a stream of arbitrary chunks into messages. */
+export class FrameReader {
+  readonly #sizeBytesMax: number
+  /** The start of an incomplete frame. It is a copy, because a view of one byte would keep a whole network buffer alive. */
+  #held = nothing
+  #heldLength = 0
+  #neededBytes = headSize
+
+  constructor(sizeBytesMax: number) {
+    this.#sizeBytesMax = sizeBytesMax
+  }
+
+  /** The memory that an incomplete message takes. */
+  get heldBytes(): number {
+    return this.#held.length
+  }
+
   /**
    * Returns the messages that this chunk completes, as views of the input.
    * @throws GrpcError `grpc/resource-exhausted` for a message above the size limit, `grpc/internal` for a compressed
    *   one
    */
-  readonly read: (chunk: Buffer) => readonly Buffer[]
-  /** The memory that an incomplete message takes. */
-  readonly heldBytes: () => number
+  read(chunk: Buffer): readonly Buffer[] {
+    const bytes = this.#heldLength === 0 ? chunk : this.#hold(chunk)
+    if (this.#heldLength > 0 && this.#heldLength < this.#neededBytes) return []
+    this.#held = nothing
+    this.#heldLength = 0
+    const messages: Buffer[] = []
+    let at = 0
+    this.#neededBytes = headSize
+    while (bytes.length - at >= headSize) {
+      const length = bytes.readUInt32BE(at + 1)
+      if (bytes[at] !== 0) throw new GrpcError('grpc/internal', 'the message is compressed, which was not negotiated')
+      if (length > this.#sizeBytesMax) throw tooLarge(length, this.#sizeBytesMax)
+      this.#neededBytes = headSize + length
+      if (bytes.length - at < this.#neededBytes) break
+      messages.push(bytes.subarray(at + headSize, at + this.#neededBytes))
+      at += this.#neededBytes
+      this.#neededBytes = headSize
+    }
+    if (at < bytes.length) this.#hold(bytes.subarray(at))
+    return messages
+  }
+
+  #hold(chunk: Buffer): Buffer {
+    const length = this.#heldLength + chunk.length
+    if (length > this.#held.length) {
+      const grown = Buffer.allocUnsafe(Math.max(length, Math.min(this.#neededBytes, 4 * length)))
+      this.#held.copy(grown, 0, 0, this.#heldLength)
+      this.#held = grown
+    }
+    chunk.copy(this.#held, this.#heldLength)
+    this.#heldLength = length
+    return this.#held.subarray(0, length)
+  }
 }
 
-/** Splits a stream of arbitrary chunks into messages. */
-export function createFrameReader(sizeBytesMax: number): FrameReader {
-  // The start of an incomplete frame is copied, because a view of one byte would keep a whole network buffer alive.
-  let held = nothing
-  let heldLength = 0
-  let neededBytes = headSize
-  const hold = (chunk: Buffer): Buffer => {
-    const length = heldLength + chunk.length
-    if (length > held.length) {
-      const grown = Buffer.allocUnsafe(Math.max(length, Math.min(neededBytes, 4 * length)))
-      held.copy(grown, 0, 0, heldLength)
-      held = grown
-    }
-    chunk.copy(held, heldLength)
-    heldLength = length
-    return held.subarray(0, length)
-  }
-  return {
-    heldBytes: () => held.length,
-    read(chunk) {
-      const bytes = heldLength === 0 ? chunk : hold(chunk)
-      if (heldLength > 0 && heldLength < neededBytes) return []
-      held = nothing
-      heldLength = 0
-      const messages: Buffer[] = []
-      let at = 0
-      neededBytes = headSize
-      while (bytes.length - at >= headSize) {
-        const length = bytes.readUInt32BE(at + 1)
-        if (bytes[at] !== 0) throw new GrpcError('grpc/internal', 'the message is compressed, which was not negotiated')
-        if (length > sizeBytesMax) {
-          const text = `the message has ${length} bytes, the limit is ${sizeBytesMax}`
-          // The text of gRPC's own libraries, which clients look for.
-          const details = `grpc: received message larger than max (${length} vs. ${sizeBytesMax})`
-          throw new GrpcError('grpc/resource-exhausted', text, { hint: 'ask for less at once', details })
-        }
-        neededBytes = headSize + length
-        if (bytes.length - at < neededBytes) break
-        messages.push(bytes.subarray(at + headSize, at + neededBytes))
-        at += neededBytes
-        neededBytes = headSize
-      }
-      if (at < bytes.length) hold(bytes.subarray(at))
-      return messages
-    },
-  }
-}
+const tooLarge = (length: number, sizeBytesMax: number): GrpcError =>
+  new GrpcError('grpc/resource-exhausted', `the message has ${length} bytes, the limit is ${sizeBytesMax}`, {
+    hint: 'ask for less at once',
+    // The text of gRPC's own libraries, which clients look for.
+    details: `grpc: received message larger than max (${length} vs. ${sizeBytesMax})`,
+  })

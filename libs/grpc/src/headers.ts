@@ -1,5 +1,9 @@
 /** Encodes and decodes the values of gRPC headers. */
 
+/** Whether a `content-type` is gRPC's, with or without a subtype. The first comparison saves the pattern for most calls. */
+export const isGrpcContentType = (text: string): boolean =>
+  text === 'application/grpc' || /^application\/grpc[+;]/.test(text)
+
 /** Formats a `grpc-timeout` value: at most eight digits and a unit. */
 export function renderTimeout(timeoutMs: number): string {
   const wholeMs = Math.max(1, Math.ceil(timeoutMs))

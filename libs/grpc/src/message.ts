@@ -173,10 +173,16 @@ function toSafeNumber(long: protobuf.Long): number {
 const toBigInt = ({ low, high, unsigned }: protobuf.Long): bigint =>
   (BigInt(unsigned ? high >>> 0 : high) << 32n) | BigInt(low >>> 0)
 
-const fromBigInt = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => ({
-  low: Number(BigInt.asIntN(32, value)),
-  high: Number(BigInt.asIntN(32, value >> 32n)),
-})
+/** A field for an ID. It keeps its last conversion, because that is slow, and each response names the same member. */
+const idField = (type: 'int64' | 'uint64') => (number: number) => {
+  let last = { value: 0n, wire: { low: 0, high: 0 } }
+  const toWire = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => {
+    if (value !== last.value)
+      last = { value, wire: { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) } }
+    return last.wire
+  }
+  return scalar(type, 0n, { isBigInt: true, toWire, fromWire: toBigInt })(number)
+}
 
 /** protobufjs reads a string as base64, so a caller in plain JavaScript would silently send other bytes. */
 function refuseString(value: unknown): unknown {
@@ -220,9 +226,9 @@ export const field = {
   /** An int64 that saturates at ±(2^53 − 1). For limits and bounds, where clients send 2^63 − 1 for "no limit". */
   clampedInt64: scalar('int64', 0, { fromWire: toClampedNumber }),
   /** An unsigned 64-bit ID, such as a member ID, as a `bigint`. */
-  unsignedId: scalar('uint64', 0n, { isBigInt: true, toWire: fromBigInt, fromWire: toBigInt }),
+  unsignedId: idField('uint64'),
   /** A signed 64-bit ID, such as a lease ID, as a `bigint`. */
-  id: scalar('int64', 0n, { isBigInt: true, toWire: fromBigInt, fromWire: toBigInt }),
+  id: idField('int64'),
   /** UTF-8. Also for `bytes` fields that are known to hold text. */
   text: scalar('string', ''),
   bytes: scalar<Uint8Array>('bytes', Buffer.alloc(0), { toWire: refuseString }),

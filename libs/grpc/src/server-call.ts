@@ -7,9 +7,9 @@ import type { Http2Handover, HttpPeer } from '@cluster/http'
 import { countedBytesMax } from '@cluster/http/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 import { GrpcError, statusOf } from './errors.ts'
-import { createFrameReader, encodeFrame, encodeFrameHead, type FrameReader } from './frame.ts'
+import { FrameReader, encodeFrame, encodeFrameHead } from './frame.ts'
 import type { MethodHandler, ServerStream } from './handler.ts'
-import { encodeGrpcMessageHeader, parseTimeout } from './headers.ts'
+import { encodeGrpcMessageHeader, isGrpcContentType, parseTimeout } from './headers.ts'
 import { MessageQueue } from './message-queue.ts'
 
 /** What the calls of one connection share. */
@@ -56,6 +56,7 @@ export class Http2Call implements ServerStream {
   #unwritten: Uint8Array[] = []
   #unsentBytes = 0
   #isWriting = false
+  #isEvicted = false
   #stall: NodeJS.Timeout | undefined
   #drainWaiters: (() => void)[] | undefined
 
@@ -63,7 +64,7 @@ export class Http2Call implements ServerStream {
     this.#stream = stream
     this.#headers = headers
     this.#context = context
-    this.#frames = createFrameReader(context.messageSizeBytesMax)
+    this.#frames = new FrameReader(context.messageSizeBytesMax)
   }
 
   get peer(): HttpPeer {
@@ -93,13 +94,10 @@ export class Http2Call implements ServerStream {
   start(): void {
     const stream = this.#stream
     const { ':path': path = '', ':method': method, 'content-type': contentType = '' } = this.#headers
-    stream.on('close', () => this.#onClose()).on('aborted', this.#context.onReset)
+    stream.on('close', () => this.#onClose())
     // Node reports a stream in the next tick, so its reset may have been read already.
-    if (stream.closed) {
-      this.#context.onReset()
-      return
-    }
-    if (method !== 'POST' || !/^application\/grpc($|[+;])/.test(contentType)) {
+    if (stream.closed) return
+    if (method !== 'POST' || !isGrpcContentType(contentType)) {
       this.#trailers = okTrailers
       stream.respond({ ':status': method === 'POST' ? 415 : 405 }, withoutBody)
       return
@@ -153,7 +151,7 @@ export class Http2Call implements ServerStream {
     const handler = this.#handler
     this.#context.charge(chunk.length / bytesPerCall)
     if (this.#trailers !== undefined || this.#hasRequest || handler === undefined) return
-    const hadInput = this.#frames.heldBytes() > 0
+    const hadInput = this.#frames.heldBytes > 0
     let messages: readonly Buffer[]
     try {
       messages = this.#frames.read(chunk)
@@ -162,7 +160,7 @@ export class Http2Call implements ServerStream {
       this.#abort(error.code, error.details || error.message)
       return
     }
-    const [first] = messages
+    const first = messages[0]
     if (handler.kind === 'stream') {
       this.#context.charge(messages.length / 4)
       for (const message of messages) this.requests.push(message)
@@ -171,13 +169,13 @@ export class Http2Call implements ServerStream {
       this.#hasRequest = true
       void this.#runUnary(handler, first)
     }
-    if (hadInput || this.#frames.heldBytes() > 0 || this.#stream.isPaused()) this.#holdInput()
+    if (hadInput || this.#frames.heldBytes > 0 || this.#stream.isPaused()) this.#holdInput()
   }
 
   #onEnd(): void {
     // Node also ends the readable side of a stream that was reset.
     if (this.#hasRequest || this.#stream.aborted) return
-    if (this.#handler?.kind === 'stream' && this.#frames.heldBytes() === 0) this.requests.end()
+    if (this.#handler?.kind === 'stream' && this.#frames.heldBytes === 0) this.requests.end()
     else this.#abort('grpc/internal', 'the request ended without a complete message')
   }
 
@@ -185,7 +183,7 @@ export class Http2Call implements ServerStream {
     if (this.#stream.destroyed) return
     const { incoming } = this.#context.capacity
     // The client can still fill the window of a paused stream.
-    const heldBytes = this.#frames.heldBytes() + (this.#stream.isPaused() ? streamWindowBytes : 0)
+    const heldBytes = this.#frames.heldBytes + (this.#stream.isPaused() ? streamWindowBytes : 0)
     if (heldBytes > 0) incoming.hold(this, heldBytes)
     else incoming.leave(this)
   }
@@ -323,11 +321,13 @@ export class Http2Call implements ServerStream {
     const reason = this.#unsentBytes > 0 ? 'too many answers that are not read' : 'too many large requests at once'
     this.#context.refusals.add(reason, this.peer.kind === 'tcp' ? this.peer.address : undefined)
     this.#unwritten = []
-    this.#stream.off('aborted', this.#context.onReset).destroy(new Error(reason))
+    this.#isEvicted = true
+    this.#stream.destroy(new Error(reason))
   }
 
   #onClose(): void {
-    const { capacity, onClose } = this.#context
+    const { capacity, onReset, onClose } = this.#context
+    if (this.#stream.aborted && !this.#isEvicted) onReset()
     this.#abort('grpc/cancelled', 'context canceled')
     clearTimeout(this.#stall)
     capacity.incoming.leave(this)

@@ -7,7 +7,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
-import { createFrameReader, encodeFrame } from '../src/frame.ts'
+import { FrameReader, encodeFrame } from '../src/frame.ts'
 
 export type ServedCall = {
   readonly path: string
@@ -78,7 +78,7 @@ export async function startGrpcServer(
 }
 
 async function* messagesOf(stream: ServerHttp2Stream): AsyncGenerator<Buffer> {
-  const frames = createFrameReader(16 * 1024 * 1024)
+  const frames = new FrameReader(16 * 1024 * 1024)
   try {
     for await (const chunk of stream.iterator({ destroyOnReturn: false })) yield* frames.read(chunk)
   } catch {
