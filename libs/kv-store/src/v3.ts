@@ -48,6 +48,7 @@ export type {
   MvccStats,
   MvccStore,
   MvccWatcher,
+  PinnedHistory,
   WatchBatch,
   WatchEvent,
   WatchRequest,

@@ -184,9 +184,9 @@ export class SnapshotReader {
 /** Fills a new state from the content of another store. Versions that are compacted are left to `reclaim`. */
 export function loadContent(state: State, { compactRevision, leases, versions }: MvccContent): State {
   check(compactRevision <= revisionMax, 'its compacted revision is invalid')
-  for (const { id, ttlSeconds } of leases) {
+  for (const { id, ttlSeconds, owner } of leases) {
     checkLease(state, id, ttlSeconds)
-    state.leases.add(id, Math.max(ttlSeconds, 1), 0)
+    state.leases.add(id, Math.max(ttlSeconds, 1), 0, owner)
   }
   for (const { key, ...fields } of versions) {
     checkVersion(key, fields, revisionMax)
@@ -196,20 +196,6 @@ export function loadContent(state: State, { compactRevision, leases, versions }:
   state.compactRevision = compactRevision
   state.revision = Math.max(state.revision, compactRevision)
   return state
-}
-
-/** All versions that are kept, by revision. The state must not change meanwhile. */
-export function* versionsInOrder(state: State): Generator<EncodedKeyValue, void> {
-  const { table, index, compactRevision } = state
-  const older: number[] = []
-  index.walk('', afterAllKeys, compactRevision, (_, version) => {
-    if (table.revisionOf(version) < compactRevision) older.push(version)
-    return true
-  })
-  older.sort((one, other) => table.revisionOf(one) - table.revisionOf(other))
-  for (const version of older) yield table.encodedOf(version)
-  for (let at = state.positionOf(compactRevision); at < state.historyEnd; at++)
-    yield table.encodedOf(state.changeAt(at))
 }
 
 const revisionMax = 2 ** 52

@@ -74,9 +74,21 @@ export type MvccContent = {
   /** -1 if the store was never compacted. */
   readonly compactRevision: number
   /** Each gets its full TTL from the first leader. */
-  readonly leases: Iterable<Pick<Lease, 'id' | 'ttlSeconds'>>
+  readonly leases: Iterable<Pick<Lease, 'id' | 'ttlSeconds'> & Partial<Pick<Lease, 'owner'>>>
   /** By ascending `modRevision`. A deletion has the `version` 0. */
   readonly versions: Iterable<KeyValue>
+}
+
+/** The history as of one moment. Until `close`, later compactions free no memory. */
+export type PinnedHistory = {
+  readonly revision: number
+  /** -1 if the store was never compacted. */
+  readonly compactRevision: number
+  /** Does a slice of the sorting that `versions` would otherwise do at once. */
+  prepare(): 'done' | 'more'
+  /** As `MvccStore.versions`. */
+  versions(): Iterable<EncodedKeyValue>
+  close(): void
 }
 
 /** The numbers behind `Status` and the metrics. They are local: members reclaim memory at different times. */
@@ -89,6 +101,9 @@ export type MvccStats = {
   readonly watchers: number
   /** Watchers that read from the history. */
   readonly slowWatchers: number
+  /** The keys that commands have written, and deleted, since this store was created. */
+  readonly puts: number
+  readonly deletes: number
 }
 
 /** The state behind etcd's v3 API: keys with their history, leases and alarms. */
@@ -131,8 +146,10 @@ export interface MvccStore {
    * same commands give the same bytes. A store that no command has changed has no parts. Format: docs/formats/mvcc.md.
    */
   snapshot(): Generator<Uint8Array, void>
-  /** All versions that are not compacted, deletions too, by revision. Apply no command while you read them. */
+  /** All versions that are not compacted, deletions too, by revision, as of the first `next`. */
   versions(): Iterable<EncodedKeyValue>
+  /** Keeps the history as it is now, so that it can be read several times while commands are applied. */
+  pinHistory(): PinnedHistory
   /** Replaces the state. @throws KvStoreError `kv-store/invalid-snapshot`; the state is then unchanged */
   load(content: MvccContent): void
   /**

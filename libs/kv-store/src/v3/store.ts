@@ -3,7 +3,8 @@ import type { Latin1Codec } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import { type Alarm, type LeaseId, type MvccCommand, type MvccErrorCode, type MvccOutcome, refuse } from './command.ts'
 import { deadlineOf } from './leases.ts'
-import { hashHistory, loadContent, SnapshotReader, versionsInOrder, writeSnapshot } from './snapshot.ts'
+import { pinHistory } from './pinned-history.ts'
+import { hashHistory, loadContent, SnapshotReader, writeSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
 import type { CommandTermAndTime, MvccStore } from './store-port.ts'
 import { checkRevision, runOperation } from './txn.ts'
@@ -83,7 +84,15 @@ export function createMvccStore({
     *snapshot() {
       yield* writeSnapshot(state)
     },
-    versions: () => versionsInOrder(state),
+    pinHistory: () => pinHistory(state),
+    *versions() {
+      const history = pinHistory(state)
+      try {
+        yield* history.versions()
+      } finally {
+        history.close()
+      }
+    },
     load: (content) => {
       state = loadContent(new State(options), content)
       hub.skipTo(state)

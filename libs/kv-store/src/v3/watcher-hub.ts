@@ -8,7 +8,7 @@ import { SetMultimap } from '@cluster/prelude/internal'
 import { endOf, prefixRange } from './key-range.ts'
 import { keyOf } from './key-value.ts'
 import type { State } from './state.ts'
-import type { MvccWatcher, WatchBatch, WatchEvent, WatchRequest } from './store-port.ts'
+import type { MvccStats, MvccWatcher, WatchBatch, WatchEvent, WatchRequest } from './store-port.ts'
 import type { Version } from './version-table.ts'
 
 type Watch = {
@@ -31,6 +31,7 @@ const batchBytesMax = 2 ** 20
 const queuedEventsMax = 4_000_000
 
 export class WatcherHub {
+  readonly #changes = { puts: 0, deletes: 0 }
   readonly #all = new Set<Watch>()
   readonly #slow = new Set<Watch>()
   readonly #byKey = new SetMultimap<ByteString, Watch>()
@@ -44,8 +45,8 @@ export class WatcherHub {
     state.onChange = this.#onChange
   }
 
-  get counts(): { readonly watchers: number; readonly slowWatchers: number } {
-    return { watchers: this.#all.size, slowWatchers: this.#slow.size }
+  get counts(): Pick<MvccStats, 'watchers' | 'slowWatchers' | 'puts' | 'deletes'> {
+    return { watchers: this.#all.size, slowWatchers: this.#slow.size, ...this.#changes }
   }
 
   watch(request: WatchRequest, wake: () => void): MvccWatcher {
@@ -129,9 +130,11 @@ export class WatcherHub {
   }
 
   readonly #onChange = (key: ByteString, version: Version): void => {
-    if (this.#all.size === 0) return
     const { table, revision, options } = this.#state
     const isDeletion = table.isDeletion(version)
+    if (isDeletion) this.#changes.deletes += 1
+    else this.#changes.puts += 1
+    if (this.#all.size === 0) return
     const changesMax = Math.min(options.sliceChangesMax, queuedEventsMax / this.#all.size)
     // Made at most once without the previous value, and once with it.
     const events: (WatchEvent | undefined)[] = [undefined, undefined]
