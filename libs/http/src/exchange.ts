@@ -85,6 +85,8 @@ export type ExchangeServeOptions = {
   readonly listen: ListenAddress
   /** Serves HTTPS. With `ca`, clients must by default present a certificate from that CA. */
   readonly tls?: ServerTls | undefined
+  /** With `tls`: a client that does not begin with a TLS handshake is served without TLS, and without a certificate. */
+  readonly acceptsPlain?: boolean | undefined
   /**
    * The allowed `Origin` and `Host` headers. By default web pages are refused, and local listeners accept only known
    * host names.

@@ -10,6 +10,7 @@ import { type ExchangeHandler, type ExchangeServeOptions, withDefaultExchangeLim
 import { Connection, type SharedListenerState } from './fast-connection.ts'
 import { listenerBaseUrl, startListening } from './listen-on.ts'
 import { tooManyConnectionsResponse } from './parse-head.ts'
+import { divertPlainClients } from './plain-or-tls.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 
@@ -26,6 +27,7 @@ const idleChecksPerTimeout = 4
  */
 export async function serveExchanges(handler: ExchangeHandler, options: ExchangeServeOptions): Promise<HttpListener> {
   const { listen, tls, access = {}, capacity = processConnectionLimiter(), log = silentLogger } = options
+  const isTlsOnly = tls !== undefined && options.acceptsPlain !== true
   const limits = withDefaultExchangeLimits(options.limits ?? {})
   const shortestMs = Math.min(limits.headTimeoutMs, limits.bodyTimeoutMs, limits.stallTimeoutMs)
   const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
@@ -39,7 +41,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     deadlines: new DeadlineTracker<Connection>(Math.max(10, Math.min(500, Math.floor(shortestMs / 4)))),
     recentBlocks: [],
     open: new Set(),
-    guard: createHostOriginCheck(listen, listen, tls !== undefined, access),
+    guard: createHostOriginCheck(listen, listen, isTlsOnly, access),
     isUnix: listen.kind === 'unix',
     isClosing: false,
   }
@@ -72,9 +74,11 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
       refusals,
       log,
     })
+  const endSniffing =
+    tls && options.acceptsPlain && divertPlainClients(server, onConnection, capacity, limits.headTimeoutMs)
   const address = await startListening(server, listen, log)
   context.isUnix = address.kind !== 'tcp'
-  context.guard = createHostOriginCheck(listen, address, tls !== undefined, access)
+  context.guard = createHostOriginCheck(listen, address, isTlsOnly, access)
 
   const lookForSilent = setInterval(() => {
     for (const connection of context.open) connection.closeAfterIdleChecks(idleChecksPerTimeout)
@@ -89,6 +93,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     const timer = setTimeout(() => {
       for (const connection of context.open) connection.destroy()
       endHandshakes?.()
+      if (endSniffing) endSniffing()
     }, graceMs)
     await closed
     clearTimeout(timer)

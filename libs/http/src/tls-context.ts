@@ -196,7 +196,7 @@ export class TlsContext {
     this.#secureContext = readFrom(files?.certFile ?? 'cert', () => createSecureContext(context))
     this.#options = options
     this.#authorities = authorities
-    this.#revocationLists = lists
+    this.#revocationLists = options.ignoresCrlExpiry ? lists?.map((list) => ({ ...list, nextUpdate: never })) : lists
     this.#context = context
   }
 }
@@ -235,6 +235,9 @@ const rankOf = ({ kind }: CertificateFinding): number => {
   return kind === 'revocation-unknown' ? importance.length + 1 : rank === -1 ? importance.length : rank
 }
 const byImportance = (one: CertificateFinding, other: CertificateFinding): number => rankOf(one) - rankOf(other)
+
+/** The last date that JavaScript has. */
+const never = new Date(8.64e15)
 
 const pathsOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): readonly string[] =>
   [certFile, keyFile, caFile, crlFile].filter((file) => file !== undefined)

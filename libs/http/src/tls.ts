@@ -24,6 +24,11 @@ export type TlsCredentials = {
   readonly cipherSuites?: readonly string[] | undefined
   /** Accepts a peer's certificate without extKeyUsage for any purpose, as RFC 5280 and etcd do. Default: false. */
   readonly allowsMissingExtKeyUsage?: boolean | undefined
+  /**
+   * Keeps using `crl` after its next update was due. It is set for a file in DER, which cfssl writes for etcd: that ignores
+   * the date, so its operators do not renew the file.
+   */
+  readonly ignoresCrlExpiry?: boolean | undefined
   /** If not empty, a peer's certificate must have one of these common names. Needs `ca`. */
   readonly allowedCommonNames?: readonly string[] | undefined
   /** If not empty, a peer's certificate must be valid for one of these host names or IP addresses. Needs `ca`. */
@@ -114,12 +119,7 @@ export function loadTlsFiles({ keyFile, certFile, caFile, crlFile }: TlsFiles): 
   }
   const ca = caFile === undefined ? undefined : readPem(caFile)
   if (ca !== undefined && caFile !== undefined) certificateOf(ca, caFile)
-  const crl = crlFile === undefined ? undefined : readPem(crlFile)
-  if (crl !== undefined && !/^-----END X509 CRL-----/m.test(crl)) {
-    const hint = 'expected PEM text: -----BEGIN X509 CRL-----'
-    throw new HttpError('http/tls-file', `${crlFile} contains no revocation list`, { hint })
-  }
-  const trusted = { ...(ca === undefined ? {} : { ca }), ...(crl === undefined ? {} : { crl }) }
+  const trusted = { ...(ca === undefined ? {} : { ca }), ...(crlFile === undefined ? {} : readCrl(crlFile)) }
   if (keyFile === undefined || certFile === undefined) return trusted
   const [key, cert] = [readPem(keyFile), readPem(certFile)]
   if (!certificateOf(cert, certFile).checkPrivateKey(privateKeyOf(key, keyFile))) {
@@ -174,9 +174,23 @@ export function wrapTlsFileErrors<Value>(message: string, hint: string, read: ()
   }
 }
 
-function readPem(file: string): string {
+function readBytes(file: string): Buffer {
   const hint = 'check the path, and that this user can read it'
-  return wrapTlsFileErrors(`${file} cannot be read`, hint, () => readFileSync(file, 'utf8'))
+  return wrapTlsFileErrors(`${file} cannot be read`, hint, () => readFileSync(file))
+}
+
+const readPem = (file: string): string => readBytes(file).toString()
+
+function readCrl(file: string): Pick<TlsCredentials, 'crl' | 'ignoresCrlExpiry'> {
+  const bytes = readBytes(file)
+  // DER begins with a sequence whose length takes several bytes; no text does.
+  if (bytes[0] === 0x30 && (bytes[1] ?? 0) > 0x80) {
+    const lines = bytes.toString('base64').replace(/.{1,64}/g, '$&\n')
+    return { crl: `-----BEGIN X509 CRL-----\n${lines}-----END X509 CRL-----\n`, ignoresCrlExpiry: true }
+  }
+  if (/^-----END X509 CRL-----/m.test(bytes.toString())) return { crl: bytes.toString(), ignoresCrlExpiry: false }
+  const hint = 'expected DER, or PEM text: -----BEGIN X509 CRL-----'
+  throw new HttpError('http/tls-file', `${file} contains no revocation list`, { hint })
 }
 
 function certificateOf(pem: string, file: string): X509Certificate {
