@@ -43,7 +43,9 @@ export async function createMetrics(): Promise<Metrics> {
       const known = signatures.get(name) ?? signature
       assert(known === signature, `metric ${name} is already declared as ${known}`)
       assert(/^[a-z_][a-z0-9_]*$/.test(name), `a metric's name has only lower-case letters, digits and _: ${name}`)
-      assert((type === 'counter') === name.endsWith('_total'), `counters end in _total, other metrics do not: ${name}`)
+      // etcd's dashboards read gauges of this family whose names end in `_total`.
+      const isWellNamed = (type === 'counter') === name.endsWith('_total') || name.startsWith('etcd_debugging_')
+      assert(isWellNamed, `counters end in _total, other metrics do not: ${name}`)
       const metric = getOrCreate(metrics, name, () => create({ name, help, labelNames, registers: [registry] }))
       signatures.set(name, signature)
       return metric

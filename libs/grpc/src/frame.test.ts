@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { FrameReader, encodeFrame } from './frame.ts'
+import { encodeFrame, FrameReader } from './frame.ts'
 
 it('messages come out as they went in, however the stream is cut', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 8 })

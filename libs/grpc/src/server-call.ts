@@ -7,7 +7,7 @@ import type { Http2Handover, HttpPeer } from '@cluster/http'
 import { countedBytesMax } from '@cluster/http/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 import { GrpcError, statusOf } from './errors.ts'
-import { FrameReader, encodeFrame, encodeFrameHead } from './frame.ts'
+import { encodeFrame, encodeFrameHead, FrameReader } from './frame.ts'
 import type { MethodHandler, ServerStream } from './handler.ts'
 import { encodeGrpcMessageHeader, isGrpcContentType, parseTimeout } from './headers.ts'
 import { MessageQueue } from './message-queue.ts'
@@ -17,6 +17,7 @@ export type CallContext = Http2Handover & {
   readonly findHandler: (path: string) => MethodHandler | undefined
   readonly messageSizeBytesMax: number
   readonly log: Logger
+  readonly traffic: { receivedBytes: number; sentBytes: number }
   /** Records work for the client, in units of one small call. */
   readonly charge: (calls: number) => void
   readonly onReset: () => void
@@ -135,6 +136,7 @@ export class Http2Call implements ServerStream {
       if (response.length <= smallBytes && this.#respond()) {
         this.#trailers = okTrailers
         clearTimeout(this.#deadline)
+        this.#context.traffic.sentBytes += 5 + response.length
         this.#stream.end(encodeFrame(response))
         return
       }
@@ -150,6 +152,7 @@ export class Http2Call implements ServerStream {
   #onData(chunk: Buffer): void {
     const handler = this.#handler
     this.#context.charge(chunk.length / bytesPerCall)
+    this.#context.traffic.receivedBytes += chunk.length
     if (this.#trailers !== undefined || this.#hasRequest || handler === undefined) return
     const hadInput = this.#frames.heldBytes > 0
     let messages: readonly Buffer[]
@@ -225,6 +228,7 @@ export class Http2Call implements ServerStream {
         this.#unwritten.push(message.subarray(at, at + pieceBytes))
     }
     this.#unsentBytes += 5 + message.length
+    this.#context.traffic.sentBytes += 5 + message.length
     this.#holdOutput()
   }
 

@@ -24,6 +24,8 @@ export type GrpcServerOptions = {
   readonly messageSizeBytesMax?: number | undefined
   /** The limit on open calls of all connections. Further ones are refused, and may be retried. Default 100,000. */
   readonly callsMax?: number | undefined
+  /** The server adds the bytes of all framed messages to these counters. The owner may reset them. */
+  readonly traffic?: { receivedBytes: number; sentBytes: number } | undefined
   /** Gets the errors of handlers that are not a `GrpcError`. */
   readonly log?: Logger | undefined
 }
@@ -44,6 +46,7 @@ const pacer = new ReadPacer()
 /** Creates a server. Pass the result to `serveExchanges` as its `http2` option. */
 export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Handover) => Http2Connection {
   const { findHandler, messageSizeBytesMax = 4 * 1024 * 1024, callsMax = 100_000, log = silentLogger } = options
+  const { traffic = { receivedBytes: 0, sentBytes: 0 } } = options
   const server = createServer({
     settings: {
       initialWindowSize: streamWindowBytes,
@@ -71,6 +74,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
       findHandler,
       messageSizeBytesMax,
       log,
+      traffic,
       charge: reader.charge,
       onReset: () => {
         if (!takeReset()) session?.close()

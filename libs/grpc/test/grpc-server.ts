@@ -7,7 +7,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
-import { FrameReader, encodeFrame } from '../src/frame.ts'
+import { encodeFrame, FrameReader } from '../src/frame.ts'
 
 export type ServedCall = {
   readonly path: string

@@ -21,7 +21,7 @@ export type LeaseTerms = {
 export type Lease<Command> = LeaseTerms & {
   /** False once the lease has ended. */
   readonly exists: () => boolean
-  /** The command that ends the lease. Undefined gives it another TTL. `term` is that of the last applied entry. */
+  /** The command that ends the lease. Undefined gives it another `ttlMs`, which is read anew. `term` is that of the last applied entry. */
   readonly expiry: (timeMs: number, term: number) => Command | undefined
 }
 

@@ -38,6 +38,7 @@ export type { MemberStatus, MembershipView, PeerMessage, PeerTransport } from '.
 export { assertQuorumIsLost, parseMemberStatus, probeOtherMembers } from './transport/probe-cluster.ts'
 export {
   createStreamTransport,
+  dialTlsOf,
   openSocketTransport,
   type SocketTransport,
   type StreamTransport,

@@ -3,6 +3,7 @@
 import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
 import type { MemberStall, PeerProblem } from './problems.ts'
+import type { PeerTraffic } from './transport/peers.ts'
 
 /** The result of a proposal. One that timed out, was stopped or was aborted may still be applied, if it had reached a leader. */
 export type SettledProposal<Outcome> =
@@ -57,7 +58,12 @@ export type ReplicaStatus = {
   readonly comparedIndex: number
   /** On the leader, the heartbeat statistics of each follower. Up to two seconds old. */
   readonly followers: Readonly<Record<string, FollowerMetrics>>
+  /** Up to two seconds old. */
+  readonly network: NetworkMetrics
 }
+
+/** The traffic with each member since this process started, and the commit index that it has brought; 0 for a sole member. */
+export type NetworkMetrics = { readonly commitIndex: number; readonly peers: Readonly<Record<string, PeerTraffic>> }
 
 /** Receives the result of a ReadIndex request: undefined if the read may be served, or else why it failed. */
 export type ReadIndexCallback = (failure: ProposalFailure | undefined) => void

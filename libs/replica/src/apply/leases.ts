@@ -13,13 +13,15 @@ export type LeaseTrackerOptions<Command> = Pick<ApplyThreadDeps, 'link' | 'timer
   readonly takeLeases: (() => readonly Lease<Command>[]) | undefined
 }
 
+type Tracked<Command> = { readonly lease: Lease<Command>; readonly version: number; readonly isPostponed: boolean }
+
 const leasesPerMessage = 1000
 const retryMs = 10
 const sweepSizeMin = 1024
 
 export class LeaseTracker<Command> {
   readonly #options: LeaseTrackerOptions<Command>
-  readonly #tracked = new Map<string, { readonly lease: Lease<Command>; readonly version: number }>()
+  readonly #tracked = new Map<string, Tracked<Command>>()
   /** The IDs whose state the consensus thread has not been told yet. */
   readonly #unsent = new Set<string>()
   #version = 0
@@ -32,7 +34,8 @@ export class LeaseTracker<Command> {
 
   /** Tracks the leases that the applied entries have granted. */
   update(): void {
-    for (const lease of this.#options.takeLeases?.() ?? []) if (lease.exists()) this.#track(lease)
+    for (const lease of this.#options.takeLeases?.() ?? [])
+      if (lease.exists()) this.#track(lease, { isPostponed: false })
     // The state machine does not report the end of a lease, so ended ones are dropped whenever the table has doubled.
     if (this.#tracked.size > this.#sweepSize) {
       for (const [id, { lease }] of this.#tracked) if (!lease.exists()) this.#forget(id)
@@ -51,7 +54,7 @@ export class LeaseTracker<Command> {
       const { lease } = tracked
       const command = lease.exists() ? lease.expiry(timeMs, term) : undefined
       if (command !== undefined) this.#append([id, version], command, timeMs)
-      else if (lease.exists()) this.#track(lease)
+      else if (lease.exists()) this.#track(lease, { isPostponed: true })
       else this.#forget(id)
     }
   }
@@ -60,9 +63,9 @@ export class LeaseTracker<Command> {
     this.#cancelRetry?.()
   }
 
-  #track(lease: Lease<Command>): void {
+  #track(lease: Lease<Command>, { isPostponed }: Pick<Tracked<Command>, 'isPostponed'>): void {
     this.#version += 1
-    this.#tracked.set(lease.id, { lease, version: this.#version })
+    this.#tracked.set(lease.id, { lease, version: this.#version, isPostponed })
     this.#unsent.add(lease.id)
   }
 
@@ -88,7 +91,7 @@ export class LeaseTracker<Command> {
       for (const id of this.#unsent) {
         const tracked = this.#tracked.get(id)
         if (tracked === undefined) ended.push(id)
-        else leases.push([id, tracked.lease.ttlMs, tracked.lease.graceMs, tracked.version])
+        else leases.push([id, tracked.lease.ttlMs, tracked.lease.graceMs, tracked.version, tracked.isPostponed])
         if (leases.length + ended.length === leasesPerMessage) break
       }
       if (!link.trySend({ type: 'track-leases', leases, ended })) {

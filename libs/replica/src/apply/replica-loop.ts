@@ -63,6 +63,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #state: 'starting' | 'serving' | 'closing' | 'closed' | 'failed' = 'starting'
   #opened: OpenedLogState | undefined
   #leadership: Leadership = { sinceMs: 0, followers: {} }
+  #network: ReplicaStatus['network'] = { commitIndex: 0, peers: {} }
   /** The index that `onApplied` was last called with. */
   #announcedIndex = 0
   #isTurnScheduled = false
@@ -151,6 +152,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       voters: membership.configuration.voters,
       comparedIndex: health.hashes.comparedIndex,
       followers,
+      network: this.#network,
     }
   }
 
@@ -366,6 +368,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case 'findings':
         health.problems.note(message.findings)
+        return
+      case 'network':
+        this.#network = message.network
         return
       case 'followers':
         this.#leadership = { ...this.#leadership, followers: message.followers }

@@ -8,6 +8,7 @@ function open(inputs: Partial<ConsensusHealthInputs> = {}) {
   const healthy = {
     isLeaderUnreachable: false,
     findPeerProblems: () => ({}),
+    readTraffic: () => ({}),
     oldestWriteTick: undefined,
     fetchingIndex: undefined,
     snapshotRecipients: [],

@@ -2,6 +2,7 @@
 import type { MemberId } from '@cluster/raft'
 import { membersOf } from '@cluster/raft/internal'
 import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
+import type { NetworkMetrics } from '../replica.ts'
 import type { MemberStatus } from '../transport/peers.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
@@ -11,6 +12,7 @@ import type { ElectionTiming } from './timing.ts'
 export type ConsensusHealthInputs = {
   /** A function, because the other inputs are read at every tick, and this one is costly. */
   readonly findPeerProblems: () => ProblemsByTopic
+  readonly readTraffic: () => NetworkMetrics['peers']
   /** Whether the last attempt to connect to the leader has failed. */
   readonly isLeaderUnreachable: boolean
   /** The tick at which the oldest write that is not durable yet was queued. */
@@ -123,6 +125,9 @@ export class ConsensusHealth {
     const { raft, notify, notifyQuietly, monotonicMs } = this.#context
     this.#nextReportMs = monotonicMs() + reportEveryMs
     if (raft.role.kind === 'leader') notifyQuietly({ type: 'followers', followers: this.#heartbeats.all })
+    const peers = this.#inspect().readTraffic()
+    if (Object.keys(peers).length > 0)
+      notifyQuietly({ type: 'network', network: { commitIndex: raft.status.commit, peers } })
     const peerFindings = this.#inspect().findPeerProblems()
     const findings = this.#findings(peerFindings)
     if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })

@@ -6,8 +6,8 @@ export type Renewal = readonly [id: string, ttlMs: number, isShared: boolean]
 /** A lease lasts at least this long after the message is received. */
 export type SharedRenewal = readonly [id: string, remainingMs: number]
 
-/** `version` differs each time that the apply thread sends a lease. */
-export type TrackedLease = readonly [id: string, ttlMs: number, graceMs: number, version: number]
+/** `version` differs each time that the apply thread sends a lease. `isPostponed`: it was due, and gets another TTL. */
+export type TrackedLease = readonly [id: string, ttlMs: number, graceMs: number, version: number, isPostponed?: boolean]
 
 export type DueLease = readonly [id: string, version: number]
 

@@ -85,3 +85,13 @@ describe('a leader that is elected at 101 s', () => {
     expect(deadlineOf(table, 101_000)).toBe(106_000)
   })
 })
+
+it('a renewal for longer than the tracked TTL outlasts a postponed expiry, but not a new grant', () => {
+  const table = new LeaseTable(0)
+  table.track([['a', 1000, 1000, 1]], 0)
+  table.renew([['a', 9000, false]], 1000)
+  table.track([['a', 1000, 1000, 2, true]], 1000)
+  expect(table.takeDue(5000)).toEqual([])
+  table.track([['a', 1000, 1000, 3, false]], 5000)
+  expect(table.takeDue(6000)).toEqual([['a', 3]])
+})

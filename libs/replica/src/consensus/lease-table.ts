@@ -46,8 +46,10 @@ export class LeaseTable {
 
   /** Gives each lease its full TTL. That also covers any renewal that arrived before its lease was tracked. */
   track(leases: readonly TrackedLease[], nowMs: number): void {
-    for (const [id, ttlMs, graceMs, version] of leases) {
-      this.#rows.set(id, { ttlMs, graceMs, version, deadlineMs: nowMs + ttlMs, retryAtMs: 0, expiryIndex: 0 })
+    for (const [id, ttlMs, graceMs, version, isPostponed] of leases) {
+      // A renewal may have come since the lease was due, and may last longer than this TTL.
+      const deadlineMs = Math.max(nowMs + ttlMs, isPostponed ? (this.#rows.get(id)?.deadlineMs ?? 0) : 0)
+      this.#rows.set(id, { ttlMs, graceMs, version, deadlineMs, retryAtMs: 0, expiryIndex: 0 })
       this.#earliestMs = Math.min(this.#earliestMs, nowMs + Math.min(ttlMs, waitMsMax))
     }
   }
@@ -62,7 +64,7 @@ export class LeaseTable {
     const remainingMs = renewals.map(([id, ttlMs]) => {
       const row = this.#rows.get(id)
       if (row === undefined) return -1
-      if (ttlMs > 0) row.deadlineMs = nowMs + row.ttlMs
+      if (ttlMs > 0) row.deadlineMs = nowMs + Math.max(row.ttlMs, ttlMs)
       index = Math.max(index, row.expiryIndex)
       return Math.max(0, Math.floor(row.deadlineMs - nowMs))
     })

@@ -94,6 +94,7 @@ export class RaftDriver {
     this.#snapshotSender = new SnapshotSender(context, retained)
     this.#health = new ConsensusHealth(context, timing, () => ({
       findPeerProblems: () => peers.problems?.() ?? {},
+      readTraffic: () => peers.traffic?.() ?? {},
       isLeaderUnreachable: peers.isUnreachable?.(context.raft.role.leader ?? '') === true,
       oldestWriteTick: log.oldestPending?.tick,
       fetchingIndex: this.#snapshotReceiver.fetchingIndex,

@@ -14,7 +14,10 @@ export type ConsensusWorkerData = Pick<ConsensusStageOptions, 'memory' | 'origin
   readonly peerPort?: PeerListenerOptions | undefined
 }
 
-export type PeerListenerOptions = Pick<SocketTransportOptions, 'listen' | 'members' | 'configured' | 'directory'>
+export type PeerListenerOptions = Pick<
+  SocketTransportOptions,
+  'listen' | 'dialTls' | 'members' | 'configured' | 'directory'
+>
 
 /**
  * Runs until the pipeline is closed. Without a peer port, the thread blocks while it is idle.

@@ -6,6 +6,7 @@ import type { Configuration, ConfigurationChange, HardState, MemberId, Role } fr
 import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
 import type { DueLease, RemainingTimes, Renewal, TrackedLease } from '../consensus/lease-messages.ts'
 import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
+import type { NetworkMetrics } from '../replica.ts'
 import type {
   ClockRequest,
   ClockResponse,
@@ -74,6 +75,8 @@ export type ConsensusToApplyMessage =
   | { readonly type: 'findings'; readonly findings: ProblemsByTopic }
   /** The followers' heartbeat statistics. Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
+  /** Sent once a second while this member has exchanged messages with others. */
+  | { readonly type: 'network'; readonly network: NetworkMetrics }
   /** The members that cannot be reached, or have sent nothing for some seconds. Sent when the list changes. */
   | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }
   | ({ readonly type: 'peer-report'; readonly from: MemberId } & StateHashAndSkewReport)

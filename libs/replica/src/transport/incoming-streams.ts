@@ -9,7 +9,7 @@ import type { PeerLogLossDetector, ReportedLogPosition } from './peer-logs.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView } from './peers.ts'
 
-export type IncomingStreamsOptions = Pick<OutgoingStreamsOptions, 'network' | 'view' | 'deliver'> & {
+export type IncomingStreamsOptions = Pick<OutgoingStreamsOptions, 'network' | 'view' | 'deliver' | 'count'> & {
   readonly logs: () => PeerLogLossDetector
   readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
   readonly say: (text: string) => void
@@ -117,8 +117,9 @@ export class IncomingStreams {
   }
 
   #onFrame({ from, log, close }: Stream, frame: Uint8Array): void {
-    const { logs, outgoing, deliver, say } = this.#options
+    const { logs, outgoing, deliver, count, say } = this.#options
     outgoing.noteHeard(from)
+    count(from, 'receivedBytes', frame.length)
     try {
       const message = decodePeerMessage(frame)
       // Reject a forged sender, and `excluded` messages, which only our own transport creates after a failed handshake.

@@ -15,7 +15,7 @@ import {
 } from './handshake.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { encodePeerMessage, supportedWireVersions } from './peer-wire.ts'
-import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
+import type { MemberStatus, MembershipView, PeerMessage, PeerTraffic } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
   readonly network: PeerNetwork
@@ -29,6 +29,7 @@ export type OutgoingStreamsOptions = {
   /** Streams to a peer are reopened after it has been silent for this long. */
   readonly silenceTimeoutMs: number
   readonly deliver: (message: PeerMessage) => void
+  readonly count: (member: MemberId, what: keyof PeerTraffic, amount: number) => void
 }
 
 type Channel = 'control' | 'entries' | 'snapshot'
@@ -69,9 +70,10 @@ export class OutgoingStreams {
   send(message: PeerMessage): void {
     const stream = this.#streamTo(message.to, channelOf(message))
     this.#noteSent(message.to)
-    if (stream.open !== undefined) stream.open.sender.send(encodePeerMessage(message))
+    if (stream.open !== undefined) this.#write(stream.open.sender, message)
     else {
       if (stream.queue.length < queueLengthMax) stream.queue.push(message)
+      else this.#options.count(message.to, 'sendFailures', 1)
       void this.#open(stream)
     }
   }
@@ -125,6 +127,12 @@ export class OutgoingStreams {
     for (const { open } of this.#streams.values()) open?.sender.close()
   }
 
+  #write(sender: FrameSender, message: PeerMessage): void {
+    const parts = encodePeerMessage(message)
+    sender.send(parts)
+    for (const { length } of parts) this.#options.count(message.to, 'sentBytes', length)
+  }
+
   #streamTo(to: MemberId, channel: Channel): Stream {
     const create = (): Stream => ({ to, channel, isOpening: false, queue: [], attempts: 0 })
     return getOrCreate(this.#streams, `${to} ${channel}`, create)
@@ -163,7 +171,7 @@ export class OutgoingStreams {
       if (this.#workingUrls.get(stream.to) === url) this.#workingUrls.delete(stream.to)
       if (listed.includes(url)) stream.failure = describeError(error).join('; ')
     }
-    stream.queue = []
+    this.#options.count(stream.to, 'sendFailures', stream.queue.splice(0).length)
     const allowNext = (): void => {
       stream.isOpening = false
     }
@@ -216,7 +224,7 @@ export class OutgoingStreams {
     sender = opened.sender
     stream.open = { sender, sinceMs: this.#options.network.monotonicMs() }
     if (this.#isClosed) sender.close()
-    for (const message of stream.queue) sender.send(encodePeerMessage(message))
+    for (const message of stream.queue.splice(0)) this.#write(sender, message)
   }
 }
 

@@ -74,6 +74,14 @@ export type MemberRejectionReason =
   /** The member lost its data and bootstrapped a new cluster, while its old cluster with the same IDs still runs. */
   | 'refounded'
 
+/** What this process has sent to one member, and received from it. */
+export type PeerTraffic = {
+  readonly sentBytes: number
+  /** Messages that were dropped because no stream to the member could be opened. */
+  readonly sendFailures: number
+  readonly receivedBytes: number
+}
+
 /** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
 export interface PeerTransport {
   /** Queues a message for another member, without blocking. */
@@ -87,6 +95,7 @@ export interface PeerTransport {
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
   /** Health problems of the transport: unreachable members (keyed `member <id>`), and refused handshakes. */
   readonly problems?: () => ProblemsByTopic
+  readonly traffic?: () => Readonly<Record<MemberId, PeerTraffic>>
   /** Whether the last attempt to connect to this member has failed. */
   readonly isUnreachable?: (member: MemberId) => boolean
 }

@@ -2,19 +2,23 @@
 import type { HttpListener, ListenAddress, PeerTls } from '@cluster/http'
 import { type FrameServerOptions, type JsonResponse, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
 import { type LogFields, silentLogger } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
+import type { MemberId } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'
 import { systemTimers } from '../timers.ts'
 import { changedPeerUrlProblem, configuredPeerUrls, hasOwnPeerUrlChanged, type PeerUrlSettings } from './addresses.ts'
 import { peerProtocolName } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
-import { OutgoingStreams } from './outgoing-streams.ts'
+import { OutgoingStreams, type OutgoingStreamsOptions } from './outgoing-streams.ts'
 import { PeerLogLossDetector } from './peer-logs.ts'
 import { openPeerLogPositionsFile, type PeerLogPositionsFile } from './peer-logs-file.ts'
 import type { PeerNetwork } from './peer-network.ts'
-import type { MemberStatus, MembershipView, PeerMessage, PeerTransport } from './peers.ts'
+import type { MemberStatus, MembershipView, PeerMessage, PeerTraffic, PeerTransport } from './peers.ts'
 
 export type SocketTransportOptions = {
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: PeerTls | undefined }[]
+  /** For dialing other members. Default: that of the first listener with TLS. */
+  readonly dialTls?: PeerTls | undefined
   /** The other members' URLs, for a joining member whose log does not list them yet. */
   readonly members?: MembershipView['members'] | undefined
   /** The peer URLs in the settings, by which members with new addresses find each other. */
@@ -33,6 +37,13 @@ export interface SocketTransport extends PeerTransport {
   readonly close: () => Promise<void>
 }
 
+/** The TLS settings with which a member dials the others. */
+export const dialTlsOf = ({
+  listen,
+  dialTls,
+}: Pick<SocketTransportOptions, 'listen' | 'dialTls'>): PeerTls | undefined =>
+  dialTls ?? listen.find(({ tls }) => tls !== undefined)?.tls
+
 const frameBytesMax = 128 * 1024 * 1024
 
 /** @throws HttpError when an address cannot be listened on */
@@ -46,8 +57,7 @@ export async function openSocketTransport(options: SocketTransportOptions): Prom
       if (directory !== undefined) stored = openPeerLogPositionsFile(directory, owner)
       return stored?.logs
     },
-    // The server certificate is also the client certificate.
-    tls: listen.find(({ tls }) => tls !== undefined)?.tls,
+    tls: dialTlsOf(options),
   })
   const tell = (message: string, fields: LogFields = {}): void =>
     say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
@@ -110,6 +120,10 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
   const deliver = (message: PeerMessage): void => {
     if (inbox.push(message) === 1) onMessage()
   }
+  const traffic = new Map<MemberId, Record<keyof PeerTraffic, number>>()
+  const count: OutgoingStreamsOptions['count'] = (member, what, amount) => {
+    getOrCreate(traffic, member, () => ({ sentBytes: 0, sendFailures: 0, receivedBytes: 0 }))[what] += amount
+  }
   const outgoing: OutgoingStreams = new OutgoingStreams({
     view,
     // The leader may be a member that this one's log does not list yet. Its own handshake then gives its URLs.
@@ -125,8 +139,9 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
     tls,
     silenceTimeoutMs,
     deliver,
+    count,
   })
-  const incoming = new IncomingStreams({ network, view, logs: () => peerLogs, outgoing, deliver, say })
+  const incoming = new IncomingStreams({ network, view, logs: () => peerLogs, outgoing, deliver, count, say })
 
   const problems = (): ProblemsByTopic => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
@@ -149,6 +164,7 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
     receive: incoming.receive,
     answer,
     problems,
+    traffic: () => Object.fromEntries(traffic),
     isUnreachable: (member) => outgoing.isUnreachable(member),
     send: (message) => outgoing.send(message),
     take: () => inbox.shift(),
@@ -160,6 +176,7 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
       if (known === undefined) peerLogs = loadPeerLogs?.(`${view.self} ${view.log?.incarnation}`) ?? peerLogs
       known = { view, status }
       peerLogs.forget(view.removed)
+      for (const member of view.removed) traffic.delete(member)
       incoming.recheck(view)
       for (const { id } of view.members) if (id !== view.self) outgoing.connect(id)
     },
