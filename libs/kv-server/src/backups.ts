@@ -3,19 +3,20 @@
  * store itself is in memory, as it is in a member.
  * @packageDocumentation
  */
-import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs'
+import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { createStore, snapshotVersion } from '@cluster/kv-store/v2'
-import { createV3AuthReader } from './auth/v3-state.ts'
 import { KvServerError } from './errors.ts'
-import { readEtcdBackend, toEtcdBuckets } from './etcd-files/backend.ts'
-import { isBoltFile } from './etcd-files/bolt-reader.ts'
-import { writeBoltFile } from './etcd-files/bolt-writer.ts'
+import { readEtcdBackend } from './etcd-files/backend.ts'
+import { isBoltFile, openBoltBuckets } from './etcd-files/bolt-reader.ts'
 import { joinEtcdStores } from './etcd-files/directory.ts'
+import { readSummary, readTree } from './etcd-files/own-buckets.ts'
+import { decodeFirstFormat, isFirstFormat } from './first-snapshot-format.ts'
 import { damagedBackup, digestBytes, digestOf, type InputFile, openInputFile, verifyDigest } from './input-file.ts'
 import { createStoresRestorer } from './replica/store-machine.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
-import { decodeSnapshotFile, isSnapshotFile, snapshotBlockBytes } from './snapshot-file.ts'
+import { encodeSnapshotFile } from './snapshot-file.ts'
 
+export { convertRestoredDirectory } from './convert-restored-directory.ts'
 export { checkDataDirectory, type DecodedEntry, decodeLogEntry, restoreSnapshot } from './data-directory.ts'
 export { readEtcdDirectory } from './etcd-files/directory.ts'
 export { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from './etcd-files/v2-node.ts'
@@ -52,16 +53,19 @@ export function openSnapshot(path: string, options: SnapshotOptions = {}): Snaps
 /** Whether a file begins like a snapshot of kvd or of etcd 3. @throws the errors of `open` and `read` */
 export function isSnapshot(path: string): boolean {
   using file = openInputFile(path)
-  return isSnapshotFile(file) || isBoltFile(file)
+  return isFirstFormat(file) || isBoltFile(file)
 }
+
+/** The size of a snapshot is a multiple of this, plus the digest. */
+const snapshotBlockBytes = 512
 
 type SnapshotOptions = { readonly allowsMissingDigest?: boolean }
 
 /** Like `openSnapshot`, for a file that is open. */
 export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: SnapshotOptions = {}): Snapshot {
   const { path, sizeBytes } = file
-  if (isSnapshotFile(file)) {
-    const { parts, version, index, term, ...summary } = decodeSnapshotFile(file)
+  if (isFirstFormat(file)) {
+    const { parts, version, index, term, ...summary } = decodeFirstFormat(file)
     const load = (): StoresAtEntry => {
       if (version > snapshotVersion) {
         const hint = 'restore it with the kvctl of that version'
@@ -84,7 +88,12 @@ export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: S
     throw damagedBackup(path, 'it does not end with a checksum', hint)
   }
   const digest = hasDigest ? verifyDigest(file) : digestOf(file, sizeBytes)
-  const stores = joinEtcdStores({ store: createStore(), index: 0, term: 0 }, readEtcdBackend(file))
+  const buckets = openBoltBuckets(file)
+  const load = (): StoresAtEntry =>
+    joinEtcdStores({ store: readTree(buckets) ?? createStore(), index: 0, term: 0 }, readEtcdBackend(file))
+  const summary = hasDigest ? readSummary(path, buckets) : undefined
+  if (summary !== undefined) return { ...summary, digest, sizeBytes, load }
+  const stores = load()
   return { digest, sizeBytes, revision: stores.mvcc.revision, keys: stores.mvcc.stats.keys, load: () => stores }
 }
 
@@ -94,17 +103,10 @@ export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: S
  *
  * @throws the errors of `open` and `write`, also if the file exists
  */
-export function writeEtcdSnapshot(path: string, { store, ...rest }: StoresAtEntry): void {
+export function writeEtcdSnapshot(path: string, stores: StoresAtEntry): void {
   const descriptor = openSync(path, 'wx', 0o600)
   try {
-    const write = (bytes: Buffer, position: number): void => {
-      for (let done = 0; done < bytes.length; )
-        done += writeSync(descriptor, bytes, done, bytes.length - done, position + done)
-    }
-    writeBoltFile(toEtcdBuckets({ ...rest, auth: createV3AuthReader(store)() }), write)
-    // The meta pages at the start are written last, so the checksum needs a second pass.
-    using written = openInputFile(path)
-    write(digestOf(written, written.sizeBytes), written.sizeBytes)
+    for (const { bytes } of encodeSnapshotFile(stores, 'v3')) writeFileSync(descriptor, bytes)
     fsyncSync(descriptor)
   } finally {
     closeSync(descriptor)

@@ -25,4 +25,4 @@ export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } fro
 export type { Replica } from './replica/replica.ts'
 export { openServer, type Server, type ServerOptions } from './server.ts'
 export type { AutoCompaction } from './v3/auto-compaction.ts'
-export type { V3Options } from './v3/settings.ts'
+export type { JwtClaims, JwtCodec, V3Options } from './v3/settings.ts'

@@ -34,6 +34,7 @@ import {
   assertQuorumIsLost,
   createForceNewClusterMarker,
   defaultTiming,
+  dialTlsOf,
   type ElectionTiming,
   encodeInitialMembers,
   entryBytesMaxForSegment,
@@ -64,6 +65,7 @@ import { createClientApiHandler, onlyMetricsAndProbes } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
 import type { ExpvarProcessInfo } from './http/member-info.ts'
 import type { MetricsText } from './http/metrics.ts'
+import { respondNotFound } from './http/plain-answers.ts'
 import { createStartingHandler } from './http/starting.ts'
 import { createLoopDelay } from './loop-delay.ts'
 import type { Replica } from './replica/replica.ts'
@@ -81,7 +83,14 @@ export type ServerOptions = {
   /** The data directory, created if missing. Its parent must exist. */
   readonly directory: string
   /** Where to listen; may be empty: then the store is only for this process. */
-  readonly listen: readonly { readonly address: ListenAddress; readonly tls?: ServerTls | undefined }[]
+  readonly listen: readonly {
+    readonly address: ListenAddress
+    readonly tls?: ServerTls | undefined
+    /** With `tls`: also serves clients without TLS, who then need no certificate. */
+    readonly acceptsPlain?: boolean | undefined
+    /** Default: both protocols are served. */
+    readonly only?: 'grpc' | 'http' | undefined
+  }[]
   /** Default: name `default`, etcd's default peer URLs and token, client URLs as listened on. */
   readonly member?: Partial<MemberSettings> | undefined
   /** Where to listen for other members. Without it, the cluster cannot have more than this member. */
@@ -120,6 +129,8 @@ export type ServerOptions = {
   readonly limits?: ExchangeLimits | undefined
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
+  /** Adds those of etcd's `etcd_debugging_` gauges whose names `promtool check metrics` rejects. Default: false. */
+  readonly hasDebuggingGauges?: boolean | undefined
   readonly clock?: Pick<Clock, 'nowMs' | 'monotonicMs'> | undefined
   /** Renders the body of `/metrics`. By default it is empty. */
   readonly renderMetrics?: () => Promise<MetricsText>
@@ -217,7 +228,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       isForcedNewCluster: options.member?.isForcedNewCluster,
       forceMarker: createForceNewClusterMarker(options.directory),
       beforeForcing: (view, lastIndex) =>
-        assertQuorumIsLost(view, lastIndex, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
+        assertQuorumIsLost(view, lastIndex, options.peerPort && dialTlsOf(options.peerPort)),
       membershipPolicy: { isStrict: options.isStrictReconfiguration, isStandalone: options.peerPort === undefined },
       proposalTimeoutMs: options.proposalTimeoutMs ?? proposalTimeoutMsFor(),
       signal: options.signal,
@@ -254,10 +265,10 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       await Promise.all(listeners.map((listener) => listener.close(graceMs)))
     })
     const http2: Http2Acceptor = async (handover) => (await loadV3()).acceptHttp2(handover)
-    for (const { address, tls } of options.listen) {
-      listeners.push(
-        await serveExchanges(handler, { listen: address, tls, access, http2, log, limits: options.limits ?? {} }),
-      )
+    for (const { address: listen, only, ...security } of options.listen) {
+      const shared = { listen, ...security, access, log, limits: options.limits ?? {} }
+      const serve = only === 'grpc' ? respondNotFound : handler
+      listeners.push(await serveExchanges(serve, { ...shared, http2: only === 'http' ? undefined : http2 }))
     }
     probed = handler
     let closing: Promise<void> | undefined
@@ -387,7 +398,7 @@ function assembleHandler(
         exchange.respond(500, '', '')
       },
     )
-  const updateStateMetrics = createStateMetrics(meter, replica)
+  const updateStateMetrics = createStateMetrics(meter, replica, options.hasDebuggingGauges)
   const handler = createClientApiHandler({
     replica,
     authorizer,

@@ -1,23 +1,36 @@
 /** Snapshots and data directories of etcd. tools/conformance checks the same against the real program. */
-import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { decodeKeyValue } from '@cluster/kv-store/v3'
+import { createNodeDisk, inspectLog } from '@cluster/wal'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createV3AuthReader } from '../src/auth/v3-state.ts'
-import { openSnapshot, readEtcdDirectory, readSnapshot, type StoresAtEntry, writeEtcdSnapshot } from '../src/backups.ts'
-import { openBoltBuckets } from '../src/etcd-files/bolt-reader.ts'
-import { writeBoltFile } from '../src/etcd-files/bolt-writer.ts'
+import {
+  convertRestoredDirectory,
+  openSnapshot,
+  readEtcdDirectory,
+  readSnapshot,
+  restoreSnapshot,
+  type StoresAtEntry,
+  writeEtcdSnapshot,
+} from '../src/backups.ts'
+import { type BoltEntry, openBoltBuckets } from '../src/etcd-files/bolt-reader.ts'
+import { encodeBoltPages, measureBoltFile } from '../src/etcd-files/bolt-writer.ts'
+import { readTree } from '../src/etcd-files/own-buckets.ts'
 import { openInputFile } from '../src/input-file.ts'
+import { setCommand } from '../src/replica/commands.ts'
 import { snapshotParts } from '../src/replica/store-machine.ts'
-import { etcdFiles, etcdSnapshot } from './etcd-fixture.ts'
+import { encodeSnapshotFile } from '../src/snapshot-file.ts'
+import { etcdFiles, etcdSnapshot, restoredFiles } from './etcd-fixture.ts'
 import { memoryFile } from './memory-file.ts'
 
-function layDownFiles(): string {
+function layDownFiles(files = etcdFiles): string {
   const folder = mkdtempSync(join(tmpdir(), 'backups-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  for (const [path, bytes] of etcdFiles) {
+  for (const [path, bytes] of files) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), bytes)
   }
@@ -79,6 +92,104 @@ describe('a snapshot of etcd', () => {
   })
 })
 
+describe('a snapshot of kvd', () => {
+  const at = { index: 3, term: 1, timeMs: 0 }
+  const put = ({ mvcc }: StoresAtEntry, key: string) =>
+    mvcc.apply({ kind: 'put', key, value: Buffer.alloc(3000, key) }, at)
+  function createStores(): StoresAtEntry {
+    const stores = load(etcdSnapshot)
+    stores.store.apply(setCommand('/1/key', 'v2'), at)
+    stores.mvcc.apply({ kind: 'lease-grant', id: -1n, ttlSeconds: 9, owner: 'agent' }, at)
+    return stores
+  }
+  const ownPartsOf = ({ store, mvcc }: StoresAtEntry) => [store.valueOf('/1/key'), mvcc.leases.get(-1n)?.owner]
+
+  it('has the state of its first chunk, whatever is written and compacted until its last', () => {
+    const stores = createStores()
+    for (let count = 0; count < 2500; count += 1) put(stores, `k${(count * 7919) % 2100}`)
+    stores.mvcc.apply({ kind: 'compact', revision: stores.mvcc.revision - 50 }, at)
+    const digestOf = (one: StoresAtEntry) =>
+      createHash('sha256')
+        .update(JSON.stringify(summarize(one)))
+        .digest('hex')
+    const expected = digestOf(stores)
+    const chunks = Array.from(encodeSnapshotFile(stores), ({ bytes }, count) => {
+      put(stores, `k${count * 31}`)
+      stores.store.apply(setCommand('/1/key', 'later'), at)
+      stores.mvcc.apply({ kind: 'compact', revision: stores.mvcc.revision }, at)
+      stores.mvcc.reclaim()
+      return bytes
+    })
+    const loaded = load(Buffer.concat(chunks))
+    expect([digestOf(loaded), ...ownPartsOf(loaded)]).toEqual([expected, 'v2', 'agent'])
+    expect(stores.mvcc.reclaim()).not.toBe('blocked')
+  })
+
+  it('loses its v2 keys by an export', () => {
+    const path = join(layDownFiles(), 'exported.db')
+    writeEtcdSnapshot(path, createStores())
+    using exported = openSnapshot(path)
+    expect(ownPartsOf(exported.load())).toEqual([undefined, undefined])
+  })
+
+  it('does not bring back its v2 keys after an etcd has served from it', () => {
+    const buckets = {
+      kvd_v2: [{ key: Buffer.of(0), value: Buffer.from(createStores().store.snapshot().next() ?? []) }],
+    }
+    const treeWith = (cluster: readonly BoltEntry[]) => readTree((name) => ({ ...buckets, cluster })[name] ?? [])
+    expect(treeWith([])?.valueOf('/1/key')).toBe('v2')
+    expect(treeWith([{ key: Buffer.from('clusterVersion'), value: Buffer.from('3.5.0') }])).toBeUndefined()
+  })
+
+  it('in the first format is still read', () => {
+    const frame = (bytes: Uint8Array) => Buffer.concat([Buffer.of(0, 0, bytes.length >> 8, bytes.length & 255), bytes])
+    const head = Buffer.from('{"index":3,"term":1,"version":1,"revision":7,"keys":2}')
+    const frames = [frame(head), ...Array.from(snapshotParts(createStores()), frame), frame(Buffer.of())]
+    const content = Buffer.concat([Buffer.from('kvd snapshot 1\n'), ...frames])
+    const file = Buffer.concat([content, createHash('sha256').update(content).digest()])
+    expect(ownPartsOf(load(file))).toEqual(['v2', 'agent'])
+  })
+})
+
+describe('a directory that etcdutl has restored', () => {
+  const layDownMember = (name: string): string => join(layDownFiles(restoredFiles), name)
+
+  it('is converted, on each member to the same cluster, with the keys of both APIs', async () => {
+    const members = []
+    for (const directory of ['a', 'b'].map(layDownMember)) {
+      await convertRestoredDirectory(directory, 0)
+      const { identity, snapshots } = inspectLog(createNodeDisk(), directory)
+      const { store, mvcc } = await restoreSnapshot(directory, snapshots[0] ?? expect.fail())
+      expect([store.valueOf('/1/old'), mvcc.revision, store.childrenOf('/0/members')?.length]).toEqual(['v2', 1002, 2])
+      expect(readdirSync(directory).sort()).toEqual(['log', 'member.converted', 'snapshots'])
+      members.push(identity)
+    }
+    expect(members[0]?.clusterId).toBe(members[1]?.clusterId)
+    expect(members[0]?.memberId).not.toBe(members[1]?.memberId)
+  })
+
+  it.each([[['converting/log']], [['converting', 'snapshots/left']], [['converting', 'log']]])(
+    'is converted after a crash that left %j',
+    async (left) => {
+      const directory = layDownMember('a')
+      for (const path of left) mkdirSync(join(directory, path), { recursive: true })
+      await convertRestoredDirectory(directory, 0)
+      expect(readdirSync(directory).filter((name) => name !== 'snapshots')).toEqual(['log', 'member.converted'])
+      expect(existsSync(join(directory, 'snapshots/left'))).toBe(false)
+    },
+  )
+
+  it('is refused once an etcd has run on it, or beside the data of a kvd', async () => {
+    const beside = layDownMember('a')
+    mkdirSync(join(beside, 'log'))
+    for (const directory of [layDownFiles(), beside]) {
+      const before = readdirSync(directory)
+      await expect(convertRestoredDirectory(directory, 0)).rejects.toThrow('is the data directory of an etcd')
+      expect(readdirSync(directory)).toEqual(before)
+    }
+  })
+})
+
 describe('the data directory of an etcd that was killed', () => {
   it('is read with the writes that only its log has, but without those that etcd refused', () =>
     expect(summarize(readEtcdDirectory(layDownFiles()))).toEqual({
@@ -106,12 +217,14 @@ it('a bbolt file keeps buckets of any size', () => {
         key: Buffer.concat([Buffer.of(at >> 8, at & 255), Buffer.alloc(keyBytes, at)]),
         value: Buffer.alloc(valueBytes, at),
       }))
-      const pages: [number, Buffer][] = []
-      writeBoltFile({ meta: [], key: entries }, (bytes, position) => pages.push([position, bytes]))
-      const file = Buffer.concat(pages.sort(([one], [other]) => one - other).map(([, bytes]) => bytes))
+      const measuring = measureBoltFile({ meta: [], key: entries })
+      let step = measuring.next()
+      while (step.done !== true) step = measuring.next()
+      const pages = [...encodeBoltPages({ meta: [], key: entries })]
+      const file = Buffer.concat([step.value, ...pages])
       const read = [...openBoltBuckets(memoryFile(file))('key')]
       const isSame = read.every(({ key, value }, at) => entries[at]?.key.equals(key) && entries[at].value.equals(value))
-      const hasLoneChild = pages.some(([, page]) => page.readUInt16LE(8) === 1 && page.readUInt16LE(10) < 2)
+      const hasLoneChild = pages.some((page) => page.readUInt16LE(8) === 1 && page.readUInt16LE(10) < 2)
       expect([read.length, isSame, hasLoneChild]).toEqual([entries.length, true, false])
     }),
     { numRuns: 30 },

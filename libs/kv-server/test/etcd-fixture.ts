@@ -2,12 +2,15 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 
-const fixture: { readonly files: Readonly<Record<string, string>> } = JSON.parse(
-  readFileSync(new URL('fixtures/etcd-3.5.json', import.meta.url), 'utf8'),
-)
+function readFixture(name: string): ReadonlyMap<string, Buffer> {
+  const { files }: { readonly files: Readonly<Record<string, string>> } = JSON.parse(
+    readFileSync(new URL(`fixtures/${name}.json`, import.meta.url), 'utf8'),
+  )
+  return new Map(Object.entries(files).map(([path, text]) => [path, gunzipSync(Buffer.from(text, 'base64'))]))
+}
 
-export const etcdFiles: ReadonlyMap<string, Buffer> = new Map(
-  Object.entries(fixture.files).map(([path, text]) => [path, gunzipSync(Buffer.from(text, 'base64'))]),
-)
+export const etcdFiles = readFixture('etcd-3.5')
+/** The directories `a` and `b`. */
+export const restoredFiles = readFixture('etcdutl-restore')
 
 export const etcdSnapshot: Buffer = etcdFiles.get('snapshot.db') ?? Buffer.of()

@@ -1,5 +1,5 @@
 /** Leases of both APIs on three members: renewals stay out of the log, and an election shortens none. */
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEmbeddedKv } from '../src/embedded.ts'
 import { publishMemberCommand } from '../src/membership.ts'
 import { setCommand } from '../src/replica/commands.ts'
@@ -108,7 +108,7 @@ it.each(['leader', 'other'] as const)(
   },
 )
 
-it('a new leader gives a lease of v3 its full TTL, and tells every member how much is left', async () => {
+it('a new leader gives a short lease of v3 its full TTL, and tells every member how much is left', async () => {
   const { apis, leader, follower, other, cutOff, pass, settle, timeUntil, until } = await open()
   await apis.v3.grant(leader)
   await pass(1000)
@@ -177,4 +177,62 @@ it('only the holder renews a leased key, and an ordinary write ends the lease', 
   await settle(kv.put('/key', 'y'))
   await pass(4500)
   expect(await kv.get('/key')).toEqual({ key: '/key', value: 'y', revision: expect.any(Number) })
+})
+
+describe('a long lease of v3', () => {
+  async function openWithLease(ttlSeconds: number) {
+    const cluster = await open()
+    const { leader, settle, clock } = cluster
+    await settle(new Promise((resolve) => leader.v3.submit({ kind: 'lease-grant', id: 1n, ttlSeconds }, resolve)))
+    return {
+      ...cluster,
+      passSeconds: async (seconds: number): Promise<void> => {
+        for (let step = 0; step < 4 * seconds; step += 1) {
+          clock.pass(250)
+          for (let turn = 0; turn < 3; turn += 1) await new Promise(setImmediate)
+        }
+      },
+      secondsLeftAt: async (member: RunningReplica): Promise<number> => {
+        type Left = Parameters<Parameters<RunningReplica['v3']['timeToLive']>[1]>[0]
+        const left = await settle(new Promise<Left>((resolve) => member.v3.timeToLive(1n, resolve)))
+        return left.kind === 'read' ? (left.remainingMs ?? -1000) / 1000 : Number.NaN
+      },
+    }
+  }
+
+  it.each([60, 3600])('of %i s keeps the time since its last renewal when the leader changes', async (ttlSeconds) => {
+    const { apis, leader, follower, other, cutOff, until, passSeconds, secondsLeftAt } = await openWithLease(ttlSeconds)
+    await passSeconds(10)
+    await apis.v3.renew(leader)
+    await passSeconds(15)
+    cutOff(leader)
+    await until(() => follower.status.isLeader || other.status.isLeader)
+    expect(ttlSeconds - (await secondsLeftAt(follower))).toSatisfy((seconds: number) => seconds >= 15 && seconds < 20)
+  })
+
+  it('keeps it when all members restart, and then ends on time', async () => {
+    const { apis, leader, follower, other, settle, start, passSeconds, secondsLeftAt } = await openWithLease(310)
+    await passSeconds(20)
+    await apis.v3.renew(follower)
+    await passSeconds(100)
+    await settle(Promise.all([leader, follower, other].map((member) => member.close(0))))
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const left = await secondsLeftAt(members[0] ?? leader)
+    expect(left).toSatisfy((seconds: number) => seconds > 200 && seconds <= 210)
+    await passSeconds(Math.floor(left) - 1)
+    expect(members.map(apis.v3.exists)).toEqual([true, true, true])
+    await passSeconds(4)
+    expect(members.map(apis.v3.exists)).toEqual([false, false, false])
+    await settle(Promise.all(members.map((member) => member.close(0))))
+  })
+
+  it('is renewed for its whole TTL by a member that had not applied its grant', async () => {
+    const { apis, leader, follower, cutOff, network, settle } = await open()
+    cutOff(follower)
+    await settle(new Promise((resolve) => leader.v3.submit({ kind: 'lease-grant', id: 1n, ttlSeconds: 600 }, resolve)))
+    const granted = leader.v3.store.leases.get(1n)?.deadlineMs ?? 0
+    network.passes = () => true
+    expect([apis.v3.exists(follower), await apis.v3.renew(follower)]).toEqual([false, true])
+    expect(follower.v3.store.leases.get(1n)?.deadlineMs).toBeGreaterThan(granted)
+  })
 })

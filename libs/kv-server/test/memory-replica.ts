@@ -93,6 +93,7 @@ export function createMemoryReplica({
         voters: [memberId],
         comparedIndex: 0,
         followers: {},
+        network: { commitIndex: 0, peers: {} },
         leaderSinceMs: startedMs,
         startedMs,
         isLeader: replica.leaderId === memberId,

@@ -48,9 +48,10 @@ function decode(stored: ByteString | undefined): V3AuthDraft {
 const encode = ({ tokenKey, revision, users, roles }: V3AuthState): ByteString =>
   byteStringOf(JSON.stringify({ tokenKey, revision, users: [...users], roles: [...roles] }))
 
-/** Stores an imported state in a tree that no member runs yet. */
+/** Stores an imported state in a tree that no member runs yet. The tree of a kvd's snapshot has its own already. */
 export function loadV3Auth(store: Store, state: V3AuthState, index: number): void {
-  if (state.users.size + state.roles.size > 0) store.apply(setCommand(path, encode(state)), { index, timeMs: 0 })
+  if (state.users.size + state.roles.size === 0 || store.valueOf(path) !== undefined) return
+  store.apply(setCommand(path, encode(state)), { index, timeMs: 0 })
 }
 
 /** Returns a function that reads the current state. It returns the same object until the state changes. */

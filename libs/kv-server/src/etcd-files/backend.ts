@@ -6,15 +6,24 @@
 import { createHash } from 'node:crypto'
 import { keyValue } from '@cluster/etcd-api'
 import { field, message } from '@cluster/grpc'
-import { createMvccStore, decodeKeyValue, type KeyValue, type MvccStore } from '@cluster/kv-store/v3'
+import {
+  createMvccStore,
+  decodeKeyValue,
+  type KeyValue,
+  type Lease,
+  type MvccStore,
+  type PinnedHistory,
+} from '@cluster/kv-store/v3'
 import { isClusterError } from '@cluster/prelude'
 import type { V3AuthState, V3Permission, V3User } from '../auth/v3-state.ts'
 import { createBufferLatin1Codec } from '../buffer-latin1.ts'
 import { damagedBackup, type InputFile } from '../input-file.ts'
 import { requireKnown } from '../v3/errors.ts'
 import { toByteString } from '../v3/kv-codec.ts'
+import { bigEndian, leaseKey } from './bolt-keys.ts'
 import { type BoltBuckets, type BoltEntry, openBoltBuckets } from './bolt-reader.ts'
-import type { writeBoltFile } from './bolt-writer.ts'
+import type { BucketEntries } from './bolt-writer.ts'
+import { readLeaseOwners } from './own-buckets.ts'
 
 /** The v3 state as of one entry of the log. etcd 3.4 does not record the term, which is then 0. */
 export type EtcdBackend = {
@@ -60,10 +69,14 @@ export function readEtcdBackend(file: InputFile): EtcdBackend {
     const buckets = openBoltBuckets(file)
     const meta = readNumbers(buckets('meta'))
     const mvcc = createMvccStore({ codec: createBufferLatin1Codec() })
+    const owners = readLeaseOwners(buckets)
     mvcc.load({
       // etcd finishes a scheduled compaction when it starts.
       compactRevision: Math.max(meta('finishedCompactRev') ?? -1, meta('scheduledCompactRev') ?? -1),
-      leases: Array.from(buckets('lease'), ({ value }) => lease.decode(value)),
+      leases: Array.from(buckets('lease'), ({ key, value }) => ({
+        ...lease.decode(value),
+        owner: owners.get(key.toString('hex')),
+      })),
       versions: readVersions(file.path, buckets('key')),
     })
     for (const { key } of buckets('alarm')) {
@@ -128,13 +141,16 @@ function readAuth(buckets: BoltBuckets): V3AuthState {
   }
 }
 
+/** What a backend is written from. It must not change while the store goes on. */
+export type BackendContent = Omit<EtcdBackend, 'mvcc'> & {
+  readonly history: PinnedHistory
+  /** In the order of `leaseKey`. */
+  readonly leases: readonly Pick<Lease, 'id' | 'ttlSeconds'>[]
+}
+
 /** The buckets of a backend without members, which `etcdutl snapshot restore` adds. Alarms are left out. */
-export function toEtcdBuckets({ mvcc, auth, index, term }: EtcdBackend): Parameters<typeof writeBoltFile>[0] {
-  const compacted = revisionKey(Math.max(0, mvcc.compactRevision), 0)
-  const leases = [...mvcc.leases.values()].map(({ id, ttlSeconds }) => ({
-    key: bigEndian(BigInt.asUintN(64, id)),
-    value: lease.encode({ id, ttlSeconds }),
-  }))
+export function toEtcdBuckets({ history, leases, auth, index, term }: BackendContent): BucketEntries {
+  const compacted = revisionKey(Math.max(0, history.compactRevision), 0)
   const users = Array.from(auth.users, ([name, { hash, roles }]) => ({
     key: Buffer.from(name),
     value: user.encode({ name, hash, roles, options: { noPassword: hash === undefined } }),
@@ -156,22 +172,26 @@ export function toEtcdBuckets({ mvcc, auth, index, term }: EtcdBackend): Paramet
     authRoles: sorted(roles),
     authUsers: sorted(users),
     cluster: [],
-    key: toRevisionEntries(mvcc),
-    lease: sorted(leases),
+    key: toRevisionEntries(history),
+    lease: toLeaseEntries(leases),
     members: [],
     members_removed: [],
     meta: named({
       consistent_index: bigEndian(index),
       term: bigEndian(term),
-      ...(mvcc.compactRevision >= 0 && { finishedCompactRev: compacted, scheduledCompactRev: compacted }),
+      ...(history.compactRevision >= 0 && { finishedCompactRev: compacted, scheduledCompactRev: compacted }),
     }),
   }
 }
 
-function* toRevisionEntries(mvcc: MvccStore) {
+function* toLeaseEntries(leases: BackendContent['leases']) {
+  for (const { id, ttlSeconds } of leases) yield { key: leaseKey(id), value: lease.encode({ id, ttlSeconds }) }
+}
+
+function* toRevisionEntries(history: PinnedHistory) {
   const codec = createBufferLatin1Codec()
   let [revision, change] = [0, 0]
-  for (const encoded of mvcc.versions()) {
+  for (const encoded of history.versions()) {
     const { key, modRevision, version } = decodeKeyValue(encoded, codec)
     ;[revision, change] = [modRevision, modRevision === revision ? change + 1 : 0]
     const position = revisionKey(revision, change)
@@ -185,12 +205,6 @@ function* toRevisionEntries(mvcc: MvccStore) {
 
 const revisionKey = (revision: number, change: number): Buffer =>
   Buffer.concat([bigEndian(revision), Buffer.from('_'), bigEndian(change)])
-
-function bigEndian(number: number | bigint): Buffer {
-  const bytes = Buffer.allocUnsafe(8)
-  bytes.writeBigUInt64BE(BigInt(number))
-  return bytes
-}
 
 const sorted = <Entry extends { readonly key: Buffer }>(entries: Entry[]): Entry[] =>
   entries.sort((one, other) => one.key.compare(other.key))

@@ -15,7 +15,12 @@ import {
 } from './bolt-format.ts'
 
 type Entry = { readonly key: Uint8Array; readonly value: Uint8Array }
-/** A written page, with its first key. */
+/** Top-level buckets by name, each with its entries in key order. */
+export type BucketEntries = Readonly<Record<string, Iterable<Entry>>>
+
+/** A page, with the pages into which it overflows. Its bytes are made only on request. */
+type Page = { readonly type: number; readonly count: number; readonly contentBytes: number; fill?(page: Buffer): void }
+/** A page of a tree, with its first key. */
 type Child = { readonly key: Uint8Array; readonly id: number }
 
 const pageBytes = 4096
@@ -23,97 +28,123 @@ const pageBytes = 4096
 const freelistId = 2
 
 /**
- * @param buckets by name, each with its entries in key order
- * @param write receives each page with its position in the file. The meta pages come last.
+ * The file begins with its meta pages, which name its size and its last page. So a stream of it takes two passes over the
+ * same entries, and this is the first: it yields the size of each page, and returns the meta pages.
  */
-export function writeBoltFile(
-  buckets: Readonly<Record<string, Iterable<Entry>>>,
-  write: (bytes: Buffer, position: number) => void,
-): void {
+export function* measureBoltFile(buckets: BucketEntries): Generator<number, Buffer> {
+  const pages = layOutPages(buckets)
   let pageCount = freelistId
-
-  function appendPage(type: number, count: number, contentBytes: number, fill?: (page: Buffer) => void): number {
-    const id = pageCount
-    const page = createPage(id, type, count, contentBytes)
-    fill?.(page)
-    write(page, id * pageBytes)
-    pageCount += page.length / pageBytes
-    return id
-  }
-
-  function appendLeaf(entries: readonly Entry[], flags: number): Child {
-    const id = appendPage(pageType.leaf, entries.length, sum(entries.map(leafBytesOf)), (page) => {
-      let end = pageHeaderBytes + entries.length * elementBytes
-      for (const [index, { key, value }] of entries.entries()) {
-        const at = pageHeaderBytes + index * elementBytes
-        page.writeUInt32LE(flags, at + leafField.flags)
-        page.writeUInt32LE(end - at, at + leafField.position)
-        page.writeUInt32LE(key.length, at + leafField.keyBytes)
-        page.writeUInt32LE(value.length, at + leafField.valueBytes)
-        page.set(key, end)
-        page.set(value, end + key.length)
-        end += key.length + value.length
-      }
-    })
-    return { key: entries[0]?.key ?? Buffer.of(), id }
-  }
-
-  function appendBranch(children: readonly Child[]): Child {
-    const id = appendPage(pageType.branch, children.length, sum(children.map(branchBytesOf)), (page) => {
-      let end = pageHeaderBytes + children.length * elementBytes
-      for (const [index, { key, id }] of children.entries()) {
-        const at = pageHeaderBytes + index * elementBytes
-        page.writeUInt32LE(end - at, at + branchField.position)
-        page.writeUInt32LE(key.length, at + branchField.keyBytes)
-        page.writeBigUInt64LE(BigInt(id), at + branchField.child)
-        page.set(key, end)
-        end += key.length
-      }
-    })
-    return { key: children[0]?.key ?? Buffer.of(), id }
-  }
-
-  /** Returns the ID of the tree's root. */
-  function appendTree(entries: Iterable<Entry>, flags: number): number {
-    let level = Array.from(fillPages(entries, leafBytesOf), (leaf) => appendLeaf(leaf, flags))
-    while (level.length > 1) level = Array.from(fillPages(level, branchBytesOf), appendBranch)
-    return (level[0] ?? appendLeaf([], flags)).id
-  }
-
-  appendPage(pageType.freelist, 0, 0)
-  const headers = Object.entries(buckets).map(([name, entries]) => {
-    const value = Buffer.alloc(bucketHeaderBytes)
-    value.writeBigUInt64LE(BigInt(appendTree(entries, 0)))
-    return { key: Buffer.from(name), value }
-  })
-  const root = appendTree(
-    headers.sort((one, other) => one.key.compare(other.key)),
-    bucketFlag,
-  )
-  for (const id of [0, 1]) {
-    const page = createPage(id, pageType.meta, 0, 0)
-    page.writeUInt32LE(boltMagic, metaField.magic)
-    page.writeUInt32LE(boltVersion, metaField.version)
-    page.writeUInt32LE(pageBytes, metaField.pageBytes)
-    page.writeBigUInt64LE(BigInt(root), metaField.root)
-    page.writeBigUInt64LE(BigInt(freelistId), metaField.freelist)
-    page.writeBigUInt64LE(BigInt(pageCount), metaField.pageCount)
-    page.writeBigUInt64LE(BigInt(id), metaField.transaction)
-    page.writeBigUInt64LE(metaChecksum(page), metaField.checksum)
-    write(page, id * pageBytes)
+  for (let step = pages.next(); ; step = pages.next()) {
+    if (step.done === true) return Buffer.concat([0, 1].map((id) => encodeMetaPage(id, step.value, pageCount)))
+    pageCount += lengthOf(step.value)
+    yield lengthOf(step.value) * pageBytes
   }
 }
 
-function createPage(id: number, type: number, count: number, contentBytes: number): Buffer {
-  const length = Math.ceil((pageHeaderBytes + contentBytes) / pageBytes)
-  const page = Buffer.alloc(length * pageBytes)
-  page.writeBigUInt64LE(BigInt(id), pageField.id)
-  page.writeUInt16LE(type, pageField.type)
-  page.writeUInt16LE(count, pageField.count)
-  page.writeUInt32LE(length - 1, pageField.overflow)
+/** The second pass: all pages after the meta pages. */
+export function* encodeBoltPages(buckets: BucketEntries): Generator<Buffer, void> {
+  let id = freelistId
+  for (const page of layOutPages(buckets)) {
+    yield encodePage(id, page)
+    id += lengthOf(page)
+  }
+}
+
+/** Yields the pages in the order of the file, and returns the ID of the root. */
+function* layOutPages(buckets: BucketEntries): Generator<Page, number> {
+  let nextId = freelistId
+
+  function* append<Item extends Pick<Entry, 'key'>>(groups: Iterable<Item[]>, pageOf: (items: Item[]) => Page) {
+    const children: Child[] = []
+    for (const items of groups) {
+      const page = pageOf(items)
+      children.push({ key: items[0]?.key ?? Buffer.of(), id: nextId })
+      nextId += lengthOf(page)
+      yield page
+    }
+    return children
+  }
+
+  function* appendTree(entries: Iterable<Entry>, flags: number): Generator<Page, number> {
+    const leaf = (some: Entry[]): Page => leafOf(some, flags)
+    let level = yield* append(fillPages(entries, leafBytesOf), leaf)
+    if (level.length === 0) level = yield* append<Entry>([[]], leaf)
+    while (level.length > 1) level = yield* append(fillPages(level, branchBytesOf), branchOf)
+    return level[0]?.id ?? 0
+  }
+
+  yield* append([[]], () => ({ type: pageType.freelist, count: 0, contentBytes: 0 }))
+  const headers: { readonly key: Buffer; readonly value: Buffer }[] = []
+  for (const [name, entries] of Object.entries(buckets)) {
+    const value = Buffer.alloc(bucketHeaderBytes)
+    value.writeBigUInt64LE(BigInt(yield* appendTree(entries, 0)))
+    headers.push({ key: Buffer.from(name), value })
+  }
+  headers.sort((one, other) => one.key.compare(other.key))
+  return yield* appendTree(headers, bucketFlag)
+}
+
+const leafOf = (entries: readonly Entry[], flags: number): Page => ({
+  type: pageType.leaf,
+  count: entries.length,
+  contentBytes: sum(entries.map(leafBytesOf)),
+  fill(page) {
+    let end = pageHeaderBytes + entries.length * elementBytes
+    for (const [index, { key, value }] of entries.entries()) {
+      const at = pageHeaderBytes + index * elementBytes
+      page.writeUInt32LE(flags, at + leafField.flags)
+      page.writeUInt32LE(end - at, at + leafField.position)
+      page.writeUInt32LE(key.length, at + leafField.keyBytes)
+      page.writeUInt32LE(value.length, at + leafField.valueBytes)
+      page.set(key, end)
+      page.set(value, end + key.length)
+      end += key.length + value.length
+    }
+  },
+})
+
+const branchOf = (children: readonly Child[]): Page => ({
+  type: pageType.branch,
+  count: children.length,
+  contentBytes: sum(children.map(branchBytesOf)),
+  fill(page) {
+    let end = pageHeaderBytes + children.length * elementBytes
+    for (const [index, { key, id }] of children.entries()) {
+      const at = pageHeaderBytes + index * elementBytes
+      page.writeUInt32LE(end - at, at + branchField.position)
+      page.writeUInt32LE(key.length, at + branchField.keyBytes)
+      page.writeBigUInt64LE(BigInt(id), at + branchField.child)
+      page.set(key, end)
+      end += key.length
+    }
+  },
+})
+
+function encodeMetaPage(id: number, root: number, pageCount: number): Buffer {
+  const page = encodePage(id, { type: pageType.meta, count: 0, contentBytes: 0 })
+  page.writeUInt32LE(boltMagic, metaField.magic)
+  page.writeUInt32LE(boltVersion, metaField.version)
+  page.writeUInt32LE(pageBytes, metaField.pageBytes)
+  page.writeBigUInt64LE(BigInt(root), metaField.root)
+  page.writeBigUInt64LE(BigInt(freelistId), metaField.freelist)
+  page.writeBigUInt64LE(BigInt(pageCount), metaField.pageCount)
+  page.writeBigUInt64LE(BigInt(id), metaField.transaction)
+  page.writeBigUInt64LE(metaChecksum(page), metaField.checksum)
   return page
 }
 
+function encodePage(id: number, page: Page): Buffer {
+  const bytes = Buffer.alloc(lengthOf(page) * pageBytes)
+  bytes.writeBigUInt64LE(BigInt(id), pageField.id)
+  bytes.writeUInt16LE(page.type, pageField.type)
+  bytes.writeUInt16LE(page.count, pageField.count)
+  bytes.writeUInt32LE(lengthOf(page) - 1, pageField.overflow)
+  page.fill?.(bytes)
+  return bytes
+}
+
+/** In pages. */
+const lengthOf = ({ contentBytes }: Page): number => Math.ceil((pageHeaderBytes + contentBytes) / pageBytes)
 const leafBytesOf = ({ key, value }: Entry): number => elementBytes + key.length + value.length
 const branchBytesOf = ({ key }: Child): number => elementBytes + key.length
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0)

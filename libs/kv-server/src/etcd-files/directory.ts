@@ -8,34 +8,24 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import {
-  createStore,
-  createStoreFromNodes,
-  type ImportedNode,
-  type Store,
-  type StoreCommand,
-} from '@cluster/kv-store/v2'
+import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
+import * as v from 'valibot'
 import { loadV3Auth } from '../auth/v3-state.ts'
 import { KvServerError } from '../errors.ts'
 import { damagedBackup, openInputFile } from '../input-file.ts'
 import type { StoresAtEntry } from '../replica/stores.ts'
 import { createEmptyBackend, type EtcdBackend, readEtcdBackend } from './backend.ts'
-import { readBoltMeta } from './bolt-reader.ts'
+import { openBoltBuckets, readBoltMeta } from './bolt-reader.ts'
 import { crc32c } from './crc32c.ts'
-import { bytesField, numberField, readProtoMessage } from './protobuf.ts'
+import { readTree } from './own-buckets.ts'
+import { bigintField, bytesField, numberField, type ProtoMessage, readProtoMessage } from './protobuf.ts'
 import { type EtcdEntry, toV2Commands } from './v2-entry.ts'
 import { parseEtcdNode, parseEtcdStoreJson } from './v2-node.ts'
 import { isV3Request, replayV3Request } from './v3-entry.ts'
 
 /** The tree, with the index and term of the last applied entry. */
 type ImportedEtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
-
-/** What remains to be done for an entry. `commands` is undefined if the entry cannot be read. */
-type PendingEntry = Pick<EtcdEntry, 'index' | 'term'> & {
-  readonly commands: readonly StoreCommand[] | undefined
-  readonly v3Request: Uint8Array | undefined
-}
 
 /**
  * Rebuilds both stores from etcd's snapshot, backend and log.
@@ -55,10 +45,12 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
   }
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const found = readBackend(directory, snapshot.index)
+  if (found === undefined && snapshot.store.valueOf('/0/version')?.startsWith('3.'))
+    throw damaged(directory, 'it is from etcd 3, and member/snap/db is missing')
   const backend = found ?? createEmptyBackend()
-  const entries = readLog(join(directory, 'member/wal'), snapshot.index, (entry) => ({
-    index: entry.index,
+  const { entries } = readLog(join(directory, 'member/wal'), snapshot.index, (entry) => ({
     term: entry.term,
+    // Undefined if the entry cannot be read.
     commands: toV2Commands(entry),
     // A copy, so that the entry does not keep the 64 MB of its file in memory.
     v3Request: entry.index > backend.index && isV3Request(entry.data) ? new Uint8Array(entry.data) : undefined,
@@ -82,6 +74,46 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
       throw notStopped(`the last changes of users or roles in ${directory} may be only in its log`)
   }
   return joinEtcdStores({ store, index, term }, backend)
+}
+
+/** A member of a cluster that `etcdutl snapshot restore` has prepared. IDs are etcd's, in hex. */
+export type RestoredEtcdMember = {
+  readonly clusterId: string
+  readonly peerUrls: readonly string[]
+  /** The peer URLs of each member. */
+  readonly founders: readonly (readonly string[])[]
+  /** @throws KvServerError `kv-server/damaged-backup`, KvStoreError */
+  readonly load: () => StoresAtEntry
+}
+
+const addedMemberSchema = v.pipe(v.string(), v.parseJson(), v.object({ peerURLs: v.array(v.string()) }))
+
+/**
+ * Undefined unless `etcdutl snapshot restore` has written the directory, and no etcd has run on it since. Its log then has
+ * only the entries that add the members, all in term 1, and a snapshot covers them.
+ *
+ * @throws KvServerError `kv-server/damaged-backup`; the errors of `open` and `read`
+ */
+export function readRestoredEtcdMember(directory: string): RestoredEtcdMember | undefined {
+  const [walFolder, path] = [join(directory, 'member/wal'), join(directory, 'member/snap/db')]
+  const files = filesIn(walFolder, '.wal')
+  if (files.length !== 1 || files.some(isLocked) || !existsSync(path)) return undefined
+  const { index } = newestSnapshot(join(directory, 'member/snap'))
+  const { entries, metadata } = readLog(walFolder, 0, ({ type, term, data }) => {
+    const change = type === 1 && term === 1 ? readProtoMessage(data) : undefined
+    const added = v.safeParse(addedMemberSchema, Buffer.from(bytesField(change, 4)).toString())
+    return { id: bigintField(change, 3), peerUrls: added.success ? added.output.peerURLs.toSorted() : [] }
+  })
+  const own = entries.find(({ id }) => id === bigintField(metadata, 1))
+  const isRestored = entries.length === index && entries.every(({ peerUrls }) => peerUrls.length > 0)
+  if (own === undefined || !isRestored) return undefined
+  const load = (): StoresAtEntry => {
+    using file = openInputFile(path)
+    const store = readTree(openBoltBuckets(file)) ?? createStore()
+    return joinEtcdStores({ store, index: 0, term: 0 }, readEtcdBackend(file))
+  }
+  const founders = entries.map(({ peerUrls }) => peerUrls)
+  return { clusterId: bigintField(metadata, 2).toString(16), peerUrls: own.peerUrls, founders, load }
 }
 
 /** Puts the v3 users and roles into the tree, and clears etcd's alarms, which are about its quota and its members. */
@@ -171,14 +203,15 @@ function* nodesOf(path: string, root: unknown): Generator<ImportedNode> {
   }
 }
 
-const recordType = { entry: 2, checksum: 4 } as const
+const recordType = { metadata: 1, entry: 2, checksum: 4 } as const
 
 /**
  * Returns the entries after an index, in order. For each index the last record wins, because a new leader overwrites
- * uncommitted entries.
+ * uncommitted entries. `metadata` has the IDs of the member and of its cluster.
  */
-function readLog(folder: string, afterIndex: number, keep: (entry: EtcdEntry) => PendingEntry): PendingEntry[] {
-  const entries: PendingEntry[] = []
+function readLog<Kept>(folder: string, afterIndex: number, keep: (entry: EtcdEntry) => Kept) {
+  const entries: (Kept & Pick<EtcdEntry, 'index'>)[] = []
+  let metadata: ProtoMessage | undefined
   const files = filesIn(folder, '.wal')
   if (files.length === 0) throw damaged(folder, 'it has no log')
   let checksum = 0
@@ -201,17 +234,18 @@ function readLog(folder: string, afterIndex: number, keep: (entry: EtcdEntry) =>
         throw damaged(path, `the record at byte ${at} fails its checksum`)
       }
       checksum = found
+      if (type === recordType.metadata) metadata = readProtoMessage(new Uint8Array(data))
       const entry = type === recordType.entry ? decodeEntry(data) : undefined
       if (entry !== undefined && entry.index > afterIndex) {
         while ((entries.at(-1)?.index ?? 0) >= entry.index) entries.pop()
-        entries.push(keep(entry))
+        entries.push({ ...keep(entry), index: entry.index })
       }
       // The top byte of a WAL record's length field holds the size of its padding. etcd 2.x does not pad.
       const top = bytes[at + 7] ?? 0
       at = end + (top >= 0x80 ? top & 7 : 0)
     }
   }
-  return entries
+  return { entries, metadata }
 }
 
 function decodeEntry(data: Uint8Array): EtcdEntry {

@@ -70,7 +70,7 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
 
   const routes: ReadonlyMap<ByteString, RouteHandler> = new Map<ByteString, RouteHandler>([
     ['/version', allow(['GET'], (exchange) => respondVersion(exchange, replica))],
-    ['/health', allow(['GET'], createHealthHandler(replica, timers, options.healthTimeoutMs))],
+    ['/health', allow(['GET'], createHealthHandler(replica, timers, options))],
     ...createProbeHandlers(replica, timers, options.healthTimeoutMs).map(
       ([path, probe]) => [path, allow(['GET'], probe)] as const,
     ),

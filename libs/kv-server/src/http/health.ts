@@ -3,6 +3,7 @@
  * up to 750 ms for its Raft index to grow; this server commits a no-op entry instead, which also tests the disk.
  */
 
+import type { Exchange } from '@cluster/http'
 import type { StoreCommand } from '@cluster/kv-store/v2'
 import type { Timers } from '@cluster/replica/internal/parts'
 import type { Replica } from '../replica/replica.ts'
@@ -31,8 +32,33 @@ export function commitNoOp(
   replica.propose(nothingToDo, ({ kind }) => finish(kind === 'applied'))
 }
 
-/** @param timeoutMs how long the probe's no-op log entry may take to be applied */
-export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs = 1000): RouteHandler {
+/** `reason` is undefined for a healthy member, and may be empty for another. */
+type RespondHealth = (exchange: Exchange, reason?: string) => void
+
+const respondInForm =
+  (render: (isHealthy: boolean, reason: string) => string): RespondHealth =>
+  (exchange, reason) =>
+    reason === undefined
+      ? respondText(exchange, 200, render(true, ''))
+      : respondPlainError(exchange, 503, `${render(false, reason)}\n`)
+
+/** Scripts compare these texts, in which etcd 2.3 has spaces, and etcd 3.5 has a reason. */
+const respondAsEtcd2 = respondInForm(
+  (isHealthy, reason) => `{"health": "${isHealthy}"${reason === '' ? '' : `, "reason": "${reason}"`}}`,
+)
+export const respondAsEtcd3: RespondHealth = respondInForm(
+  (isHealthy, reason) => `{"health":"${isHealthy}","reason":"${reason}"}`,
+)
+
+export type HealthOptions = {
+  /** How long the probe's no-op log entry may take to be applied. */
+  readonly healthTimeoutMs?: number | undefined
+  readonly servesV2?: boolean | undefined
+}
+
+/** The text is that of etcd 2.3 until the store has had a v3 key, unless the v2 API is off. */
+export function createHealthHandler(replica: Replica, timers: Timers, options: HealthOptions): RouteHandler {
+  const { healthTimeoutMs: timeoutMs = 1000, servesV2 = true } = options
   /** The `/health` requests that wait for the no-op log entry to commit. Concurrent requests share one entry. */
   let waiting: ((isHealthy: boolean) => void)[] | undefined
 
@@ -46,15 +72,18 @@ export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs 
     const parameters = new URLSearchParams(query)
     const alarms = replica.v3.store.alarms.map(({ type }) => alarmNames[type])
     const alarm = alarms.find((name) => !parameters.getAll('exclude').includes(name))
-    if (alarm !== undefined)
-      return respondPlainError(exchange, 503, `{"health": "false", "reason": "ALARM ${alarm}"}\n`)
+    const isV2 = servesV2 && replica.v3.store.revision === 1
+    const respond = isV2 ? respondAsEtcd2 : respondAsEtcd3
+    if (alarm !== undefined) return respond(exchange, `ALARM ${alarm}`)
     const decide = (isHealthy: boolean): void => {
-      if (!replica.status.hasRoom) respondPlainError(exchange, 503, '{"health": "false", "reason": "no space"}\n')
-      else if (replica.status.isForked) respondPlainError(exchange, 503, '{"health": "false", "reason": "split"}\n')
-      else if (isHealthy) respondText(exchange, 200, '{"health": "true"}')
-      else respondPlainError(exchange, 503, '{"health": "false"}\n')
+      const { hasRoom, isForked, leaderId } = replica.status
+      if (!hasRoom) respond(exchange, 'no space')
+      else if (isForked) respond(exchange, 'split')
+      else if (isHealthy) respond(exchange)
+      else if (isV2) respond(exchange, '')
+      else respond(exchange, leaderId === undefined ? 'RAFT NO LEADER' : 'RANGE ERROR:etcdserver: request timed out')
     }
-    if (parameters.get('serializable') === 'true') respondText(exchange, 200, '{"health": "true"}')
+    if (parameters.get('serializable') === 'true') respond(exchange)
     else if (replica.status.leaderId === undefined) decide(false)
     else if (waiting !== undefined) waiting.push(decide)
     else {

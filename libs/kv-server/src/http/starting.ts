@@ -2,8 +2,9 @@
 import type { ExchangeHandler } from '@cluster/http'
 import type { Meter } from '@cluster/prelude'
 import { hasLeaderGauge } from '../etcd-metrics.ts'
+import { respondAsEtcd3 } from './health.ts'
 import { type MetricsText, respondMetrics } from './metrics.ts'
-import { respondPlainError, respondText } from './plain-answers.ts'
+import { respondPlainError } from './plain-answers.ts'
 
 /** Expects only the paths that `onlyMetricsAndProbes` passes. */
 export function createStartingHandler(meter: Meter, renderMetrics: () => Promise<MetricsText>): ExchangeHandler {
@@ -14,7 +15,6 @@ export function createStartingHandler(meter: Meter, renderMetrics: () => Promise
     else if (pathname.startsWith('/livez')) respondPlainError(exchange, 200, 'ok\n')
     else if (pathname.startsWith('/readyz'))
       respondPlainError(exchange, 503, '[-]linearizable_read failed: this member is starting\n\n')
-    else if (searchParams.get('serializable') === 'true') respondText(exchange, 200, '{"health": "true"}')
-    else respondPlainError(exchange, 503, '{"health": "false", "reason": "starting"}\n')
+    else respondAsEtcd3(exchange, searchParams.get('serializable') === 'true' ? undefined : 'starting')
   }
 }

@@ -103,8 +103,8 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
   }
   try {
     const access = { ...options.access, origins: corsOrigins }
-    for (const { address, tls } of options.listen) {
-      listeners.push(await serveExchanges(handler, { listen: address, tls, access, log }))
+    for (const { address, tls, acceptsPlain } of options.listen) {
+      listeners.push(await serveExchanges(handler, { listen: address, tls, acceptsPlain, access, log }))
     }
   } catch (error) {
     await close(0)

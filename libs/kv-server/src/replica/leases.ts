@@ -5,7 +5,7 @@
  * @see docs/decisions/046-renewals-in-memory.md
  */
 import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
-import type { LeaseId } from '@cluster/kv-store/v3'
+import type { LeaseId, Lease as MvccLease } from '@cluster/kv-store/v3'
 import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
 import { canAllMembersLease } from '../membership.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
@@ -19,12 +19,26 @@ export const keyLeaseTerms = ({ modifiedIndex, ttlSeconds }: KeyLease): LeaseTer
   graceMs: ttlSeconds * (ttlSeconds <= shortTtlSecondsMax ? 500 : 1000),
 })
 
-/** As in etcd, a new leader gives each lease of v3 its full TTL. */
+/** A lease of v3 with at most this TTL gets all of it from a new leader, as in etcd. */
+const fullGraceSecondsMax = 15
+/** Longer leases are renewed through the log, so their deadlines survive restarts. It is etcd's checkpoint interval. */
+const memoryTtlSecondsMax = 300
+/** The grace of those leases. Clients renew every third of a TTL, so half of one leaves them time. */
+const graceMsMax = memoryTtlSecondsMax * 500
+
 export const mvccLeaseTerms = (id: LeaseId, ttlSeconds: number): LeaseTerms => ({
   id: `${id}`,
   ttlMs: ttlSeconds * 1000,
-  graceMs: ttlSeconds * 1000,
+  graceMs: isRenewedInLog(ttlSeconds)
+    ? ttlSeconds * 1000
+    : Math.max(Math.min(ttlSeconds, fullGraceSecondsMax) * 1000, ttlSeconds * 500),
 })
+
+export const isRenewedInLog = (ttlSeconds: number): boolean => ttlSeconds > memoryTtlSecondsMax
+
+/** Whether a lease's deadline in the log counts. An imported lease has none until its first renewal. */
+export const hasLoggedDeadline = ({ ttlSeconds, deadlineMs }: MvccLease): boolean =>
+  isRenewedInLog(ttlSeconds) && deadlineMs > 0
 
 export type StoreLeases = ReturnType<typeof createStoreLeases>
 
@@ -53,13 +67,26 @@ export function createStoreLeases({ store, mvcc }: Stores) {
   const addLease = (id: LeaseId): void => {
     const lease = mvcc.leases.get(id)
     if (lease === undefined) return
+    const exists = (): boolean => mvcc.leases.has(id)
+    const expiry: Lease<LoggedCommand>['expiry'] = (_, term) =>
+      expiresByLog(term) || mvcc.alarms.some(({ type }) => type === 'corrupt')
+        ? undefined
+        : { kind: 'lease-revoke', id }
+    if (!hasLoggedDeadline(lease)) return void granted.push({ ...mvccLeaseTerms(id, lease.ttlSeconds), exists, expiry })
+    // The leader looks at the deadline in the log again and again, the last time when it has passed.
+    let waitMs = graceMsMax
     granted.push({
-      ...mvccLeaseTerms(id, lease.ttlSeconds),
-      exists: () => mvcc.leases.has(id),
-      expiry: (_, term) =>
-        expiresByLog(term) || mvcc.alarms.some(({ type }) => type === 'corrupt')
-          ? undefined
-          : { kind: 'lease-revoke', id },
+      id: `${id}`,
+      get ttlMs() {
+        return waitMs
+      },
+      graceMs: graceMsMax,
+      exists,
+      expiry: (timeMs, term) => {
+        const leftMs = (mvcc.leases.get(id)?.deadlineMs ?? 0) - timeMs
+        waitMs = Math.min(graceMsMax, Math.max(1000, Math.ceil(leftMs)))
+        return leftMs > 0 ? undefined : expiry(timeMs, term)
+      },
     })
   }
 

@@ -22,7 +22,7 @@ import type {
 } from '@cluster/replica/internal/parts'
 import { serverLimits } from '../limits.ts'
 import { canAllMembersLease, canAllMembersReadV3 } from '../membership.ts'
-import { mvccLeaseTerms } from './leases.ts'
+import { hasLoggedDeadline, isRenewedInLog, mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
@@ -46,8 +46,8 @@ export interface MvccReplica {
     caller?: ProposalCancellation,
   ): void
   /**
-   * Renews a lease in the leader's memory. While a member runs the previous release, concurrent renewals share one entry
-   * instead. `ttlSeconds` is 0 if there is no such lease.
+   * Renews a lease in the leader's memory. The renewal of a long lease is also an entry, as is every renewal while a member
+   * runs the previous release; concurrent renewals share one. `ttlSeconds` is 0 if there is no such lease.
    */
   renew(
     id: LeaseId,
@@ -165,18 +165,26 @@ export function createMvccReplica(
     }
   }
 
+  const renewInLog: MvccReplica['renew'] = (id, settle) => {
+    if (renewals.push({ id, settle }) === 1) timers.nextTurn(proposeRenewals)
+  }
+
   const renew: MvccReplica['renew'] = (id, settle) => {
-    if (!canAllMembersLease(tree)) {
-      if (renewals.push({ id, settle }) === 1) timers.nextTurn(proposeRenewals)
-      return
-    }
-    // A lease that this member has not applied yet has a TTL too, which only the leader needs to know.
-    replica.renewLease(mvccLeaseTerms(id, store.leases.get(id)?.ttlSeconds ?? 1), (failure) => {
+    if (!canAllMembersLease(tree)) return renewInLog(id, settle)
+    const ttlOf = (): number => store.leases.get(id)?.ttlSeconds ?? 0
+    const ttlSeconds = ttlOf()
+    replica.renewLease(mvccLeaseTerms(id, Math.max(1, ttlSeconds)), (failure) => {
       if (failure !== undefined) settle({ kind: 'failed', failure })
-      else if (!canAllMembersLease(tree)) renew(id, settle)
-      else settle({ kind: 'renewed', ttlSeconds: store.leases.get(id)?.ttlSeconds ?? 0 })
+      else if (ttlOf() === 0) settle({ kind: 'renewed', ttlSeconds: 0 })
+      // How a lease is renewed depends on its TTL, which this member did not know if it had not applied the grant.
+      else if (ttlOf() !== ttlSeconds || !canAllMembersLease(tree)) renew(id, settle)
+      // The renewal in memory keeps the leader from appending an expiry behind this entry.
+      else if (isRenewedInLog(ttlSeconds)) renewInLog(id, settle)
+      else settle({ kind: 'renewed', ttlSeconds })
     })
   }
+
+  const leftInLog = ({ deadlineMs }: Lease): number => deadlineMs - replica.nowMs()
 
   const timeToLive: MvccReplica['timeToLive'] = (id, settle) => {
     const answer = (failure: ProposalFailure | undefined, remainingMs: (lease: Lease) => number): void => {
@@ -189,9 +197,11 @@ export function createMvccReplica(
     }
     if (canAllMembersLease(tree))
       replica.readLease(`${id}`, (failure, leftMs) =>
-        answer(failure, ({ ttlSeconds }) => leftMs ?? ttlSeconds * 1000 - 1),
+        answer(failure, (lease) =>
+          hasLoggedDeadline(lease) ? leftInLog(lease) : (leftMs ?? lease.ttlSeconds * 1000 - 1),
+        ),
       )
-    else replica.readIndex((failure) => answer(failure, ({ deadlineMs }) => deadlineMs - replica.nowMs()))
+    else replica.readIndex((failure) => answer(failure, leftInLog))
   }
 
   return {

@@ -9,7 +9,7 @@ import type { Replica } from '../replica/replica.ts'
 import type { AccessRequest } from './access-request.ts'
 import { toGateRequests } from './gate.ts'
 import { permits, type Rights, rightsOf } from './permissions.ts'
-import type { Tokens } from './tokens.ts'
+import { type Tokens, tokenOf } from './tokens.ts'
 
 export interface AccessControl {
   /** Whether authentication is enabled or could be, so that another member may have changed a caller's rights. */
@@ -74,7 +74,7 @@ export function createAccessControl({
 
   /** A token wins over the common name of a certificate. */
   function identify(call: ServerCall, state: V3AuthState): string | GrpcError {
-    const token = (call.metadata('token') ?? call.metadata('authorization'))?.replace(/^Bearer /, '')
+    const token = tokenOf(call)
     if (!token) return (call.peer?.kind === 'tcp' && call.peer.certificate?.commonName) || etcdError('userEmpty')
     const name = tokens.userOf(state, token, !identified.has(call))
     if (name === undefined) return etcdError('invalidAuthToken')

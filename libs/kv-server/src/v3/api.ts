@@ -23,6 +23,7 @@ import { createConcurrencyService } from './concurrency.ts'
 import { createV3Context, type Service, type V3Context, type V3Dependencies } from './context.ts'
 import { createGateway } from './gateway.ts'
 import { healthService } from './health.ts'
+import { createJwtTokens } from './jwt-tokens.ts'
 import { createKvService } from './kv.ts'
 import { createLeaseService } from './lease.ts'
 import { withLimitedWrites } from './limited-writes.ts'
@@ -30,7 +31,7 @@ import { createMaintenanceService } from './maintenance.ts'
 import { createOpenStreams, requiresLeader } from './open-streams.ts'
 import { messageBytesMaxOf } from './settings.ts'
 import { createV3StoreReader } from './store-reader.ts'
-import { createTokens } from './tokens.ts'
+import { createTokens, type Tokens, tokenOf } from './tokens.ts'
 import { createWatchService } from './watch.ts'
 
 export type V3ApiOptions = Omit<
@@ -53,7 +54,10 @@ export type V3Api = {
 
 /** Creates the handlers of all services. Open streams end when `closed` aborts. */
 export function createV3Api(options: V3ApiOptions): V3Api {
-  const tokens = createTokens(() => options.replica.nowMs(), options.settings.tokenTtlMs)
+  const { jwt, tokenTtlMs } = options.settings
+  const nowMs = (): number => options.replica.nowMs()
+  const tokens: Tokens = jwt === undefined ? createTokens(nowMs, tokenTtlMs) : createJwtTokens(nowMs, jwt)
+  const prepareToken = (call: ServerCall) => tokens.prepare?.(tokenOf(call) ?? '')
   const reader = createV3StoreReader(options.replica, options.timers)
   const unlimited = createV3Context({ ...options, access: createAccessControl({ ...options, tokens, reader }) })
   const context = options.gate === undefined ? unlimited : withLimitedWrites(unlimited, options.gate, reader)
@@ -70,7 +74,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   }
   const admit = createAdmission(context)
   const streams = createOpenStreams(context)
-  const metrics = createCallMetrics(context.meter)
+  const metrics = createCallMetrics(context)
 
   const bind = (name: EtcdMethodName, handle: UnaryHandler & StreamHandler): MethodHandler => {
     const method = etcdMethods[name] as Method<never, unknown, unknown, unknown>
@@ -81,6 +85,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       return streamHandler(method, async (stream) => {
         counts.start()
         try {
+          if (jwt !== undefined) await prepareToken(stream)
           check(stream)
           await streams.run(stream, handle)
           counts.succeed()
@@ -93,8 +98,9 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       path,
       kind: 'unary',
       handle: async (bytes, call) => {
-        counts.start()
+        const endTiming = counts.start()
         try {
+          if (jwt !== undefined) await prepareToken(call)
           check(call)
           const reply = await handle(request.decode(bytes), call, bytes.length)
           counts.succeed()
@@ -102,6 +108,8 @@ export function createV3Api(options: V3ApiOptions): V3Api {
         } catch (error) {
           counts.fail(error)
           throw error
+        } finally {
+          endTiming?.()
         }
       },
     }
@@ -116,7 +124,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   })
   return {
     findHandler,
-    acceptHttp2: createGrpcServer(serving),
+    acceptHttp2: createGrpcServer({ ...serving, traffic: metrics.traffic }),
     gateway: createGateway(serving),
     local: createEtcdApi(localChannel),
     flushMetrics: metrics.flush,

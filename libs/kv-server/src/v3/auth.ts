@@ -113,7 +113,7 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
         ),
       )
       check(finding === 'right', finding === 'wrong' ? 'authFailed' : 'tooManyRequests')
-      return { header: header(), token: tokens.issue(state, name) }
+      return { header: header(), token: await tokens.issue(state, name) }
     },
 
     userAdd: async (request, call) => {

@@ -1,19 +1,32 @@
 /** etcd's counters of gRPC calls. A call costs two additions; the meter is updated only when the metrics are scraped. */
 import { type EtcdMethodName, etcdMethods } from '@cluster/etcd-api'
-import { isClusterError, type Meter } from '@cluster/prelude'
+import { isClusterError } from '@cluster/prelude'
+import type { V3Context } from './context.ts'
 import { grpcCodeName } from './errors.ts'
 
 const bidirectional: readonly EtcdMethodName[] = ['watch', 'leaseKeepAlive']
 
-export function createCallMetrics(meter: Meter) {
+/** Recording a duration costs a few percent of a small call. etcd records none, unless its metrics are `extensive`. */
+const callsPerTiming = { basic: 16, extensive: 1 }
+
+export function createCallMetrics({ meter, monotonicMs, settings }: V3Context) {
   const labelNames = ['grpc_type', 'grpc_service', 'grpc_method']
   const started = meter.counter('grpc_server_started_total', 'Calls of the v3 API that have begun', labelNames)
   const handled = meter.counter('grpc_server_handled_total', 'Calls of the v3 API that have ended', [
     ...labelNames,
     'grpc_code',
   ])
+  const seconds = meter.histogram('grpc_server_handling_seconds', 'How long unary calls took', labelNames)
+  const received = meter.counter(
+    'etcd_network_client_grpc_received_bytes_total',
+    'Bytes of the messages of gRPC clients',
+  )
+  const sent = meter.counter('etcd_network_client_grpc_sent_bytes_total', 'Bytes of the messages to gRPC clients')
+  const traffic = { receivedBytes: 0, sentBytes: 0 }
+  const timingPeriod = callsPerTiming[settings.metrics ?? 'basic']
   const flushes: (() => void)[] = []
   return {
+    traffic,
     of(name: EtcdMethodName) {
       const { path, isStreaming } = etcdMethods[name]
       const [, service = '', method = ''] = path.split('/')
@@ -27,8 +40,11 @@ export function createCallMetrics(meter: Meter) {
         succeededCount = 0
       })
       return {
-        start: (): void => {
-          startedCount += 1
+        /** If this call is timed, it returns the function that records its duration. */
+        start: (): (() => void) | undefined => {
+          if (startedCount++ % timingPeriod !== 0) return undefined
+          const startMs = monotonicMs()
+          return () => seconds.observe((monotonicMs() - startMs) / 1000, labels)
         },
         succeed: (): void => {
           succeededCount += 1
@@ -39,6 +55,10 @@ export function createCallMetrics(meter: Meter) {
     },
     flush(): void {
       for (const flush of flushes) flush()
+      received.add({}, traffic.receivedBytes)
+      sent.add({}, traffic.sentBytes)
+      traffic.receivedBytes = 0
+      traffic.sentBytes = 0
     },
   }
 }

@@ -1,7 +1,6 @@
 /** `Maintenance.Snapshot`: streams the whole store as of one entry, while writes go on. */
 import { etcdError } from '@cluster/etcd-api'
 import { GrpcError } from '@cluster/grpc'
-import { dumpStore } from '../dump.ts'
 import { serverLimits } from '../limits.ts'
 import { encodeSnapshotFile } from '../snapshot-file.ts'
 import type { Handler, V3Context } from './context.ts'
@@ -27,24 +26,15 @@ export function createSnapshotHandler({ replica, store, timers }: V3Context): Ha
     if (openCount >= serverLimits.snapshotStreamsMax) throw etcdError('tooManyRequests')
     openCount += 1
     try {
-      const { keys, sizeInUseBytes } = store.stats
-      // The exact size is known only at the end, so `remainingBytes` counts down from an estimate.
-      let estimate = sizeInUseBytes
-      let unsent: Uint8Array = new Uint8Array()
-      let previous: Uint8Array = new Uint8Array()
-      for (const chunk of encodeSnapshotFile({ ...dumpStore(replica), revision: store.revision, keys })) {
-        // One chunk is held back, because the last one is the digest, which is a message of its own.
-        unsent = Buffer.concat([unsent, previous])
-        previous = chunk
-        for (; unsent.length > blobBytes; unsent = unsent.subarray(blobBytes)) {
-          estimate -= blobBytes
-          send({ remainingBytes: Math.max(1, estimate), blob: unsent.subarray(0, blobBytes) })
+      const stores = { store: replica.store, mvcc: store, index: replica.appliedIndex, term: replica.appliedTerm }
+      for (const { bytes, remainingBytes } of encodeSnapshotFile(stores)) {
+        for (let at = 0; at < bytes.length; at += blobBytes) {
+          const blob = bytes.subarray(at, at + blobBytes)
+          send({ remainingBytes: remainingBytes + bytes.length - at - blob.length, blob })
         }
         await waitForReader(drained())
         signal.throwIfAborted()
       }
-      send({ blob: unsent })
-      send({ blob: previous })
     } finally {
       openCount -= 1
     }

@@ -3,6 +3,7 @@
  * without a log entry, and a new password ends it. As in etcd, each member extends a token whenever it is used there.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import type { ServerCall } from '@cluster/grpc'
 import type { V3AuthState } from '../auth/v3-state.ts'
 
 /** The most tokens whose last use is remembered. Beyond that, the oldest expire as if they had not been used. */
@@ -22,7 +23,27 @@ function sign({ tokenKey = '', users }: V3AuthState, name: string, issuedMs: num
   return `${signature.join('')}.${claim}`
 }
 
-export type Tokens = ReturnType<typeof createTokens>
+export type Tokens = {
+  /** @throws GrpcError if this member cannot sign */
+  readonly issue: (state: V3AuthState, name: string) => string | Promise<string>
+  /** Await it before `userOf` gets a token. Undefined if there is nothing to wait for. */
+  readonly prepare?: (token: string) => Promise<void> | undefined
+  /**
+   * The user of a valid token.
+   *
+   * @param mayExpire false for a stream that has shown the token before, because a stream cannot change its token
+   */
+  readonly userOf: (state: V3AuthState, token: string, mayExpire: boolean) => string | undefined
+}
+
+/** The token of a call, in either of the fields that clients use. */
+export const tokenOf = (call: ServerCall): string | undefined =>
+  (call.metadata('token') ?? call.metadata('authorization'))?.replace(/^Bearer /, '')
+
+/** Keeps a map of tokens within its limit. */
+export function forgetOldest(tokens: Map<string, unknown>): void {
+  if (tokens.size > usedMax) for (const oldest of [...tokens.keys()].slice(0, usedMax / 10)) tokens.delete(oldest)
+}
 
 /** @param nowMs the cluster time */
 export function createTokens(nowMs: () => number, ttlMs: number) {
@@ -40,20 +61,15 @@ export function createTokens(nowMs: () => number, ttlMs: number) {
   }
 
   return {
-    issue: (state: V3AuthState, name: string): string => sign(state, name, Math.floor(nowMs())),
-    /**
-     * The user of a valid token.
-     *
-     * @param mayExpire false for a stream that has shown the token before, because a stream cannot change its token
-     */
-    userOf(state: V3AuthState, token: string, mayExpire: boolean): string | undefined {
+    issue: (state, name) => sign(state, name, Math.floor(nowMs())),
+    userOf(state, token, mayExpire) {
       const known = used.get(token)
       const claim = known?.state === state ? known : verify(state, token)
       if (claim === undefined || (mayExpire && nowMs() > (known ?? claim).atMs + ttlMs)) return undefined
       claim.atMs = nowMs()
       if (claim !== known) used.set(token, claim)
-      if (used.size > usedMax) for (const oldest of [...used.keys()].slice(0, usedMax / 10)) used.delete(oldest)
+      forgetOldest(used)
       return claim.name
     },
-  }
+  } satisfies Tokens
 }

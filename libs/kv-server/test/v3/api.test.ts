@@ -6,7 +6,7 @@ import { silentLogger, silentMeter } from '@cluster/prelude'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
-import { decodeSnapshotFile } from '../../src/snapshot-file.ts'
+import { readSnapshot } from '../../src/backups.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
 import { createCompactionSchedule, startAutoCompaction } from '../../src/v3/auto-compaction.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
@@ -331,16 +331,18 @@ describe('Maintenance', () => {
     const { api, put } = open()
     for (let index = 0; index < 10; index += 1) put(`k${index}`, 100_000)
     const blobs: Uint8Array[] = []
-    for await (const { blob } of await api.snapshot()) {
+    const sizes = new Set<number>()
+    for await (const { blob, remainingBytes } of await api.snapshot()) {
       blobs.push(blob)
+      sizes.add(Buffer.concat(blobs).length + remainingBytes)
       put('later')
     }
     const file = Buffer.concat(blobs)
-    expect(file.length % 512).toBe(32)
-    expect(decodeSnapshotFile(memoryFile(file))).toMatchObject({ revision: 11, keys: 10 })
+    expect([file.length % 512, ...sizes]).toEqual([32, file.length - 32, file.length])
+    expect(readSnapshot(memoryFile(file))).toMatchObject({ revision: 11, keys: 10 })
     expect(file.includes('later')).toBe(false)
-    expect(() => decodeSnapshotFile(memoryFile(file.subarray(0, -512)))).toThrow('damaged or incomplete')
-    expect(() => decodeSnapshotFile(memoryFile(file.fill(1, 50_000, 50_001)))).toThrow('damaged or incomplete')
+    expect(() => readSnapshot(memoryFile(file.subarray(0, -512)))).toThrow('damaged or incomplete')
+    expect(() => readSnapshot(memoryFile(file.fill(1, 50_000, 50_001)))).toThrow('damaged or incomplete')
   })
 
   it('streams four snapshots at once, and frees the places of clients that stop reading', async () => {

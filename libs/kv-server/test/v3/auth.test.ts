@@ -1,14 +1,17 @@
 /** What the recorded scripts cannot show: several members, the gate, the two APIs together, and the log's content. */
+import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { createEtcdApi, type EtcdApi, etcdMethods } from '@cluster/etcd-api'
 import { createLocalChannel } from '@cluster/grpc'
 import type { HttpPeer } from '@cluster/http'
 import { silentLogger, silentMeter } from '@cluster/prelude'
 import { systemTimers } from '@cluster/replica/internal/parts'
+import { decodeJwt, SignJWT, UnsecuredJWT } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createAuthorizer } from '../../src/auth/authorizer.ts'
 import type { PasswordChecker } from '../../src/auth/passwords.ts'
 import { createAuthRecords } from '../../src/auth/records.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
+import { createJwtCodec, type JwtOptions } from '../../src/jwt.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
 import { toGateRequests } from '../../src/v3/gate.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
@@ -63,6 +66,70 @@ async function open(options: Partial<V3ApiOptions> = {}) {
   const logIn = async (name: string) => clientOf(peer, (await local.authenticate({ name, password: 'secret' })).token)
   return { clock, replica, readState, local, clientOf, logIn }
 }
+
+describe('a JSON Web Token', () => {
+  const pem = { format: 'pem', type: 'pkcs8' } as const
+  const newKey = (): Buffer => Buffer.from(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export(pem))
+  const privateKey = newKey()
+  const publicKey = Buffer.from(createPublicKey(privateKey).export({ format: 'pem', type: 'spki' }))
+  const keys = { method: 'ES256', privateKey, publicKey: undefined, ttlMs: 10_000 }
+  const openWith = async (options: JwtOptions) =>
+    open({ settings: { ...defaultV3Settings, jwt: await createJwtCodec(options) } })
+  const [read, invalid] = [{ key: bytes('a') }, { code: 'grpc/unauthenticated' }]
+
+  it("has etcd's claims and its user's rights, and is not extended by use", async () => {
+    const { local, clock, clientOf, readState } = await openWith(keys)
+    const { token } = await local.authenticate({ name: 'u', password: 'secret' })
+    expect(decodeJwt(token)).toEqual({ username: 'u', revision: readState().revision, exp: 10 })
+    clock.nowMs = 9999
+    await clientOf(peer, token).range(read)
+    await expect(clientOf(peer, token).range({ key: bytes('z') })).rejects.toMatchObject(denied)
+    clock.nowMs = 10_000
+    await expect(clientOf(peer, token).range(read)).rejects.toMatchObject(invalid)
+  })
+
+  it('ends at any change of users, but its watch only when its own password changes', async () => {
+    const { local, logIn } = await openWith(keys)
+    const client = await logIn('u')
+    const watch = await client.watch()
+    watch.send({ createRequest: read })
+    const responses = watch[Symbol.asyncIterator]()
+    await responses.next()
+    await local.userAdd({ name: 'other', password: 'secret' })
+    await expect(client.range(read)).rejects.toMatchObject(invalid)
+    await local.put(read)
+    expect((await responses.next()).value).toMatchObject({ canceled: false, events: [{ type: 'PUT' }] })
+    await local.userChangePassword({ name: 'u', password: 'new' })
+    await local.put(read)
+    expect((await responses.next()).value).toMatchObject({ canceled: true, events: [] })
+  })
+
+  it('is verified by a member with only the public key, which refuses other keys and methods, and issues none', async () => {
+    const { local, clientOf } = await openWith({ ...keys, privateKey: undefined, publicKey })
+    const claims = { name: 'root', revision: 99, endMs: 5000 }
+    const signedBy = async (other: Partial<JwtOptions>) => (await createJwtCodec({ ...keys, ...other })).sign?.(claims)
+    await clientOf(peer, await signedBy({})).range(read)
+    const forged = [
+      await signedBy({ privateKey: newKey() }),
+      await signedBy({ method: 'HS256', privateKey: publicKey }),
+      new UnsecuredJWT({ username: 'root', revision: 99, exp: 5 }).encode(),
+      await new SignJWT({ username: 'root', revision: 99, exp: 5, nbf: 4 })
+        .setProtectedHeader({ alg: 'ES256' })
+        .sign(createPrivateKey(privateKey)),
+    ]
+    for (const token of forged) await expect(clientOf(peer, token).range(read)).rejects.toMatchObject(invalid)
+    await expect(local.authenticate({ name: 'u', password: 'secret' })).rejects.toThrow('verify-only key')
+  })
+
+  it.each<[string, Partial<JwtOptions>]>([
+    ['another method', { method: 'RS256' }],
+    ['a public key for another method', { method: 'RS256', privateKey: undefined, publicKey }],
+    ['a public key of another pair', { publicKey: newKey() }],
+    ['an empty secret', { method: 'HS256', privateKey: Buffer.of() }],
+  ])('cannot be configured with %s', (_, other) =>
+    expect(createJwtCodec({ ...keys, ...other })).rejects.toThrow('the keys for JWT do not work'),
+  )
+})
 
 describe('a token', () => {
   it('is valid on another member, which extends it at each use', async () => {
