@@ -45,6 +45,7 @@ it.each<[string, object]>([
   ['--max-snapshots 0', { snapshots: { keep: Number.MAX_SAFE_INTEGER } }],
   ['--heartbeat-interval 300 --election-timeout 3000', { timing: { heartbeatMs: 300, electionMs: 3000 } }],
   ['--election-timeout 3000', { proposalTimeoutMs: 11_000 }],
+  ['--v2-deprecation write-only --metrics extensive', { servesV2: false, v3: { metrics: 'extensive' } }],
   ['--auth-token-ttl 9 --max-request-bytes 99', { v3: { tokenTtlMs: 9000, requestBytesMax: 99 } }],
   ['--host-whitelist store.example', { access: { hosts: ['store.example'], hostsEverywhere: true } }],
   ['--listen-peer-urls http://[::1]:80', { peerPort: { listen: [{ address: { host: '::1', port: 80 } }] } }],

@@ -1,7 +1,6 @@
 /** Builds a running server from the configuration: adapters, listeners and metrics. */
 
-import { readFile } from 'node:fs/promises'
-import { DaemonError, type Metrics } from '@cluster/daemon'
+import type { Metrics } from '@cluster/daemon'
 import {
   type ListenAddress,
   type PeerTls,
@@ -19,9 +18,10 @@ import {
   type StoreProxy,
 } from '@cluster/kv-server'
 import { proposalTimeoutMsFor } from '@cluster/kv-server/internal'
-import type { Clock, Logger } from '@cluster/prelude'
+import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import { ensureAutoTlsCertificate } from './auto-tls.ts'
-import type { KvdConfig } from './config.ts'
+import { isSameAddress, type KvdConfig } from './config.ts'
+import { readRootPasswordReset } from './root-password.ts'
 
 export type KvdDependencies = {
   readonly log: Logger
@@ -48,12 +48,18 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
     ? { ...(await readTls(clientFiles)), ...policy, allowedHostnames: clientFiles.allowedHostnames }
     : undefined
   const { allowedCommonNames, allowedHostnames } = config.peerTls
-  const peerTls = { ...(await readPeerTls(peerFiles)), ...policy, allowedCommonNames, allowedHostnames }
+  const allowed = { allowedCommonNames, allowedHostnames }
+  const peerTls = { ...(await readPeerTls(peerFiles)), ...policy, ...allowed }
+  const dialTls =
+    config.peerClientFiles === undefined
+      ? peerTls
+      : { ...(await readPeerTls({ ...peerFiles, ...config.peerClientFiles })), ...policy, ...allowed }
+  const jwt = config.jwt && (await (await import('./jwt.ts')).openJwt(config.jwt))
   if (hasHttps) {
     for (const warning of await tlsWarnings(clientFiles, httpsNames(config), clock.nowMs())) log.warn(warning)
   }
   const { dataDirectory: directory, name, peerUrls, source, intent } = config
-  const role = await decideMemberOrProxy({ directory, name, peerUrls, source, intent, peerTls, log, signal })
+  const role = await decideMemberOrProxy({ directory, name, peerUrls, source, intent, peerTls: dialTls, log, signal })
   const common = {
     directory,
     listen: clientListeners(config, tls),
@@ -67,8 +73,10 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
     meter: metrics.meter,
     renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
   }
-  if (role.kind === 'proxy') return openProxy({ ...common, ...config.proxy, peerUrls: role.peerUrls, peerTls })
-  return openServer({
+  if (role.kind === 'proxy') return openProxy({ ...common, ...config.proxy, peerUrls: role.peerUrls, peerTls: dialTls })
+  const passwordFile = config.resetRootPasswordFile
+  const reset = passwordFile === '' ? undefined : await readRootPasswordReset(passwordFile, directory, log)
+  const server = await openServer({
     ...common,
     member: {
       name,
@@ -77,9 +85,12 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
       ...role.member,
       isForcedNewCluster: config.isForcedNewCluster,
     },
-    peerPort: config.listenPeerUrls.length === 0 ? undefined : { listen: listenOn(config.listenPeerUrls, peerTls) },
+    peerPort:
+      config.listenPeerUrls.length === 0
+        ? undefined
+        : { listen: listenOn(config.listenPeerUrls, peerTls), dialTls: config.peerClientFiles && dialTls },
     signal,
-    newRootPassword: config.resetRootPasswordFile === '' ? undefined : await readPassword(config.resetRootPasswordFile),
+    newRootPassword: reset?.password,
     isStrictReconfiguration: config.isStrictReconfiguration,
     workerFile,
     snapshots: {
@@ -91,23 +102,18 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
     clock,
     setLogLevel: (level) => setDebug(level === 'debug' || level === 'trace'),
     processFacts,
-    v3: config.v3,
+    hasDebuggingGauges: true,
+    v3: { ...config.v3, jwt },
     servesV2: config.servesV2,
     servesGateway: config.servesGateway,
     allowsAnonymousV2Writes: config.allowsAnonymousV2Writes,
     listenMetrics: listenOn(config.listenMetricsUrls, tls),
     onFatal,
   })
-}
-
-async function readPassword(file: string): Promise<string> {
-  const hint = 'write the new password of root into it, or remove --reset-root-password-file'
-  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
-    throw new DaemonError('daemon/bad-config', `${file} cannot be read`, { hint, cause })
+  await reset?.markUsed().catch((error: unknown) => {
+    log.warn('the next start will reset the password of root again', { reason: describeError(error).join('; ') })
   })
-  const [line = ''] = text.split(/\r?\n/)
-  if (line === '') throw new DaemonError('daemon/bad-config', `${file} has no password in its first line`, { hint })
-  return line
+  return server
 }
 
 /** Returns the configured TLS files, or those of an auto-generated certificate. */
@@ -135,11 +141,18 @@ const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): reado
   return [...new Set(urls.map(urlHostname))].filter((name) => name !== '0.0.0.0' && name !== '::')
 }
 
-function clientListeners({ listenClientUrls, localSocket: path }: KvdConfig, tls: ServerTls | undefined) {
-  const others = listenOn(
-    listenClientUrls.filter((url) => url !== `unix://${path}`),
-    tls,
-  )
+function clientListeners(config: KvdConfig, tls: ServerTls | undefined): ServerOptions['listen'] {
+  const { listenClientUrls, listenClientHttpUrls: httpUrls, localSocket: path } = config
+  const urls = listenClientUrls.filter((url) => url !== `unix://${path}`)
+  const hasTwin = (url: string): boolean => urls.some((other) => other !== url && isSameAddress(url, other))
+  const others = urls
+    .filter((url) => url.startsWith('https:') || !hasTwin(url))
+    .map((url) => ({
+      address: addressOf(url),
+      tls: url.startsWith('https:') ? tls : undefined,
+      acceptsPlain: hasTwin(url),
+      only: httpUrls.length === 0 ? undefined : httpUrls.includes(url) ? ('http' as const) : ('grpc' as const),
+    }))
   // The socket opens first, so that a local program that waits for the store finds it before a port.
   return path === undefined ? others : [{ address: { kind: 'unix', path, mode: 'as-directory' } as const }, ...others]
 }

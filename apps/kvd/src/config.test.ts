@@ -59,7 +59,14 @@ describe('a configuration', () => {
         servesV2: true,
         servesGateway: true,
         allowsAnonymousV2Writes: false,
-        v3: { tokenTtlMs: 300_000, requestBytesMax: 1_572_864, txnOperationsMax: 128, progressNotifyMs: 600_000 },
+        v3: {
+          tokenTtlMs: 300_000,
+          requestBytesMax: 1_572_864,
+          txnOperationsMax: 128,
+          progressNotifyMs: 600_000,
+          metrics: 'basic',
+        },
+        listenClientHttpUrls: [],
         listenMetricsUrls: [],
         isDebug: false,
         logFormat: 'etcd',
@@ -240,7 +247,16 @@ describe('a configuration', () => {
     ['--tls-min-version TLS1.3 --tls-max-version TLS1.2', 'is above'],
     ['--cipher-suites AES', 'is not the name of a cipher suite'],
     ['--cipher-suites TLS_RSA_WITH_AES_128_CBC_SHA', 'must include one of'],
-    ['--auth-token jwt,pub-key=a', 'must be simple'],
+    ['--auth-token other', 'must be simple, or jwt'],
+    ['--auth-token jwt,pub-key=a', 'sign-method must be'],
+    ['--auth-token jwt,pub-key=a,sign-method=none', 'sign-method must be'],
+    ['--auth-token jwt,sign-method=RS256', 'needs priv-key or pub-key'],
+    ['--auth-token jwt,pub-key=a,pub-key=b', 'found pub-key=b'],
+    ['--auth-token jwt,pub-key=a,sign-method=RS256,ttl=5', 'must be a duration'],
+    ['--metrics all', 'must be basic or extensive'],
+    ['--v2-deprecation write-only --enable-v2', 'mutually exclusive'],
+    ['--peer-client-cert-file a', 'must be given together'],
+    ['--listen-client-http-urls http://localhost:2379', 'needs a port that'],
   ])('refuses a restriction that it cannot enforce: %s', (flags, error) =>
     expect(configOf(flags)).toEqual({ ok: false, error: expect.stringContaining(error) }),
   )
@@ -307,6 +323,6 @@ describe('the flags of the v3 API', () => {
     ['--auto-compaction-retention 1d', 'must be a duration such as 30m'],
     ['--auto-compaction-mode revision --auto-compaction-retention 5m', 'must be a number of revisions'],
     ['--max-request-bytes 0', 'must be at least 1'],
-    ['--listen-metrics-urls https://127.0.0.1:2381', '-listen-metrics-urls needs -cert-file'],
+    ['--listen-metrics-urls https://127.0.0.1:2381', '(--cert-file, --key-file) must be provided for metrics'],
   ])('%s is refused', (line, reason) => expect(v3Of(line)).toContain(reason))
 })

@@ -13,7 +13,7 @@ import { err, ok } from '@cluster/prelude'
 import { flags as flagTable } from './flag-table.ts'
 import type { KvdFlagValues } from './flags.ts'
 import { parseTlsProtocol } from './tls-config.ts'
-import { parseV3Flags } from './v3-config.ts'
+import { parseAuthToken, parseV3Flags } from './v3-config.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
 
@@ -29,7 +29,8 @@ export type KvdConfig = Extract<ReturnType<typeof parseKvdConfig>, { ok: true }>
 export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string) => boolean) {
   const { values, sources } = flags
   const isGiven = (name: keyof KvdFlagValues['sources']): boolean => sources[name].kind !== 'default'
-  const { name, heartbeatInterval, electionTimeout, listenClientUrls } = values
+  const { name, heartbeatInterval, electionTimeout, listenClientHttpUrls } = values
+  const listenClientUrls = [...values.listenClientUrls, ...listenClientHttpUrls]
 
   const dataDirectory = unlessEmpty(values.dataDir) ?? `${name}.etcd`
   const badChoice = choiceProblem(flags)
@@ -48,7 +49,10 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (isGiven('listenClientUrls') && !isGiven('advertiseClientUrls') && !mayBeProxy) {
     return err('-advertise-client-urls is required when -listen-client-urls is set explicitly')
   }
-  if (listenClientUrls.length === 0) return err('-listen-client-urls names no URL')
+  if (values.listenClientUrls.length === 0) return err('-listen-client-urls names no URL')
+  const shared = listenClientHttpUrls.find((url) => values.listenClientUrls.some((other) => isSameAddress(url, other)))
+  if (shared !== undefined)
+    return err(`-listen-client-http-urls: ${shared} needs a port that -listen-client-urls lacks`)
   if (values.localSocket !== '' && !values.localSocket.startsWith('/'))
     return err('-local-socket must be an absolute path')
   const peerUrls = [...values.initialAdvertisePeerUrls].sort()
@@ -70,8 +74,11 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   // No certificate was configured, so kvd generates one.
   const isAuto = values.autoTls && hasHttps && certFile === undefined && keyFile === undefined
   if (hasHttps && !isAuto && (certFile === undefined || keyFile === undefined)) {
-    const flag = listenClientUrls.some((url) => url.startsWith('https:')) ? 'client' : 'metrics'
-    return err(`an https URL in -listen-${flag}-urls needs -cert-file and -key-file`)
+    return err(
+      listenClientUrls.some((url) => url.startsWith('https:'))
+        ? 'an https URL in -listen-client-urls needs -cert-file and -key-file'
+        : 'client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url',
+    )
   }
   const trustedCaFile = unlessEmpty(values.trustedCaFile) ?? caFile
   // Since 3.4, etcd demands a certificate as soon as a CA is named.
@@ -107,6 +114,8 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (peerTls.allowedCommonNames.length + peerTls.allowedHostnames.length > 0 && !peerTls.isClientCertRequired) {
     return err('-peer-cert-allowed-cn and -peer-cert-allowed-hostname need -peer-client-cert-auth')
   }
+  if ((values.peerClientCertFile === '') !== (values.peerClientKeyFile === ''))
+    return err('-peer-client-cert-file and -peer-client-key-file must be given together')
   const tlsProtocol = parseTlsProtocol(values)
   if (!tlsProtocol.ok) return tlsProtocol
   const hasPeerHttps = listenPeerUrls.some((url) => url.startsWith('https:'))
@@ -128,6 +137,13 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     return err(`-log-level ${values.logLevel} must be one of ${logLevels.join(', ')}`)
   const v3 = parseV3Flags(values)
   if (!v3.ok) return v3
+  const { v2Deprecation } = values
+  if (!['not-yet', 'write-only'].includes(v2Deprecation))
+    return err(`-v2-deprecation ${v2Deprecation} must be not-yet or write-only`)
+  if (v2Deprecation === 'write-only' && isGiven('enableV2') && values.enableV2)
+    return err('--enable-v2 and --v2-deprecation=write-only are mutually exclusive')
+  const jwt = parseAuthToken(values.authToken)
+  if (!jwt.ok) return jwt
 
   const warnings = [
     ...(isGiven('dataDir') ? [] : [`no data-dir provided, using default data-dir ./${name}.etcd`]),
@@ -180,15 +196,23 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     /** Where to listen for other members; empty for a member that is alone. */
     listenPeerUrls,
     peerTls,
+    /** The certificate for dialing other members, if it is not that of the peer port. */
+    peerClientFiles:
+      values.peerClientCertFile === ''
+        ? undefined
+        : { certFile: values.peerClientCertFile, keyFile: values.peerClientKeyFile },
     isStrictReconfiguration: values.strictReconfigCheck,
     corsOrigins: values.cors,
     hostWhitelist: values.hostWhitelist,
     tls: { certFile, keyFile, trustedCaFile, isClientCertRequired, crlFile, isAuto, allowedHostnames },
     tlsProtocol: tlsProtocol.value,
     v3: v3.value,
-    servesV2: values.enableV2,
+    jwt: jwt.value,
+    servesV2: values.enableV2 && v2Deprecation === 'not-yet',
     servesGateway: values.enableGrpcGateway,
     allowsAnonymousV2Writes: values.allowAnonymousV2Writes,
+    /** Those of `listenClientUrls` that serve only HTTP. If there are any, the others serve only gRPC. */
+    listenClientHttpUrls,
     listenMetricsUrls: values.listenMetricsUrls,
     isDebug: values.debug || values.logLevel === 'debug',
     logFormat,
@@ -205,6 +229,10 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
  */
 const isBesideOtherStore = (urls: readonly string[], localSocket: string): boolean =>
   !urls.some((url) => /:(2379|4001)$/.test(url) || url === `unix://${localSocket}`)
+
+/** Whether two URLs differ at most in http and https. */
+export const isSameAddress = (one: string, other: string): boolean =>
+  one.replace(/^https:/, 'http:') === other.replace(/^https:/, 'http:')
 
 const isPlainHttp = (url: string): boolean => url.startsWith('http:')
 

@@ -31,6 +31,7 @@ const member = {
     defaultClientUrls,
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
   ),
+  listenClientHttpUrls: urlListFlag([], 'addresses that serve only HTTP; listen-client-urls then serve only gRPC'),
   localSocket: textFlag(
     '',
     'also serve clients at this unix socket; whoever can enter its directory may use it, unless all users can',
@@ -74,9 +75,17 @@ const v3 = {
   experimentalWatchProgressNotifyInterval: durationFlag(0, "etcd 3.5's name for watch-progress-notify-interval"),
   authTokenTtl: countFlag(defaultV3Settings.tokenTtlMs / 1000, 'seconds after which an unused auth token expires'),
   enableV2: toggleFlag('serve the v2 API too; --enable-v2=false turns it off', true),
+  v2Deprecation: textFlag('not-yet', 'write-only turns the v2 API off; its keys stay'),
   enableGrpcGateway: toggleFlag('serve the v3 API as JSON too; --enable-grpc-gateway=false turns it off', true),
   allowAnonymousV2Writes: toggleFlag('let everybody write v2 keys, although the v3 API has authentication'),
-  authToken: textFlag('simple', 'the kind of auth token; only simple is supported'),
+  authToken: textFlag(
+    'simple',
+    'the kind of auth token: simple, or jwt,sign-method=RS256,priv-key=FILE[,pub-key=FILE][,ttl=5m]',
+  ),
+  experimentalEnableLeaseCheckpoint: toggleFlag(
+    'no effect: a new leader always knows the time that long leases have left',
+  ),
+  experimentalEnableLeaseCheckpointPersist: toggleFlag('no effect: that time always survives a restart'),
 }
 
 const clustering = {
@@ -123,13 +132,18 @@ const security = {
   clientCertAllowedHostname: nameListFlag(
     'accept only clients whose certificate is for one of these names or addresses',
   ),
-  clientCrlFile: textFlag('', 'refuse clients whose certificate is in this revocation list (PEM)'),
+  clientCrlFile: textFlag('', 'refuse clients whose certificate is in this revocation list (PEM or DER)'),
   autoTls: toggleFlag(
     'generate a self-signed certificate for https client URLs if none is given: DATA-DIR-tls/client/cert.pem',
   ),
   caFile: textFlag('', 'deprecated: sets trusted-ca-file and client-cert-auth'),
   peerCertFile: textFlag('', 'certificate for https peer URLs (PEM)'),
   peerKeyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
+  peerClientCertFile: textFlag(
+    '',
+    'certificate that this member shows when it dials others (PEM); default: peer-cert-file',
+  ),
+  peerClientKeyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
   peerClientCertAuth: toggleFlag('accept only members with a certificate from the trusted authority'),
   peerTrustedCaFile: textFlag(
     '',
@@ -140,7 +154,7 @@ const security = {
   peerAutoTls: toggleFlag(
     'generate a self-signed certificate for https peer URLs if none is given; members do not check each other then',
   ),
-  peerCrlFile: textFlag('', 'refuse members whose certificate is in this revocation list (PEM)'),
+  peerCrlFile: textFlag('', 'refuse members whose certificate is in this revocation list (PEM or DER)'),
   peerCaFile: textFlag('', 'deprecated: sets peer-trusted-ca-file and peer-client-cert-auth'),
   cipherSuites: nameListFlag('the cipher suites of TLS 1.2 to offer, comma separated; weak ones are never offered'),
   tlsMinVersion: textFlag('TLS1.2', 'the oldest protocol for clients and members: TLS1.2 or TLS1.3'),
@@ -151,6 +165,7 @@ const logging = {
   debug: toggleFlag('log everything'),
   logLevel: textFlag('info', 'debug is the same as --debug; info, warn, error, panic and fatal all log as usual'),
   listenMetricsUrls: urlListFlag([], 'further addresses that serve only /metrics, /health, /livez and /readyz'),
+  metrics: textFlag('basic', 'basic records the duration of one gRPC call in 16, extensive that of each'),
   logPackageLevels: textFlag('', 'no effect: use --debug'),
   logFormat: textFlag('etcd', 'log format: etcd, text, json or journal'),
   enablePprof: toggleFlag('no effect: there is no Go runtime; metrics are at /metrics'),
@@ -158,7 +173,10 @@ const logging = {
 
 const unsafe = {
   forceNewCluster: toggleFlag('start the data directory as a new cluster with one member; it acts only once'),
-  resetRootPasswordFile: textFlag('', 'give the user root the password in this file; use it for one start only'),
+  resetRootPasswordFile: textFlag(
+    '',
+    'give the user root the password in this file; it acts once, until the file changes',
+  ),
 }
 
 /** The flags by section, in the order in which `--help` lists them. */
@@ -194,6 +212,7 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'backend-batch-interval',
     'backend-batch-limit',
     'backend-bbolt-freelist-type',
+    'experimental-bootstrap-defrag-threshold-megabytes',
     'experimental-compaction-batch-limit',
     'experimental-compact-hash-check-time',
     'experimental-compaction-sleep-interval',
@@ -206,7 +225,6 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'log-outputs',
     'logger',
     'max-concurrent-streams',
-    'metrics',
   ].map((name) => [name, textFlag('', '')] as const),
   ...[
     'force',
@@ -215,6 +233,7 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'vv',
     'experimental-memory-mlock',
     'experimental-txn-mode-write-with-shared-buffer',
+    'experimental-stop-grpc-service-on-defrag',
     'socket-reuse-address',
     'experimental-v3demo',
     'experimental-compact-hash-check-enabled',
@@ -240,7 +259,5 @@ export const refusedFlags: ReadonlyMap<string, string> = new Map([
  */
 export const unsupportedVariables: ReadonlyMap<string, string> = new Map([
   ['ETCD_CONFIG_FILE', 'set what that file has as variables'],
-  ['ETCD_LISTEN_CLIENT_HTTP_URLS', 'kvd serves HTTP and gRPC at each of ETCD_LISTEN_CLIENT_URLS'],
   ['ETCD_BCRYPT_COST', 'kvd hashes new passwords with the cost 10'],
-  ['ETCD_V2_DEPRECATION', 'to turn the v2 API off, set ETCD_ENABLE_V2=false'],
 ])

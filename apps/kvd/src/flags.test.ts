@@ -120,7 +120,7 @@ describe('environment', () => {
     }))
 })
 
-it.each(['ETCD_CONFIG_FILE', 'ETCD_LISTEN_CLIENT_HTTP_URLS', 'ETCD_BCRYPT_COST', 'ETCD_V2_DEPRECATION'])(
+it.each(['ETCD_CONFIG_FILE', 'ETCD_BCRYPT_COST'])(
   'refuses %s, because ignoring it could lift a restriction',
   (variable) => expect(readFlags([], { [variable]: 'x' }, '')).toMatchObject({ kind: 'refused' }),
 )

@@ -124,7 +124,7 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
   failed.catch(() => undefined)
   const stopped = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
   log.say('I', `etcdmain: data dir = ${config.dataDirectory}`)
-  refuseForeign(config.dataDirectory)
+  await convertIfFromEtcd(config.dataDirectory, log)
   makeWayTo(config.dataDirectory)
   const server = await composeKvd(config, {
     log,
@@ -145,6 +145,7 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
   if ('replica' in server) announce(config, server, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
   for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
+  log.say('I', 'embed: ready to serve client requests')
   lowerV8OptimizeThreshold()
   await notifier.ready()
   await Promise.race([stopped, failed])
@@ -155,15 +156,15 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
 /** Go's names for the signals. */
 const signalTexts: Readonly<Record<string, string>> = { SIGINT: 'interrupt', SIGHUP: 'hangup' }
 
-/** The data directory is that of an etcd, or its parent folder cannot be created. */
+/** The parent folder of the data directory cannot be created. */
 type KvdErrorCode = 'kvd/data-directory'
 
-/** Refuses a data directory in etcd's on-disk format, as when kvd replaces an etcd and keeps its flags. */
-function refuseForeign(dataDirectory: string): void {
+/** Converts what `etcdutl snapshot restore` has written. Any other directory in etcd's format is refused. */
+async function convertIfFromEtcd(dataDirectory: string, log: KvdLog): Promise<void> {
   if (!existsSync(join(dataDirectory, 'member/wal'))) return
-  throw new ClusterError<KvdErrorCode>('kvd/data-directory', `${dataDirectory} is the data directory of an etcd`, {
-    hint: `convert it for kvd: kvctl import --data-dir ${dataDirectory} --to NEW-DIRECTORY`,
-  })
+  const { convertRestoredDirectory } = await import('./etcd-directory.ts')
+  const original = await convertRestoredDirectory(dataDirectory, systemClock.nowMs())
+  log.info('the snapshot that etcdutl has restored is converted', { hint: `you can delete ${original}` })
 }
 
 /** Creates the parents of the data directory, as etcd does. */

@@ -13,8 +13,8 @@ const progressNotifyMsMin = 100
 export function parseV3Flags(values: Values): Result<V3Options, string> {
   const { maxRequestBytes, maxTxnOps, quotaBackendBytes } = values
   if (maxRequestBytes < 1) return err('-max-request-bytes must be at least 1')
-  if (values.authToken !== 'simple')
-    return err('-auth-token must be simple: kvd signs its tokens with a key of the cluster')
+  const { metrics } = values
+  if (metrics !== 'basic' && metrics !== 'extensive') return err(`-metrics ${metrics} must be basic or extensive`)
   if (maxTxnOps < 1) return err('-max-txn-ops must be at least 1')
   const autoCompaction = parseAutoCompaction(values)
   if (!autoCompaction.ok) return autoCompaction
@@ -28,7 +28,39 @@ export function parseV3Flags(values: Values): Result<V3Options, string> {
     progressNotifyMs:
       progressNotifyMs <= 0 ? undefined : Math.min(Math.max(progressNotifyMs, progressNotifyMsMin), 2 ** 30),
     autoCompaction: autoCompaction.value,
+    metrics,
   })
+}
+
+export type JwtSettings = {
+  readonly method: string
+  readonly privateKeyFile: string | undefined
+  readonly publicKeyFile: string | undefined
+  readonly ttlMs: number
+}
+
+const jwtOptionNames = ['sign-method', 'priv-key', 'pub-key', 'ttl']
+
+/** Parses `--auth-token`. Undefined for `simple`. */
+export function parseAuthToken(text: string): Result<JwtSettings | undefined, string> {
+  if (text === 'simple') return ok(undefined)
+  const [kind, ...pairs] = text.split(',')
+  if (kind !== 'jwt') return err('-auth-token must be simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE')
+  const options = new Map<string, string>()
+  for (const pair of pairs) {
+    const [, name = '', value = ''] = /^([^=]+)=(.+)$/.exec(pair) ?? []
+    if (!jwtOptionNames.includes(name) || options.has(name))
+      return err(`-auth-token: jwt takes NAME=VALUE once for each of ${jwtOptionNames.join(', ')}; found ${pair}`)
+    options.set(name, value)
+  }
+  const [method = '', privateKeyFile, publicKeyFile, ttl = '5m'] = jwtOptionNames.map((name) => options.get(name))
+  if (!/^[HREP]S(256|384|512)$/.test(method))
+    return err('-auth-token: sign-method must be RS, PS, ES or HS, followed by 256, 384 or 512')
+  if (privateKeyFile === undefined && publicKeyFile === undefined)
+    return err('-auth-token: jwt needs priv-key or pub-key')
+  const ttlMs = parseGoDuration(ttl) ?? 0
+  if (ttlMs <= 0) return err(`-auth-token: ttl=${ttl} must be a duration such as 10m`)
+  return ok({ method, privateKeyFile, publicKeyFile, ttlMs })
 }
 
 function parseAutoCompaction(values: Values): Result<AutoCompaction | undefined, string> {

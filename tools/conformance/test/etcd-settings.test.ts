@@ -3,6 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { get, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
+import { createEtcdApi } from '@cluster/etcd-api'
+import { createGrpcClient } from '@cluster/grpc'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { openPrograms } from './programs.ts'
@@ -18,6 +20,8 @@ beforeAll(() => {
     new ca -x509 -out ca.crt
     sign member -extfile <(echo subjectAltName=IP:127.0.0.1,DNS:member.test)
     sign other
+    sign dialer
+    sign server -subj /CN=member -extfile <(printf 'subjectAltName=IP:127.0.0.1\\nextendedKeyUsage=serverAuth')
     new third -x509 -CA ca.crt -CAkey ca.key -out third.crt`
   execFileSync('bash', ['-euo', 'pipefail', '-c', script], { cwd: programs.folder, stdio: 'pipe' })
 })
@@ -58,8 +62,8 @@ async function spawnKvd(
   const kvd = programs.start('kvd', { variables })
   onTestFinished(async () => void (await kvd.stop()))
   await expect.poll(() => kvd.hasEnded() || kvd.said().includes(awaited)).toBe(true)
-  const kvctl = async (words: string): Promise<string> => {
-    const program = programs.start(`kvctl v3 --endpoints ${url} --command-timeout 60s ${words}`)
+  const kvctl = async (words: string, endpoint = url): Promise<string> => {
+    const program = programs.start(`kvctl v3 --endpoints ${endpoint} --command-timeout 60s ${words}`)
     await program.ended
     return program.said()
   }
@@ -153,4 +157,84 @@ it('one quota covers both APIs, and a deletion makes room', async () => {
   expect(await kvctl(`put c ${'x'.repeat(100_000)}`)).toContain('database space exceeded')
   await fetch(`${url}/v2/keys/a`, { method: 'DELETE' })
   expect(await putV2(url, 'b', large)).toBe(201)
+})
+
+it('one port serves http and https, and the second still demands a certificate', async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  const { kvctl } = await spawnKvd({ LISTEN_CLIENT_URLS: `http://${address},https://${address}` })
+  const version = `https://${address}/version`
+  expect([await statusAt(version), await statusAt(version, as('other'))]).toEqual(['refused', 200])
+  expect((await fetch(`http://${address}/version`)).status).toBe(200)
+  expect(await kvctl(`put a 1`, `http://${address}`)).toBe('OK\n')
+  expect(await kvctl('--cacert ca.crt --cert other.crt --key other.key put a 1', `https://${address}`)).toBe('OK\n')
+})
+
+it('with ETCD_LISTEN_CLIENT_HTTP_URLS, each port serves only its protocol', async () => {
+  const httpUrl = `http://127.0.0.1:${await freePort()}`
+  const { url, kvctl } = await spawnKvd({ LISTEN_CLIENT_HTTP_URLS: httpUrl }, 'http')
+  expect([await putV2(url, 'a'), await putV2(httpUrl, 'a'), await kvctl('put a 1')]).toEqual([404, 201, 'OK\n'])
+  await using client = createGrpcClient({ url: httpUrl })
+  await expect(createEtcdApi(client).status({})).rejects.toMatchObject({ code: 'grpc/unavailable' })
+})
+
+it('a revocation list in DER holds beyond its date, as in etcd', async () => {
+  const script = `
+    printf 'R\\t400101000000Z\\t200101000000Z\\t%s\\tunknown\\t/CN=other\\n' "$(openssl x509 -in other.crt -noout -serial | cut -d= -f2)" > index
+    openssl ca -config <(printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\ndefault_md=sha256') -gencrl -cert ca.crt -keyfile ca.key \\
+      -crl_lastupdate 20200101000000Z -crl_nextupdate 20200108000000Z | openssl crl -outform DER -out old.crl`
+  execFileSync('bash', ['-euo', 'pipefail', '-c', script], { cwd: programs.folder, stdio: 'pipe' })
+  const version = `${(await spawnKvd({ CLIENT_CRL_FILE: 'old.crl' })).url}/version`
+  expect([await statusAt(version, as('other')), await statusAt(version, as('member'))]).toEqual(['refused', 200])
+})
+
+it('kvctl logs in with a JSON Web Token, again after each change of users', async () => {
+  const { url, kvctl } = await spawnKvd({ AUTH_TOKEN: 'jwt,sign-method=ES256,priv-key=ca.key,pub-key=ca.crt' }, 'http')
+  await kvctl('user add root:pw')
+  await kvctl('auth enable')
+  const login = await fetch(`${url}/v3/auth/authenticate`, { method: 'POST', body: '{"name":"root","password":"pw"}' })
+  const [, token = ''] = /"token":"(eyJ[^"]+)"/.exec(await login.text()) ?? []
+  expect((await fetch(`${url}/v3/kv/put`, { ...json, headers: { authorization: token } })).status).toBe(200)
+  expect(await kvctl('--user root:pw auth disable')).toContain('Disabled')
+})
+
+it("three members that dial with ETCD_PEER_CLIENT_CERT_FILE show the metrics of etcd's alerts and dashboard", async () => {
+  const peerUrls = [await freePort(), await freePort(), await freePort()].map((port) => `https://127.0.0.1:${port}`)
+  const start = async (at: number) => {
+    const url = `http://127.0.0.1:${await freePort()}`
+    return spawnKvd({
+      NAME: `n${at}`,
+      LISTEN_CLIENT_URLS: url,
+      ADVERTISE_CLIENT_URLS: url,
+      LISTEN_PEER_URLS: peerUrls[at] ?? '',
+      INITIAL_ADVERTISE_PEER_URLS: peerUrls[at] ?? '',
+      INITIAL_CLUSTER: peerUrls.map((one, number) => `n${number}=${one}`).join(),
+      ELECTION_TIMEOUT: '2000',
+      PEER_CLIENT_CERT_FILE: 'dialer.crt',
+      PEER_CLIENT_KEY_FILE: 'dialer.key',
+      PEER_CERT_ALLOWED_CN: 'member,dialer',
+      PEER_CERT_FILE: 'server.crt',
+      PEER_KEY_FILE: 'server.key',
+    }).then((member) => ({ ...member, url }))
+  }
+  // The third member never starts.
+  const members = await Promise.all([start(0), start(1)])
+  await members[0].kvctl('put a 1', members[0].url)
+  const names = [
+    ...['disk_backend_commit', 'disk_wal_fsync'].map((name) => `etcd_${name}_duration_seconds_count`),
+    ...['sent', 'received'].flatMap((way) =>
+      ['client_grpc', 'peer'].map((to) => `etcd_network_${to}_${way}_bytes_total`),
+    ),
+    'etcd_network_peer_sent_failures_total',
+    'etcd_network_peer_round_trip_time_seconds_count',
+    'etcd_server_proposals_committed_total',
+    'etcd_mvcc_put_total',
+    'etcd_debugging_mvcc_keys_total',
+    'grpc_server_handling_seconds_count',
+  ]
+  const namesAtZero = async (): Promise<string[]> => {
+    const texts = await Promise.all(members.map(async ({ url }) => (await fetch(`${url}/metrics`)).text()))
+    return names.filter((name) => !new RegExp(`^${name}(\\{.*\\})? [1-9]`, 'm').test(texts.join('\n')))
+  }
+  await expect.poll(namesAtZero).toEqual([])
+  expect(await (await fetch(`${members[0].url}/health`)).text()).toBe('{"health":"true","reason":""}')
 })
