@@ -2,7 +2,9 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { readEtcdDirectory, restoreSnapshot } from '@cluster/kv-server/internal/backups'
+import { readEtcdDirectory, restoreSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal/backups'
+import { createStore } from '@cluster/kv-store/v2'
+import { createMvccStore } from '@cluster/kv-store/v3'
 import { decodeUtf8ByteString } from '@cluster/prelude'
 import { decodeSnapshotMetadata } from '@cluster/replica/internal/formats'
 import { openSnapshots } from '@cluster/wal'
@@ -34,6 +36,10 @@ function etcdDirectory(change: (log: Buffer) => Uint8Array = (log) => log): stri
     mkdirSync(dirname(join(directory, path)), { recursive: true })
     writeFileSync(join(directory, path), path.endsWith('.wal') ? change(bytes) : bytes)
   }
+  // The fixture lacks the backend, which has no keys.
+  const backend = join(directory, 'member/snap/db')
+  rmSync(backend, { force: true })
+  writeEtcdSnapshot(backend, { store: createStore(), mvcc: createMvccStore(), index: 0, term: 0 })
   return directory
 }
 
@@ -95,6 +101,12 @@ function lastRecord(log: Buffer): number {
 }
 
 describe('the data directory of a real etcd', () => {
+  it('of 3.4 is refused without its backend, although its log has no v3 write', () => {
+    const directory = etcdDirectory()
+    rmSync(join(directory, 'member/snap/db'))
+    expect(() => readEtcdDirectory(directory)).toThrow('member/snap/db is missing')
+  })
+
   it.each([
     ['3.4', undefined],
     ['2.3, whose records are not padded', unpadded],

@@ -223,6 +223,18 @@ it('a snapshot is exported for etcd and imported again, and a truncated one leav
   expect(readdirSync(folder).sort()).toEqual(['data', 'exported', 'saved'])
 })
 
+it.each([
+  ['alarm list a', 'alarm list command accepts no arguments'],
+  ['lease revoke', 'lease revoke command needs 1 argument'],
+  ['watch a b --prefix', '`range_end` and `--prefix` are mutually exclusive'],
+  ['get a --keys-only --count-only', '`--keys-only` and `--count-only` cannot be set at the same time, choose one'],
+])('"%s" is refused as by etcdctl 3.5', async (line, message) =>
+  expect(await run(['v3', ...line.split(' ')], { program: 'kvctl' })).toMatchObject({
+    exit: 128,
+    stderr: `Error: ${message}\n`,
+  }),
+)
+
 describe('snapshot restore', () => {
   const cluster = 'a=http://10.0.0.1:2380,b=http://10.0.0.2:2380'
 

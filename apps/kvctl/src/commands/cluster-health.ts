@@ -26,7 +26,8 @@ export const clusterHealth = defineKvctlCommand({
 
 async function look(context: KvctlContext, { isForever }: { readonly isForever: boolean }): Promise<number> {
   await using api = await createEtcdV2Client(context)
-  const members = await api.members.list({ signal: totalTimeoutSignal(context) }).catch((error: unknown) => {
+  const listMembers = () => api.members.list({ signal: totalTimeoutSignal(context) })
+  let members = await listMembers().catch((error: unknown) => {
     context.io.stdout.write('cluster may be unhealthy: failed to list members\n')
     throw error
   })
@@ -41,6 +42,7 @@ async function look(context: KvctlContext, { isForever }: { readonly isForever: 
     context.io.stdout.write('\nnext check after 10 second...\n\n')
     await context.clock.sleep(pauseMs, context.signal)
     if (context.signal.aborted) return exitCode.done
+    members = await listMembers().catch(() => members)
   }
 }
 

@@ -36,6 +36,8 @@ export const get = defineV3Command({
   flags: getFlags,
   async run(context, { flags, args }) {
     const request = getRequest(flags, toBytes(args))
+    if (flags.countOnly && flags.keysOnly)
+      throw badArguments('`--keys-only` and `--count-only` cannot be set at the same time, choose one')
     if (flags.countOnly && context.globals.writeOut !== 'fields')
       throw badArguments('--count-only is only for `--write-out=fields`')
     await using api = await connect(context)

@@ -20,8 +20,8 @@ import { keepAlive, renew } from './keep-alive.ts'
 import { acknowledgement, checkFormat, type Field, headerFields, print, printLines } from './output.ts'
 
 const hexOf = (id: bigint): string => id.toString(16).padStart(16, '0')
-const idOf = (args: readonly string[], name: string): bigint =>
-  parseId(operands(args, 1, `lease ${name} command needs lease ID as argument`)[0], 'lease ID arg')
+const idOf = (args: readonly string[], name: string, needed = 'lease ID as argument'): bigint =>
+  parseId(operands(args, 1, `lease ${name} command needs ${needed}`)[0], 'lease ID arg')
 const failedTo = (verb: string) => (error: unknown) => {
   throw failure(`failed to ${verb} lease (${reasonOf(error)})`)
 }
@@ -56,7 +56,7 @@ const grant = defineV3Command({
 const revoke = defineV3Command({
   usage: 'ID',
   async run(context, { args }) {
-    const id = idOf(args, 'revoke')
+    const id = idOf(args, 'revoke', '1 argument')
     await perform(context, async (api) =>
       acknowledgement(await api.leaseRevoke({ id }).catch(failedTo('revoke')), `lease ${hexOf(id)} revoked`),
     )

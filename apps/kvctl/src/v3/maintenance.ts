@@ -240,8 +240,8 @@ const printAlarms = (context: V3Context, response: EtcdResponse<'alarm'>): void 
 
 const alarmCommand = (isDisarming: boolean) =>
   defineV3Command({
-    argsMax: 0,
-    async run(context) {
+    async run(context, { args }) {
+      operands(args, 0, `alarm ${isDisarming ? 'disarm' : 'list'} command accepts no arguments`)
       checkFormat(context)
       await using api = await connect(context)
       const response = await api.alarm({})

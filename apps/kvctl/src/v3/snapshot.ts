@@ -172,8 +172,8 @@ const restore = defineV3Command({
 const exportForEtcd = defineV3Command({
   usage: 'FILE ETCD-FILE',
   description: [
-    'Converts a snapshot for "etcdutl snapshot restore": the v3 keys with their history, leases, users and roles.',
-    'A snapshot of etcd has no keys of the v2 API.',
+    'Copies what "etcdutl snapshot restore" needs of a snapshot: the v3 keys with their history, leases, users and roles.',
+    'The copy has no keys of the v2 API.',
   ].join('\n'),
   async run(context, { args }) {
     const [path, target] = operands(args, 2, 'snapshot export requires a snapshot, and the file to write')
@@ -182,8 +182,7 @@ const exportForEtcd = defineV3Command({
     await createFile(target, (partial) => writeEtcdSnapshot(partial, stores))
     const [{ stats, leases, revision }, v2Keys] = [stores.mvcc, countV2Keys(stores.store)]
     printLines(context, [`Exported ${stats.keys} keys and ${leases.size} leases at revision ${revision} to ${target}`])
-    if (v2Keys > 0)
-      context.io.stderr.write(`${v2Keys} keys of the v2 API are left out: a snapshot of etcd cannot hold them\n`)
+    if (v2Keys > 0) context.io.stderr.write(`${v2Keys} keys of the v2 API are left out: etcd would not serve them\n`)
   },
 })
 

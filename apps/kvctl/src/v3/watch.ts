@@ -70,6 +70,7 @@ function splitAtProgram(words: readonly string[]): readonly [readonly string[], 
 
 function requestOf(flags: FlagValues<typeof watchFlags>, keys: readonly Buffer[]): WatchRequest {
   if (keys.length === 0 || keys.length > 2) throw badArguments('bad number of arguments')
+  if (keys.length === 2 && flags.prefix) throw badArguments('`range_end` and `--prefix` are mutually exclusive')
   const { rev, prevKv, progressNotify } = flags
   return { ...selectRange(flags, keys), startRevision: rev, prevKv, progressNotify }
 }
