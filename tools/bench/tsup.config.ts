@@ -5,6 +5,7 @@ export default defineConfig({
   ...toolFiles({
     bench: 'src/main.ts',
     'hostile-clients': 'src/hostile/clients.ts',
+    'http2-floor': 'src/kv3/http2-floor.ts',
     'peers-client': 'src/peers/client-process.ts',
     'scale-group': 'src/scale/group-process.ts',
     'overlay-machine': 'src/overlay/machine.ts',

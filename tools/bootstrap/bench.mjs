@@ -1,5 +1,5 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
-import { pathWith, requireNeed } from './needs.mjs'
+import { needs, pathWith, provide, requireNeed } from './needs.mjs'
 import {
   asksForEtcd,
   build,
@@ -10,6 +10,7 @@ import {
   Refusal,
   repository,
   runMain,
+  step,
 } from './prepare.mjs'
 
 await runMain(async () => {
@@ -44,11 +45,18 @@ await runMain(async () => {
     '@cluster/fleetctl',
     '@cluster/kvctl',
   ])
-  if (args.includes('kv3'))
-    return handOver('tools/bootstrap/etcd35.mjs', [
-      process.execPath,
-      `${repository}/tools/bench/dist/bench.js`,
-      ...args,
-    ])
+  if (args.includes('kv3')) return benchKv3(args)
   return handOver('tools/bench/dist/bench.js', args)
 })
+
+/** Runs on the Node of the package, which is the one that users get. */
+async function benchKv3(args) {
+  const { command, bin } = needs['package-node']
+  await requireNeed('package-node')
+  await build(['@cluster/lab', '@cluster/package', 'tag:layer:app'])
+  await step("Unpacking the package's Node", 'sh', ['-ec', command])
+  // Without its programs, the report says that Kubernetes was left out.
+  await provide(['kubernetes'])
+  process.env.PATH = pathWith(['kubernetes'])
+  return handOver('tools/bootstrap/etcd35.mjs', [`${bin}/node`, `${repository}/tools/bench/dist/bench.js`, ...args])
+}

@@ -46,7 +46,7 @@ kv         kvd and etcd 3.4 in turns: durable writes and reads through the v2 AP
   --members N     clusters of N members; clients connect to the leader (1). "million" needs 1, "failover" 3 or more
   --baseline DIR  compare with the kvd of another built checkout instead of etcd
 kv3        kvd and etcd 3.5 in turns, through the v3 API
-  --only PART     ${kv3BenchCases.join(', ')}; "kubernetes" needs its programs in PATH
+  --only PART     ${kv3BenchCases.join(', ')}; "kubernetes" needs its programs, or micromamba
   --rounds N, --seconds N, --keys N, --watchers N   as above
   --objects N     config maps in the part "kubernetes" (2000)
 steady     three kvd with many keys at 80 % of their highest load: is there an election?

@@ -2,7 +2,8 @@
  * `bench kv3`: our store beside etcd 3.5 through the v3 API; one member, durable, same client, same run. Rounds are
  * interleaved, so that background load affects both servers equally. Medians are compared.
  */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, fork } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
@@ -32,6 +33,8 @@ type Rate = {
   readonly title: string
   readonly target: number
   readonly run: (peer: Peer, seconds: number) => Promise<Round>
+  /** The load of small calls, which also runs on a bare `node:http2`. */
+  readonly floorLoad?: Load | undefined
 }
 
 const keyOf = (prefix: string, at: number): Buffer => Buffer.from(`${prefix}${String(at).padStart(8, '0')}`)
@@ -83,7 +86,7 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
   if (parts.includes('kubernetes') && skipReason === undefined)
     addCost(
       `Kubernetes workload with ${objects} config maps, s`,
-      1.2,
+      1.1,
       await inTurn((peer) => timeKubernetes(peer, objects), options.rounds),
     )
   if (costs.length > 0) sections.push(table(['', 'etcd', 'kvd', 'ratio', 'target', 'met'], costs))
@@ -129,15 +132,16 @@ function ratesOf({ watchers }: Kv3BenchOptions): readonly Rate[] {
     title: `${what}, ${load.connections} × ${load.callsEach} calls`,
     target,
     run: ({ port }, seconds) => runLoad(port, load, seconds),
+    floorLoad: part === 'page' ? undefined : load,
   })
   const shapes = [
     { connections: 4, callsEach: 64 },
     { connections: 64, callsEach: 1 },
   ]
   return [
-    ...shapes.map((shape) => of('range', 'linearizable range', 0.5, { ...ranges, ...shape })),
+    ...shapes.map((shape) => of('range', 'linearizable range', 0.65, { ...ranges, ...shape })),
     of('page', `page of ${pageKeys} keys of 1 KiB`, 1, { ...pages, connections: 4, callsEach: 1 }),
-    ...shapes.map((shape) => of('put', 'put', 0.8, { ...puts, ...shape })),
+    ...shapes.map((shape) => of('put', 'put', 0.9, { ...puts, ...shape })),
     {
       part: 'watch',
       title: `events to ${watchers} watchers`,
@@ -151,16 +155,19 @@ async function measureRates(
   rates: readonly Rate[],
   peers: readonly Peer[],
   { rounds, seconds }: Kv3BenchOptions,
-  { say }: BenchContext,
+  { say, root }: BenchContext,
 ): Promise<string> {
+  using floor = await startFloor(root)
   for (const { api } of peers) {
     await fill(api, '/small/', smallKeys, 256)
     await fill(api, '/pages/', 4 * pageKeys, 1024)
   }
   const rows: (readonly string[])[] = []
   let failures = 0
-  for (const { title, target, run } of rates) {
+  for (const { title, target, run, floorLoad } of rates) {
     for (const peer of peers) await run(peer, warmUpSeconds)
+    if (floorLoad !== undefined) await runLoad(floor.port, floorLoad, warmUpSeconds)
+    const floorPerSecond: number[] = []
     const found = peers.map((peer) => ({ peer, perSecond: [] as number[], cpuMicros: [] as number[] }))
     for (let round = 1; round <= rounds; round += 1) {
       for (const { peer, perSecond, cpuMicros } of found) {
@@ -170,6 +177,8 @@ async function measureRates(
         perSecond.push(one.count / one.seconds)
         failures += one.failures
       }
+      const bare = floorLoad && (await runLoad(floor.port, floorLoad, seconds))
+      if (bare !== undefined) floorPerSecond.push(bare.count / bare.seconds)
     }
     const [etcd = 0, kvd = 0] = found.map(({ perSecond }) => median(perSecond))
     const cpu = found.map(({ cpuMicros }) => median(cpuMicros).toFixed(1))
@@ -180,12 +189,29 @@ async function measureRates(
       (kvd / etcd).toFixed(2),
       `at least ${target}`,
       kvd >= target * etcd ? 'yes' : '**no**',
+      floorLoad === undefined ? '' : (median(floorPerSecond) / etcd).toFixed(2),
       ...cpu,
     ])
     say(`${title}: etcd ${etcd.toFixed(0)}/s, kvd ${kvd.toFixed(0)}/s`)
   }
-  const heads = ['', 'etcd per s', 'kvd per s', 'ratio', 'target', 'met', 'etcd CPU µs', 'kvd CPU µs']
+  const heads = [
+    '',
+    'etcd per s',
+    'kvd per s',
+    'ratio',
+    'target',
+    'met',
+    'bare node:http2',
+    'etcd CPU µs',
+    'kvd CPU µs',
+  ]
   return `**Connections × concurrent calls; 256-byte values; medians of ${rounds} rounds of ${seconds} s; ${failures} failures**\n\n${table(heads, rows)}`
+}
+
+async function startFloor(root: string): Promise<Disposable & { readonly port: number }> {
+  const child = fork(join(root, 'tools/bench/dist/http2-floor.js'))
+  const [{ port }] = await once(child, 'message')
+  return { port, [Symbol.dispose]: () => void child.kill() }
 }
 
 /** Writes keys in transactions of 100. */
