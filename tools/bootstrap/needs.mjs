@@ -9,6 +9,7 @@
  * @property {string} [bin] a folder that the suite gets first in its PATH
  */
 import { existsSync } from 'node:fs'
+import { ensureEtcdE2e, etcdE2eFolder } from './etcd-e2e.mjs'
 import {
   ensureLabPrograms,
   hasProgram,
@@ -79,6 +80,7 @@ export const needs = {
     install: () => step('Unpacking etcd 3.5', process.execPath, ['tools/bootstrap/etcd35.mjs', 'true']),
     bin: `${programCache}/etcd-trixie/usr/bin`,
   },
+  'etcd-e2e': { seconds: 75, obstacles: needsDebian, install: ensureEtcdE2e, bin: `${etcdE2eFolder}/bin` },
   restic: fromDebian(5, ['restic'], ['restic']),
   chromium: fromDebian(50, ['chromium'], ['chromium']),
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),

@@ -192,6 +192,13 @@ export const systemSuites = [
     ],
   },
   {
+    // Some of these tests give a command only one second.
+    name: 'etcd-e2e',
+    needs: ['lab', 'etcd35', 'etcd-e2e', 'package-node'],
+    files: systemFiles('tools/conformance', 'etcd-e2e'),
+    isExclusive: true,
+  },
+  {
     name: 'kubernetes',
     needs: ['kubernetes'],
     files: systemFiles('tools/conformance', 'kubernetes'),

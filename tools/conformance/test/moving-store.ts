@@ -34,17 +34,21 @@ export async function runProcedure(host: Host, name: string, variables: Readonly
   return stdout
 }
 
-/** Restores a snapshot on each of three new members by the guide, and starts them. They stop when the test ends. */
-export async function restoreCluster(host: Host, program: 'kvd' | 'etcd', snapshot: string) {
+/**
+ * Restores a snapshot on each of three new members by the guide, and starts them. They stop when the test ends.
+ *
+ * @param restorer the program whose procedure restores it
+ */
+export async function restoreCluster(host: Host, program: 'kvd' | 'etcd', snapshot: string, restorer = program) {
   const peerUrls: string[] = []
   while (peerUrls.length < 3) peerUrls.push(`http://127.0.0.1:${await freePort()}`)
   const MEMBERS = peerUrls.map((url, at) => `n${at}=${url}`).join()
   const start = async (PEER_URL: string, at: number): Promise<ServerProcess> => {
-    const folder = join(host.folder, `${program}-${at}`)
+    const folder = join(host.folder, `${restorer}-${program}-${at}`)
     const directory = join(folder, `n${at}.data`)
     mkdirSync(folder)
     const variables = { SNAPSHOT: snapshot, DATA: directory, ETCD_DATA: directory, NAME: `n${at}`, MEMBERS, PEER_URL }
-    await runProcedure(host, `move-restore-${program}`, variables)
+    await runProcedure(host, `move-restore-${restorer}`, variables)
     const command = program === 'kvd' ? kvd : etcdCommand
     const member = await startServer({ command, folder, cluster: { peerUrls, at }, flags: clusterTimeoutFlags })
     onTestFinished(() => member.stop('SIGKILL'))

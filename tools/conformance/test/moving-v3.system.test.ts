@@ -115,6 +115,8 @@ it('history, leases, users and roles move from etcd to three kvd and back', { ti
   await runProcedure(host, 'move-save-kvd', { ...login, URL, SNAPSHOT: back })
   // This checks every page.
   expect(await runEtcdutl('snapshot', 'status', back)).toContain(`, ${changed.revision}, `)
+  for (const member of await restoreCluster(host, 'kvd', back, 'etcd'))
+    expect(await observe(connect(member), compacted), 'kvd after the restore of etcd').toEqual(changed)
   const [restored = api] = (await restoreCluster(host, 'etcd', back)).map(connect)
   expect(await observe(restored, compacted)).toEqual(changed)
   const root = await logIn(restored, 'root')
