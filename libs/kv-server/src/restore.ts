@@ -11,7 +11,7 @@ import {
   initialConfiguration,
   randomLogIncarnationId,
 } from '@cluster/replica/internal/formats'
-import { type Log, openLog, openSnapshots } from '@cluster/wal'
+import { type Log, type LogIdentity, openLog, openSnapshots, type Snapshots } from '@cluster/wal'
 import { deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import type { StoreDump } from './dump.ts'
 import { deriveClusterId } from './membership.ts'
@@ -52,8 +52,28 @@ export async function restoreStoreDirectory(
  * @param member if absent, the directory has random IDs, and its only member registers itself at its first start
  * @throws WalError
  */
-export async function writeStoreDirectory(
+export function writeStoreDirectory(
   directory: string,
+  stores: StoresAtEntry,
+  nowMs: number,
+  member?: RestoredMember,
+): Promise<void> {
+  const files: StoreFiles = {
+    openLog: (ids) => openLog({ directory, identity: { ...ids, extra: randomLogIncarnationId() } }).log,
+    openSnapshots: () => openSnapshots({ directory }),
+  }
+  return writeStoreFiles(files, stores, nowMs, member)
+}
+
+/** The files of a new data directory. */
+export type StoreFiles = {
+  readonly openLog: (ids: Omit<LogIdentity, 'extra'>) => Log
+  readonly openSnapshots: () => Snapshots
+}
+
+/** Like {@link writeStoreDirectory}, on any disk. */
+export async function writeStoreFiles(
+  files: StoreFiles,
   { store, mvcc, index, term }: StoresAtEntry,
   nowMs: number,
   member?: RestoredMember,
@@ -67,10 +87,10 @@ export async function writeStoreDirectory(
   createMembershipStore(store).found(founders)
   const ids = member === undefined ? randomClusterAndMemberIds() : restoredIds(member)
   const configuration = member && initialConfiguration(encodeInitialMembers(founders), ids.memberId)
-  const { log } = openLog({ directory, identity: { ...ids, extra: randomLogIncarnationId() } })
+  const log = files.openLog(ids)
   await runThenCloseWal(log, async () => {
     const at = { index, term }
-    const writer = await openSnapshots({ directory }).create(at)
+    const writer = await files.openSnapshots().create(at)
     await writer.write(
       encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, configuration, incarnation: null }),
     )

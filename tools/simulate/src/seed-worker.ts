@@ -25,10 +25,17 @@ async function runRange({ first, count, subject }: SeedRange): Promise<RangeResu
   for (let seed = first; seed < first + count; seed += 1) {
     const outcome = await runSeed(seed)
     entries += outcome.entries
-    // Reruns the seed with every message in the transcript. The run is deterministic.
     if (outcome.violation !== undefined) {
-      return { first, count, entries, failed: { seed, outcome: await runSeed(seed, { isDetailed: true }) } }
+      const rerun = await runSeed(seed, { isDetailed: true })
+      return { first, count, entries, failed: { seed, outcome: withDetails(outcome, rerun) } }
     }
   }
   return { first, count, entries, failed: undefined }
+}
+
+/** The rerun, whose transcript has every message, if it has failed in the same way. Otherwise the first run. */
+export function withDetails(first: SimOutcome, rerun: SimOutcome): SimOutcome {
+  if (rerun.violation === first.violation && rerun.atMs === first.atMs) return rerun
+  const warning = `the seed does not determine this run: a second one ended with ${rerun.violation ?? 'no violation'}`
+  return { ...first, transcript: [...first.transcript, warning] }
 }

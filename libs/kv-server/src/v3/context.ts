@@ -9,7 +9,7 @@ import {
   type MvccResult,
   type MvccStore,
 } from '@cluster/kv-store/v3'
-import type { Logger, Meter } from '@cluster/prelude'
+import type { Logger, Meter, Random } from '@cluster/prelude'
 import type { Timers } from '@cluster/replica/internal/parts'
 import type { MvccFailure, MvccReplica } from '../replica/mvcc-replica.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -38,6 +38,8 @@ export type V3Dependencies = {
   readonly closed: AbortSignal
   readonly timers: Timers
   readonly monotonicMs: () => number
+  /** For jitter. Default: `systemRandom`. */
+  readonly random?: Random
   readonly log: Logger
   readonly meter: Meter
 }

@@ -43,6 +43,8 @@ export type V3Options = {
 /** What the handlers need of `V3Options`, with the defaults filled in. */
 export type V3Settings = {
   readonly requestBytesMax: number
+  /** The size at which watch responses are fragmented. Default: `messageBytesMaxOf`. Simulations make it small. */
+  readonly fragmentBytesMax?: number
   readonly progressNotifyMs: number
   readonly tokenTtlMs: number
   readonly jwt?: JwtCodec | undefined

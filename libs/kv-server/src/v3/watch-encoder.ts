@@ -32,7 +32,8 @@ export class WatchEncoder {
   /** As many responses as the size limit needs, each with at least one event. All but the last have `fragment` set. */
   fragments(id: Uint8Array, revision: number, events: readonly WatchEvent[]): readonly Uint8Array[] {
     const head = [this.#headerAt(revision), id]
-    const eventBytesMax = messageBytesMaxOf(this.#context.settings) - headBytesMax
+    const { settings } = this.#context
+    const eventBytesMax = (settings.fragmentBytesMax ?? messageBytesMaxOf(settings)) - headBytesMax
     const responses: Uint8Array[] = []
     let pieces: Uint8Array[] = []
     let bytes = 0

@@ -5,6 +5,7 @@
 import { type EtcdRequest, type EtcdResponseInit, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerStream } from '@cluster/grpc'
 import type { MvccWatcher, WatchBatch, WatchEvent } from '@cluster/kv-store/v3'
+import { systemRandom } from '@cluster/prelude/system'
 import { serverLimits } from '../limits.ts'
 import type { V3Context } from './context.ts'
 import { grpcCodeName } from './errors.ts'
@@ -193,9 +194,9 @@ export class WatchStream {
   }
 
   #startProgressTimer(): void {
-    const { timers, settings } = this.#context
+    const { timers, settings, random = systemRandom } = this.#context
     // The jitter keeps streams that were opened together from being notified together.
-    this.#cancelProgressTimer = timers.after(settings.progressNotifyMs * (1 + Math.random() / 10), () => {
+    this.#cancelProgressTimer = timers.after(settings.progressNotifyMs * (1 + random.next() / 10), () => {
       for (const watcher of this.#watchers.values()) {
         if (!watcher.wantsProgress || watcher.isCancelled) continue
         watcher.progress = watcher.progress === 'active' ? 'idle' : 'due'

@@ -8,8 +8,8 @@ import { History } from './history.ts'
 import { LeaseClients } from './lease-clients.ts'
 import { Machine } from './machine.ts'
 import { epochMs, type MachineSettings, type MemberEnvironment, type MemberMachine } from './member.ts'
-import { MvccClients } from './mvcc-clients.ts'
 import { Network, peerUrlOf } from './network.ts'
+import { V3Clients } from './v3/clients.ts'
 import { emptyVolume } from './volume.ts'
 import { Watch } from './watch.ts'
 
@@ -20,7 +20,7 @@ export class Cluster {
   readonly world: SimulationEnvironment
   readonly network: Network
   readonly clients: Clients
-  readonly mvccClients: MvccClients
+  readonly v3Clients: V3Clients
   readonly leaseClients: LeaseClients
   readonly machines: Machine[] = []
   readonly histories: History[] = []
@@ -36,7 +36,12 @@ export class Cluster {
     this.world = world
     this.network = new Network(world, isDetailed)
     this.clients = new Clients(world, this.check)
-    this.mvccClients = new MvccClients(world, this.check)
+    this.v3Clients = new V3Clients({
+      world,
+      check: this.check,
+      machines: this.machines,
+      isIdle: () => this.clients.isIdle,
+    })
     this.leaseClients = new LeaseClients(world, this.check, () => world.pick(this.machines))
     this.history = this.newHistory()
     this.#environment = {
@@ -44,6 +49,7 @@ export class Cluster {
       network: this.network,
       clients: this.clients,
       check: this.check,
+      isDetailed,
       onElected: (machine) => this.#onElected(machine),
       onServing: (machine) => this.#onServing(machine),
       onForcing: (machine, view) => this.#onForcing(machine, view),
@@ -124,7 +130,7 @@ export class Cluster {
     history.watches.push(reader)
     reader.resume(machine)
     history.watches[0]?.resume(machine)
-    this.mvccClients.watch(machine)
+    this.v3Clients.onServing(machine)
     this.leaseClients.watch(machine)
   }
 

@@ -3,8 +3,8 @@
  * cluster, restores a backup, or lets members found the cluster again. Every data directory belongs to one history.
  */
 import { RaftInvariantChecker, type SimulationEnvironment } from '@cluster/testing/internal/sim'
-import { MvccChecker } from './mvcc-checker.ts'
 import { StoreChecker } from './store-checker.ts'
+import { MvccChecker } from './v3/mvcc-checker.ts'
 import type { Watch } from './watch.ts'
 
 export class History {

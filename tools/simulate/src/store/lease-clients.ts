@@ -12,7 +12,7 @@ import type { History } from './history.ts'
 type Claim = { readonly history: History; heldUntilMs: number; expiredAtMs?: number }
 
 /** Outside the clients' key space, whose checker expects a watch event for every write. */
-const directory = '/3'
+const directory = '/4'
 /** A member's clock may be half a percent fast, and a deadline may pass through a second member. */
 export const validFraction = 0.99
 

@@ -31,6 +31,7 @@ import { DurableLog } from './durable-log.ts'
 import type { History } from './history.ts'
 import type { MachineDisk } from './machine-disk.ts'
 import { type Endpoint, type Network, peerUrlOf } from './network.ts'
+import { V3Endpoint } from './v3/endpoint.ts'
 import { directory, openLogOn, randomHex, type Volume } from './volume.ts'
 
 /** The operator's settings: the peer URLs of the initial cluster, and whether this member founds it or joins it. */
@@ -60,6 +61,8 @@ export type MemberEnvironment = {
   readonly clients: Clients
   /** Runs a check, so that the code under test cannot swallow what it throws. */
   readonly check: (run: () => void) => void
+  /** Whether the transcript has every message. */
+  readonly isDetailed: boolean
   readonly onElected: (machine: MemberMachine) => void
   readonly onServing: (machine: MemberMachine) => void
   /** Called when the probe before a forced new cluster has passed. Returns the history that begins. */
@@ -76,6 +79,8 @@ export class Member {
   readonly #volume: Volume
   /** Set while the member serves clients. */
   replica: RunningReplica | undefined
+  /** Likewise, its v3 API. */
+  v3: V3Endpoint | undefined
   raft: Raft | undefined
   /** The membership that the transport has been given. */
   view: MembershipView | undefined
@@ -141,6 +146,8 @@ export class Member {
     })
     if (!this.process.isAlive) return
     this.replica = replica
+    const { name, history, environment } = machine
+    this.v3 = new V3Endpoint({ name, history, replica, process: this.process }, environment)
     machine.mayForce = false
     machine.environment.check(() => machine.environment.onServing(machine))
     try {
@@ -386,6 +393,7 @@ export class Member {
       this.#world.reach('a leader stops while it sends a snapshot')
     this.noteStoreIndex()
     this.replica = undefined
+    this.v3?.shutDown()
     // No grace period, because it uses real time, which does not pass in a simulation.
     await replica?.close(0)
   }
@@ -393,5 +401,6 @@ export class Member {
   end(): void {
     this.noteStoreIndex()
     this.process.end()
+    this.v3?.end()
   }
 }

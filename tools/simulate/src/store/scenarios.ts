@@ -5,9 +5,11 @@
 import { type FaultRates, Process, violated } from '@cluster/testing/internal/sim'
 import { proposalTimeoutMs } from './clients.ts'
 import type { Machine } from './machine.ts'
+import { epochMs } from './member.ts'
 import { peerUrlOf } from './network.ts'
 import type { Operator } from './operator.ts'
-import { backupOf, copyOf, emptyVolume, type Volume } from './volume.ts'
+import { type SavedSnapshot, saveSnapshot } from './v3/maintenance-calls.ts'
+import { backupOf, copyOf, emptyVolume, restoreOnto, type Volume } from './volume.ts'
 
 export type Scenario = {
   /** The scenario's share of the runs, relative to the others. */
@@ -40,6 +42,8 @@ export const scenarios = {
   'restarted-transfer': { weight: 1, founders: [3], faults: shortLog, run: replaySnapshotRequest },
   'stop-during-transfer': { weight: 1, founders: [3], faults: shortLog, run: stopDuringTransfer },
   'idle-cluster': { weight: 1, founders: [3, 5], faults: shortLog, run: catchUpWhileIdle },
+  'lagging-member': { weight: 4, founders: [3, 3, 5], run: callLaggingMember },
+  'saved-snapshot': { weight: 2, founders: [1, 3], run: restoreSavedSnapshot },
 } as const satisfies Record<string, Scenario>
 
 export type ScenarioName = keyof typeof scenarios
@@ -521,4 +525,71 @@ async function catchUpWhileIdle(operator: Operator): Promise<void> {
   })
   cluster.clients.isIdle = false
   await operator.withFaults(3_000)
+}
+
+/** Sends v3 requests to these members in turn, for this long. */
+async function loadV3(operator: Operator, machines: readonly Machine[], durationMs: number): Promise<void> {
+  const pauseMs = 100
+  for (let leftMs = durationMs; leftMs > 0; leftMs -= pauseMs) {
+    for (const machine of machines) operator.cluster.v3Clients.burst(machine, 1)
+    await operator.sleep(pauseMs)
+  }
+}
+
+/**
+ * A follower or the leader is partitioned or paused, while v3 clients keep calling it and the others. It must answer
+ * nothing from its old state, and its watchers must get what they have missed.
+ */
+async function callLaggingMember(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  await loadV3(operator, members, 1_000)
+  for (const lagging of [world.pick(members), cluster.leader]) {
+    const durationMs = 1_000 + 3_000 * world.random.next()
+    if (lagging === undefined) continue
+    if (world.chance(0.7)) world.isolate([lagging.name], cluster.names, durationMs)
+    else lagging.pause(durationMs)
+    await loadV3(operator, [lagging, ...members.filter((one) => one !== lagging).slice(0, 1)], durationMs + 500)
+  }
+  await operator.withFaults(3_000)
+}
+
+/**
+ * Saves a snapshot through the v3 API while clients write, and restores it on all members, sometimes with a bumped
+ * revision. The new cluster must continue from exactly the saved state, and its leases must expire.
+ */
+async function restoreSavedSnapshot(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 1)
+  await operator.settle()
+  await loadV3(operator, members, 1_500)
+  let saved: SavedSnapshot | undefined
+  while (saved === undefined) {
+    await operator.settle()
+    const endpoint = operator.anyMember()?.member?.v3
+    saved = endpoint && (await saveSnapshot(endpoint))
+  }
+  await operator.withFaults(2_000)
+  for (const machine of members) machine.stop()
+  const bump = world.pick([0, 1_000])
+  world.say(`revision ${saved.revision} is restored on all members, and bumped by ${bump}`)
+  world.reach(bump > 0 ? 'a snapshot is restored with a bumped revision' : 'a snapshot is restored')
+  const history = cluster.newHistory(cluster.history.fork(saved))
+  history.mvcc.restoredWithBump(bump)
+  cluster.history = history
+  const founders = members.map(({ name }) => [peerUrlOf(name)])
+  for (const machine of members) {
+    const stores = saved.load()
+    if (bump > 0) stores.mvcc.bumpRevision(bump)
+    const volume = emptyVolume(history)
+    const member = { peerUrls: [peerUrlOf(machine.name)], clusterToken: '', founders, snapshotId: 'a' }
+    await restoreOnto(volume, world, { stores, nowMs: epochMs + world.timeline.nowMs, member })
+    machine.settings = { founders }
+    machine.disk.mount(volume)
+  }
+  for (const machine of members) machine.start()
+  await operator.settle()
+  await loadV3(operator, members, 1_000)
+  await operator.withFaults(5_000)
 }

@@ -89,6 +89,9 @@ async function drive(cluster: Cluster, script: () => Promise<void>): Promise<voi
       cluster.failure ??= error
     },
   )
+  // `nextTick` waits for all pending promises only if a microtask calls it. From a message handler or a main script its
+  // callback comes first, and virtual time would advance while the members' starts are still pending.
+  await Promise.resolve()
   try {
     while (!isDone && cluster.failure === undefined) {
       if (hasPromises) {
@@ -104,7 +107,7 @@ async function drive(cluster: Cluster, script: () => Promise<void>): Promise<voi
 }
 
 function injectFaults(cluster: Cluster): void {
-  const { world, clients, mvccClients, network } = cluster
+  const { world, clients, v3Clients, network } = cluster
   const { crashEveryMs, pauseEveryMs, cutEveryMs, transferEveryMs, reelectEveryMs } = world.drawn
   const anyMachine = (): Machine => world.pick(cluster.machines)
   // In some runs the store is often idle, so that no later write hides a lost message.
@@ -112,9 +115,8 @@ function injectFaults(cluster: Cluster): void {
   world.repeat(operateEveryMs, () => {
     if (world.hasFaults || world.chance(0.3)) clients.burst(anyMachine(), world.chance(0.1) ? 6 : 1)
   })
-  world.repeat(2 * operateEveryMs, () => {
-    if (!clients.isIdle && (world.hasFaults || world.chance(0.3)))
-      mvccClients.burst(anyMachine(), world.chance(0.1) ? 6 : 1)
+  world.repeat(operateEveryMs, () => {
+    if (world.hasFaults || world.chance(0.3)) v3Clients.burst(anyMachine(), world.chance(0.1) ? 6 : 1)
   })
   world.repeat(400, () => {
     if (!clients.isIdle) cluster.leaseClients.contend()
@@ -143,11 +145,11 @@ function injectFaults(cluster: Cluster): void {
 /** Without faults, each member must take writes again, and all must reach the same state. */
 async function recover(operator: Operator): Promise<void> {
   const { cluster, world } = operator
-  const { clients, history } = cluster
+  const { clients, v3Clients, history } = cluster
   operator.suspendFaults()
   world.endFaultPhase()
   cluster.leaseClients.isIdle = true
-  cluster.mvccClients.holdsLeases = false
+  v3Clients.stop()
   const written = new Set<Machine>()
   const findProblem = (): string | undefined => {
     for (const machine of cluster.members) {
@@ -156,10 +158,11 @@ async function recover(operator: Operator): Promise<void> {
       if ((replica?.appliedIndex ?? 0) < history.raft.committedIndex) return `${name} does not catch up`
       if (member?.raft?.status.configuration.voters.includes(id) !== true) return `${name} is not promoted`
     }
-    return clients.findUnanswered() ?? cluster.mvccClients.findUnanswered()
+    return clients.findUnanswered() ?? v3Clients.findUnfinished(cluster.members)
   }
   const write = (): void => {
     for (const machine of cluster.members) if (!written.has(machine)) clients.write(machine, () => written.add(machine))
+    v3Clients.disarm(cluster.members)
   }
   await operator.waitFor(findProblem, { retry: write })
   // Requests that are still in flight may change the membership once more.
@@ -168,6 +171,7 @@ async function recover(operator: Operator): Promise<void> {
   await operator.waitFor(() => cluster.members.map(LeaseClients.findUnexpired).find(Boolean), {
     timeoutMs: leaseEndMsMax,
   })
+  await v3Clients.endWatches(cluster.members, (findProblem) => operator.waitFor(findProblem))
   for (const { name, replica } of cluster.members) {
     const lateMs = (replica?.nowMs() ?? 0) - (replica?.store.nextDeadlineMs ?? Number.POSITIVE_INFINITY)
     if (lateMs > 1_500) violated('keys expire in time', `one at ${name} is ${lateMs.toFixed(0)} ms late`)

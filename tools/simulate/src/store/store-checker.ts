@@ -168,7 +168,7 @@ function rightAnswer(command: KeyCommand, value: string | undefined): string {
 }
 
 /** Keys with their values, indexes and deadlines. */
-function stateOf(store: Store): string {
+export function stateOf(store: Store): string {
   const reading = store.read('/1', { isRecursive: true, isSorted: true })
   if (reading.kind !== 'listing') return reading.kind
   const nodes: string[] = []

@@ -1,4 +1,6 @@
 /** A data directory that an operator can unmount, copy or back up. */
+import type { StoresAtEntry } from '@cluster/kv-server/internal/backups'
+import { type RestoredMember, type StoreFiles, writeStoreFiles } from '@cluster/kv-server/internal/restore'
 import type { PeerLogLossDetector } from '@cluster/replica/internal/parts'
 import type { SimulationEnvironment } from '@cluster/testing/internal/sim'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
@@ -68,4 +70,21 @@ export async function backupOf(source: Volume, world: SimulationEnvironment): Pr
   log.append({ entries: all, hardState: { term: hardState.term, votedFor: undefined, commit } })
   log.close()
   return backup
+}
+
+/** Writes a saved snapshot to an empty volume, with the code of `kvctl v3 snapshot restore`. */
+export function restoreOnto(
+  { disk }: Volume,
+  world: SimulationEnvironment,
+  {
+    stores,
+    nowMs,
+    member,
+  }: { readonly stores: StoresAtEntry; readonly nowMs: number; readonly member: RestoredMember },
+): Promise<void> {
+  const files: StoreFiles = {
+    openLog: (ids) => openLogOn(disk, world, { ...ids, extra: randomHex(world) }).log,
+    openSnapshots: () => openSnapshots({ disk: toAsyncDisk(disk), directory }),
+  }
+  return writeStoreFiles(files, stores, nowMs, member)
 }
