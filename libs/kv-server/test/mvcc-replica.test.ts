@@ -104,3 +104,42 @@ it('a renewal that is not committed fails, and does not report the lease as expi
   replica.failure = 'timeout'
   expect(await new Promise((resolve) => replica.v3.renew(1n, resolve))).toEqual({ kind: 'failed', failure: 'timeout' })
 })
+
+it('a write that would not fit into a part of a snapshot is refused before the log', async () => {
+  const replica = createMemoryReplica()
+  const outcome = await submit(replica, put('a', { value: new Uint8Array(15 * 2 ** 20) }))
+  expect([outcome, replica.proposed.length]).toEqual([{ kind: 'failed', failure: 'too-large' }, 0])
+})
+
+it('a member of an older release stops no writes once v3 has keys', async () => {
+  const replica = createMemoryReplica()
+  replica.v3.store.apply(put('a'), { term: 1, timeMs: 0 })
+  replica.propose(setCommand('/0/members/b2/attributes', '{"name":"old"}'), () => undefined)
+  expect(await submit(replica, put('a'))).toMatchObject({ kind: 'put' })
+})
+
+it('a compaction frees its memory without a further request, in as many turns as it takes', async () => {
+  const replica = await openLocalReplica({ disk: createMemoryDisk(['/data']), origin: 1 })
+  const { store } = replica.v3
+  for (let count = 0; count < 2500; count += 1) store.apply(put('a'), { term: 1, timeMs: 0 })
+  await submit(replica, { kind: 'compact', revision: store.revision })
+  await expect.poll(() => store.sizeInUseBytes, { interval: 1 }).toBeLessThan(1000)
+  await replica.close(20)
+})
+
+it('no lease expires during the alarm CORRUPT, and each does afterwards', async () => {
+  const { settle, start, until, pass } = createCluster()
+  const members = await settle(Promise.all(ids.map((id) => start(id))))
+  const leader = await until(() => members.find(({ status }) => status.isLeader))
+  for (const id of ids) await settle(propose(leader, publishMemberCommand(id, { name: id, clientUrls: [] })))
+  const alarm = { memberId: '1', type: 'corrupt' } as const
+  await settle(submit(leader, { kind: 'lease-grant', id: 7n, ttlSeconds: 1 }))
+  await settle(submit(leader, { kind: 'alarm', action: 'activate', alarm }))
+  const { appliedIndex } = leader
+  await pass(3000)
+  expect([leader.v3.store.leases.size, leader.appliedIndex]).toEqual([1, appliedIndex])
+  await settle(submit(leader, { kind: 'alarm', action: 'deactivate', alarm }))
+  await pass(3000)
+  expect(leader.v3.store.leases.size).toBe(0)
+  await settle(Promise.all(members.map((member) => member.close(20))))
+})

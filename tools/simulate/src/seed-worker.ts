@@ -1,6 +1,7 @@
 /** A worker that simulates a range of seeds in order, and reports the results. */
 import { parentPort } from 'node:worker_threads'
 import { type SimOptions, type SimOutcome, simulate } from '@cluster/testing/internal/sim'
+import { withDetails } from './rerun.ts'
 import { simulateRollout } from './rollout/simulate-rollout.ts'
 import { simulateStore } from './store/simulate-store.ts'
 
@@ -31,11 +32,4 @@ async function runRange({ first, count, subject }: SeedRange): Promise<RangeResu
     }
   }
   return { first, count, entries, failed: undefined }
-}
-
-/** The rerun, whose transcript has every message, if it has failed in the same way. Otherwise the first run. */
-export function withDetails(first: SimOutcome, rerun: SimOutcome): SimOutcome {
-  if (rerun.violation === first.violation && rerun.atMs === first.atMs) return rerun
-  const warning = `the seed does not determine this run: a second one ended with ${rerun.violation ?? 'no violation'}`
-  return { ...first, transcript: [...first.transcript, warning] }
 }

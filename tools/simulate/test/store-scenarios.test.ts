@@ -69,3 +69,24 @@ it('a member survives crashes and disk faults around snapshots and membership ch
     },
   ),
 )
+
+it('the v3 services keep their promises at a member that lags', { timeout }, () =>
+  reach(
+    [
+      ...['range', 'txn', 'leaseTimeToLive', 'leaseLeases'].map((method) => `a member that lags gets ${method}`),
+      'a watcher resumes at a member that lags',
+      'a v3 watcher is compacted',
+      'a watch response is fragmented',
+      'a watcher is notified of progress',
+      'a progress request is answered',
+      'a lease is renewed',
+      'a lock is acquired',
+      'a user without the right is refused',
+    ],
+    { scenario: 'lagging-member' },
+  ),
+)
+
+it('a cluster continues from a saved snapshot, also with a bumped revision', { timeout }, () =>
+  reach(['a snapshot is restored', 'a snapshot is restored with a bumped revision'], { scenario: 'saved-snapshot' }),
+)

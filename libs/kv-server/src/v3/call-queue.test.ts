@@ -29,3 +29,16 @@ it('refuses large requests beyond its memory, until a waiting one is cancelled',
     'ran',
   ])
 })
+
+it('runs no task of a call that has ended, whether it had to wait or not', async () => {
+  const queue = createCallQueue(systemTimers)
+  const call = callOf(from('a'), AbortSignal.abort('left'))
+  const outcomes = Array.from({ length: 3 }, () => queue(call, () => 'ran').catch((reason) => reason))
+  expect(await Promise.all(outcomes)).toEqual(['left', 'left', 'left'])
+})
+
+it('lets small requests wait although large ones fill its memory', async () => {
+  const queue = createCallQueue(systemTimers)
+  const sizes = [0, 0, 64 * 2 ** 20, 100]
+  expect(await Promise.all(sizes.map((bytes) => queue(callOf(from('a')), () => bytes, bytes)))).toEqual(sizes)
+})

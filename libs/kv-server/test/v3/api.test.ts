@@ -1,80 +1,12 @@
 /** The v3 API over a replica in memory. What etcd's recordings cover is in the vector set `etcd-v3`. */
-import { createEtcdApi, type EtcdApi, type EtcdRequestInit, etcdMethods } from '@cluster/etcd-api'
-import { createLocalChannel } from '@cluster/grpc'
-import type { HttpPeer } from '@cluster/http'
-import { silentLogger, silentMeter } from '@cluster/prelude'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
-import { createV3AuthReader } from '../../src/auth/v3-state.ts'
+import { type EtcdApi, type EtcdRequestInit, etcdMethods } from '@cluster/etcd-api'
+import { silentLogger } from '@cluster/prelude'
+import { describe, expect, it, vi } from 'vitest'
 import { readSnapshot } from '../../src/backups.ts'
-import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
 import { createCompactionSchedule, startAutoCompaction } from '../../src/v3/auto-compaction.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { memoryFile } from '../memory-file.ts'
-import { createMemoryReplica } from '../memory-replica.ts'
-
-const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
-const all = { key: bytes('\0'), rangeEnd: bytes('\0') }
-const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-
-function open(options: Partial<V3ApiOptions> = {}) {
-  const replica = createMemoryReplica({ keepsProposed: false })
-  const closing = new AbortController()
-  const timers = new Set<() => void>()
-  onTestFinished(() => closing.abort())
-  const { findHandler } = createV3Api({
-    replica,
-    gate: undefined,
-    readState: createV3AuthReader(replica.store),
-    passwords: { check: () => undefined },
-    hasher: createBlockingHasher(),
-    v2Auth: { isEnabled: false },
-    settings: defaultV3Settings,
-    electionMs: 1000,
-    closed: closing.signal,
-    timers: {
-      nextTurn: (task) => void setImmediate(task),
-      after: (_ms, task) => {
-        timers.add(task)
-        return () => timers.delete(task)
-      },
-    },
-    monotonicMs: () => 0,
-    log: silentLogger,
-    meter: silentMeter,
-    ...options,
-  })
-  const { store } = replica.v3
-  return {
-    replica,
-    store,
-    closing,
-    findHandler,
-    api: createEtcdApi(createLocalChannel(findHandler)),
-    apiOf: (peer: HttpPeer) => createEtcdApi(createLocalChannel(findHandler, peer)),
-    put: (key: string, size = 1) =>
-      store.apply({ kind: 'put', key, value: new Uint8Array(size) }, { term: 1, timeMs: 0 }),
-    fireTimers: (): void => {
-      const due = [...timers]
-      timers.clear()
-      for (const task of due) task()
-    },
-  }
-}
-
-type Create = NonNullable<EtcdRequestInit<'watch'>['createRequest']>
-
-async function watch(api: EtcdApi, createRequest: Create, metadata: Record<string, string> = {}) {
-  const stream = await api.watch({ metadata })
-  const responses = stream[Symbol.asyncIterator]()
-  const next = async () => {
-    const { done, value } = await responses.next()
-    if (done === true) throw new Error('the stream has ended')
-    return value
-  }
-  stream.send({ createRequest })
-  return { send: stream.send, next, created: await next() }
-}
+import { all, bytes, nextTurn, open, watch } from './open-api.ts'
 
 describe('KV', () => {
   it.each<EtcdRequestInit<'txn'>>([
@@ -208,18 +140,6 @@ describe('Watch', () => {
     ])
   })
 
-  it('answers a progress request after all events up to its revision', async () => {
-    const { api, put, store } = open()
-    for (let index = 0; index < 2500; index += 1) put('a')
-    put('other')
-    const { send, next } = await watch(api, { key: bytes('a'), startRevision: 2 })
-    send({ progressRequest: {} })
-    let count = 0
-    let response = await next()
-    for (; response.watchId !== -1n; response = await next()) count += response.events.length
-    expect([count, response.header?.revision]).toEqual([2500, store.revision])
-  })
-
   it('sends no progress that would take a client before its start revision', async () => {
     const { api, put, fireTimers } = open()
     const { send, next } = await watch(api, { key: bytes('a'), startRevision: 3, progressNotify: true })
@@ -310,20 +230,6 @@ it('grants no lease that could expire during one election', async () => {
   const { api, store } = open({ electionMs: 5000 })
   await api.leaseGrant({ id: 1n, ttl: 1 })
   expect(store.leases.get(1n)?.ttlSeconds).toBe(8)
-})
-
-it.each<[string, (api: EtcdApi) => Promise<unknown>]>([
-  ['the TTL of a lease', (api) => api.leaseTimeToLive({ id: 1n })],
-  ['the list of leases', (api) => api.leaseLeases({})],
-  ['the alarms', (api) => api.alarm({ action: 'GET' })],
-  ['the users', (api) => api.userList({})],
-  ['a login', (api) => api.authenticate({ name: 'u' })],
-  ['a range of several pages', (api) => api.range(all)],
-])('a member without a majority does not serve %s from its own state', async (_, ask) => {
-  const { api, replica, put } = open()
-  for (let index = 0; index < 2100; index += 1) put(`k${index}`)
-  replica.failure = 'timeout'
-  await expect(ask(api)).rejects.toThrow('request timed out')
 })
 
 describe('Maintenance', () => {

@@ -16,6 +16,7 @@ const forwarding = 'libs/replica/src/consensus/forwarding.ts'
 const driver = 'libs/replica/src/consensus/raft-driver.ts'
 const force = 'libs/replica/src/apply/force-new-cluster.ts'
 const replica = 'libs/replica/src/apply/replica-loop.ts'
+const watchStream = 'libs/kv-server/src/v3/watch-stream.ts'
 
 export const replicationBugs: readonly Mutation[] = [
   {
@@ -828,5 +829,61 @@ export const replicationBugs: readonly Mutation[] = [
     file: 'libs/kv-store/src/v3/key-index.ts',
     find: 'to === undefined && node.countSinceRevision <= revision',
     replace: 'to === undefined',
+  },
+  {
+    name: 'v3-early-progress',
+    about: 'a progress request is answered while a watcher is behind',
+    file: watchStream,
+    find: 'if (!this.#isProgressRequested || this.#pending.size > 0) return',
+    replace: 'if (!this.#isProgressRequested) return',
+  },
+  {
+    name: 'v3-progress-goes-back',
+    about: 'a member that lags reports its revision to a watcher that has resumed at a later one',
+    file: watchStream,
+    find: 'return this.#context.store.revision + 1 >= startRevision',
+    replace: 'return startRevision >= 0',
+  },
+  {
+    name: 'v3-no-back-pressure',
+    about: 'a stream sends events although its client does not read',
+    file: watchStream,
+    find: 'if (this.#call.send(response) || this.#isBlocked) return',
+    replace: 'if (this.#call.send(response) || !this.#isBlocked) return',
+  },
+  {
+    name: 'v3-fragment-repeats',
+    about: 'a fragment repeats the events of the one before',
+    file: 'libs/kv-server/src/v3/watch-encoder.ts',
+    find: '        pieces = []\n',
+    replace: '',
+  },
+  {
+    name: 'v3-local-lease-list',
+    about: 'the list of leases is answered without ReadIndex',
+    file: 'libs/kv-server/src/v3/lease.ts',
+    find: '      await linearize()\n',
+    replace: '',
+  },
+  {
+    name: 'v3-stale-rights',
+    about: 'a member that lags authorizes a write by the rights that it knows',
+    file: 'libs/kv-server/src/v3/context.ts',
+    find: 'access.hasUsers && !isReadOnly(command) ?',
+    replace: 'access.hasUsers && isReadOnly(command) ?',
+  },
+  {
+    name: 'v3-lock-of-newest',
+    about: 'a candidate for a lock does not see the one just before it',
+    file: 'libs/kv-server/src/v3/concurrency.ts',
+    find: 'maxCreateRevision: candidate.rev - 1',
+    replace: 'maxCreateRevision: candidate.rev - 2',
+  },
+  {
+    name: 'v3-restore-keeps-members',
+    about: 'a restored directory keeps the member records of the old cluster',
+    file: 'libs/kv-server/src/restore.ts',
+    find: "store.childrenOf('/0') ?? []",
+    replace: "store.childrenOf('/none') ?? []",
   },
 ]

@@ -33,12 +33,13 @@ export class Administrator {
     }
     await this.#ensure('authEnable', {})
     for (;;) {
+      // The revocation comes first, because a forked history may have inherited the right.
+      await this.#ensure('roleRevokePermission', { role: guest, key }, 'permissionNotGranted')
       this.#revocation = {}
       await this.#sleep(3_000)
       this.#revocation = undefined
       await this.#ensure('roleGrantPermission', { name: guest, perm: { permType: 'READWRITE', key } })
       await this.#sleep(1_000)
-      await this.#ensure('roleRevokePermission', { role: guest, key }, 'permissionNotGranted')
     }
   }
 

@@ -1,0 +1,111 @@
+/** Which calls wait for a read index, at a member that lags or has lost the majority. */
+import type { EtcdApi } from '@cluster/etcd-api'
+import { expect, it } from 'vitest'
+import { manualLearnerCommand, publishMemberCommand } from '../../src/membership.ts'
+import { createMembershipStore } from '../../src/replica/membership-store.ts'
+import { createMemoryReplica } from '../memory-replica.ts'
+import { all, bytes, open, watch } from './open-api.ts'
+
+type Ask = (api: EtcdApi) => Promise<unknown>
+
+const key = bytes('a')
+const [linearizable, serializable] = [{ requestRange: { key } }, { requestRange: { key, serializable: true } }]
+const learner = { peerUrls: ['http://192.0.2.1:2380'], isLearner: true }
+
+/** Each call, and what it must answer after the writes of `catchUp`. */
+const reads: [string, Ask, object][] = [
+  ['a range', (api) => api.range({ key }), { count: 1 }],
+  ['a count', (api) => api.range({ ...all, countOnly: true }), { count: 2102 }],
+  ['a range of several pages', (api) => api.range(all), { count: 2102 }],
+  ['a range at a revision that it lacks', (api) => api.range({ key, revision: 2102 }), { count: 1 }],
+  ['a read-only transaction', (api) => api.txn({ compare: [{ key }], success: [linearizable] }), { succeeded: false }],
+  [
+    'a transaction whose other branch is linearizable',
+    (api) => api.txn({ compare: [{ key }], success: [linearizable], failure: [serializable] }),
+    { responses: [{ responseRange: { count: 1 } }] },
+  ],
+  ['the TTL of a lease', (api) => api.leaseTimeToLive({ id: 1n }), { grantedTtl: 60 }],
+  ['the list of leases', (api) => api.leaseLeases({}), { leases: [{ id: 1n }] }],
+  ['the alarms', (api) => api.alarm({ action: 'GET' }), { alarms: [{ alarm: 'NOSPACE' }] }],
+  ['the members', (api) => api.memberList({ linearizable: true }), { members: [{ id: 0xb2n }] }],
+  ['a second learner', (api) => api.memberAdd(learner), { details: expect.stringContaining('too many learner') }],
+  ['the leader of an election', (api) => api.leader({ name: bytes('e') }), { kv: { key: bytes('e/1') } }],
+  ['the users', (api) => api.userList({}), { users: ['root'] }],
+  ['a user', (api) => api.userGet({ name: 'root' }), { roles: ['root'] }],
+  ['the roles', (api) => api.roleList({}), { roles: ['root'] }],
+  ['a role', (api) => api.roleGet({ role: 'root' }), { perm: [] }],
+  ['the status of authentication', (api) => api.authStatus({}), { enabled: true }],
+  ['a login', (api) => api.authenticate({ name: 'root' }), { token: expect.any(String) }],
+  ['a change of a user', (api) => api.userGrantRole({ user: 'root', role: 'root' }), { header: {} }],
+]
+
+function openWithKeys() {
+  const opened = open({ passwords: { check: (_user, _password, _hash, _source, settle) => settle('right') } })
+  for (let index = 0; index < 2100; index += 1) opened.put(`k${index}`)
+  return opened
+}
+
+it.each(reads)('a member that lags answers %s only after it has caught up', async (_, ask, expected) => {
+  const { api, replica } = openWithKeys()
+  const other = open({}, replica).api
+  const catchUp = async (): Promise<void> => {
+    for (const one of [key, bytes('e/1')]) await other.put({ key: one })
+    await other.leaseGrant({ id: 1n, ttl: 60 })
+    await other.alarm({ action: 'ACTIVATE', alarm: 'NOSPACE' })
+    createMembershipStore(replica.store).change({ kind: 'add', id: 'b2', peerUrls: ['u'], isPromotedManually: true }, 9)
+    await other.userAdd({ name: 'root', options: { noPassword: true } })
+    await other.roleAdd({ name: 'root' })
+    await other.userGrantRole({ user: 'root', role: 'root' })
+    await other.authEnable({})
+  }
+  const { readIndex } = replica
+  replica.readIndex = (onIndex) => {
+    replica.readIndex = readIndex
+    void catchUp().then(() => onIndex(undefined))
+  }
+  expect(await ask(api).catch((error) => error)).toMatchObject(expected)
+})
+
+it.each([...reads, ['a promotion', (api) => api.memberPromote({ id: 0xb2n }), {}] satisfies (typeof reads)[number]])(
+  'a member without a majority does not answer %s from its own state',
+  async (_, ask) => {
+    const { api, replica } = openWithKeys()
+    replica.failure = 'timeout'
+    await expect(ask(api)).rejects.toThrow('request timed out')
+  },
+)
+
+it.each<[string, Ask]>([
+  ['a serializable range', (api) => api.range({ key, serializable: true })],
+  ['a transaction of serializable ranges', (api) => api.txn({ success: [serializable], failure: [serializable] })],
+  ['its status', (api) => api.status({})],
+  ['the members that it knows', (api) => api.memberList({})],
+  ['a watch', (api) => watch(api, { key })],
+])('a member without a leader serves %s', async (_, ask) => {
+  const { api, replica } = open()
+  Object.assign(replica, { failure: 'timeout', leaderId: undefined })
+  await expect(ask(api)).resolves.toBeDefined()
+})
+
+it('a renewal in the memory of a leader that has lost its majority fails', async () => {
+  const { api, replica } = open()
+  replica.propose(publishMemberCommand('b2', { name: 'new', clientUrls: [] }), () => undefined)
+  await api.leaseGrant({ id: 1n, ttl: 60 })
+  replica.failure = 'timeout'
+  const stream = await api.leaseKeepAlive()
+  stream.send({ id: 1n })
+  await expect(stream[Symbol.asyncIterator]().next()).rejects.toThrow('request timed out')
+})
+
+it('a learner serves reads, and writes only after its promotion', async () => {
+  const replica = createMemoryReplica()
+  const { status } = replica
+  const voters: string[] = []
+  Object.defineProperty(replica, 'status', { value: { ...status, voters } })
+  replica.propose(manualLearnerCommand(status.memberId), () => undefined)
+  const { api } = open({}, replica)
+  await api.range({ key })
+  await expect(api.put({ key })).rejects.toThrow('not supported for learner')
+  voters.push(status.memberId)
+  await api.put({ key })
+})

@@ -1,0 +1,53 @@
+/** The file of `snapshot save`. The simulator restores clusters from it (tools/simulate, scenario `saved-snapshot`). */
+import { createHash } from 'node:crypto'
+import { describe, expect, it } from 'vitest'
+import { readSnapshot } from '../../src/backups.ts'
+import { dumpStore } from '../../src/dump.ts'
+import { setCommand } from '../../src/replica/commands.ts'
+import { encodeSnapshotFile, type SavedSnapshot } from '../../src/snapshot-file.ts'
+import { memoryFile } from '../memory-file.ts'
+import { bytes, open } from './open-api.ts'
+
+const read = (file: Buffer) => readSnapshot(memoryFile(file))
+
+it('a saved snapshot has both stores as of its start, also if they are compacted meanwhile', async () => {
+  const { api, replica, store, put } = open()
+  replica.propose(setCommand('/1/v2', 'x'), () => undefined)
+  await api.leaseGrant({ id: 7n, ttl: 60 })
+  await api.put({ key: bytes('leased'), lease: 7n })
+  for (let index = 0; index < 6; index += 1) put('a', 200_000)
+  const [versions, { appliedIndex }] = [Array.from(store.versions(), (one) => Buffer.from(one)), replica]
+  const blobs: Uint8Array[] = []
+  for await (const { blob } of await api.snapshot()) {
+    blobs.push(blob)
+    const { header } = await api.put({ key: bytes('a') })
+    await api.compact({ revision: header?.revision })
+    store.reclaim()
+  }
+  const { store: tree, mvcc, index } = read(Buffer.concat(blobs)).load()
+  expect([tree.valueOf('/1/v2'), index, [...(mvcc.leases.get(7n)?.keys ?? [])]]).toEqual([
+    'x',
+    appliedIndex,
+    ['leased'],
+  ])
+  expect(Buffer.concat([...mvcc.versions()]).equals(Buffer.concat(versions))).toBe(true)
+})
+
+describe('a file with a valid checksum', () => {
+  const encode = (changes: Partial<SavedSnapshot> = {}): Buffer =>
+    Buffer.concat([...encodeSnapshotFile({ ...dumpStore(open().replica), revision: 1, keys: 0, ...changes })])
+  const withDigest = (content: Buffer): Buffer =>
+    Buffer.concat([content, createHash('sha256').update(content).digest()])
+
+  it('is read to its end, although a part is empty', () => {
+    const parts = [new Uint8Array(), ...Array.from(dumpStore(open().replica).parts, (part) => part.slice())]
+    expect(read(encode({ parts })).load().mvcc.revision).toBe(1)
+  })
+
+  it.each<[string, () => Buffer, string]>([
+    ['is from a newer kvd', () => encode({ version: 999 }), 'saved by a newer kvd'],
+    ['has an invalid head', () => encode({ revision: -1 }), 'its head is invalid'],
+    ['ends within a part', () => withDigest(encode().subarray(0, 30)), 'a part is cut off'],
+    ['is no snapshot', () => withDigest(Buffer.alloc(8192, 1)), 'is not a snapshot of kvd or etcd'],
+  ])('is refused if it %s', (_, file, message) => expect(() => read(file()).load()).toThrow(message))
+})

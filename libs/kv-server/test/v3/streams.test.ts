@@ -1,0 +1,224 @@
+/** The streams of the v3 API: progress, clients that read slowly, and what a stream leaves behind. */
+import { describe, expect, it, vi } from 'vitest'
+import { defaultV3Settings } from '../../src/v3/settings.ts'
+import { all, bytes, open, openSlowStream, settle, watch } from './open-api.ts'
+
+const key = bytes('a')
+
+/** A Watch stream with these watchers. `take` describes the responses since its last call. */
+async function openWatchers(options: Parameters<typeof open>[0], ...requests: readonly Parameters<typeof watch>[1][]) {
+  const opened = open(options)
+  const stream = await openSlowStream(opened.findHandler, 'watch')
+  for (const createRequest of requests) stream.send({ createRequest })
+  const take = async (): Promise<string[]> => {
+    await settle()
+    return stream.responses.splice(0).map(({ watchId, events, canceled, fragment, header }) => {
+      const what =
+        events.length > 0 ? `events ${events.map(({ kv }) => kv?.modRevision)}` : `progress ${header?.revision}`
+      return `${watchId}: ${canceled ? 'cancelled' : what}${fragment ? ' …' : ''}`
+    })
+  }
+  await take()
+  return { ...opened, ...stream, take }
+}
+
+describe('progress', () => {
+  /** The watcher 0 is behind by the event of revision 3, and the store is at 4. */
+  async function fallBehind(progressNotify = false) {
+    const opened = await openWatchers({}, { key, progressNotify })
+    opened.stopReading()
+    opened.put('a')
+    await opened.take()
+    for (const one of ['a', 'other']) opened.put(one)
+    return opened
+  }
+
+  it('is sent on request only after the events of a watcher that is behind', async () => {
+    const { send, take, resumeReading } = await fallBehind()
+    send({ progressRequest: {} })
+    expect(await take()).toEqual([])
+    resumeReading()
+    expect(await take()).toEqual(['0: events 3', '-1: progress 4'])
+  })
+
+  it('is sent on request when the only watcher that is behind is cancelled', async () => {
+    const { send, take, put } = await openWatchers({}, { key }, { key: bytes('b') })
+    put('a')
+    send({ progressRequest: {} })
+    send({ cancelRequest: { watchId: 0n } })
+    expect((await take()).at(-1)).toBe('-1: progress 2')
+  })
+
+  it('is not notified before the events of a watcher that is behind', async () => {
+    const { take, fireTimers, resumeReading } = await fallBehind(true)
+    fireTimers()
+    fireTimers()
+    expect(await take()).toEqual([])
+    resumeReading()
+    expect(await take()).toEqual(['0: events 3'])
+  })
+
+  it('is not notified while a watcher reads a long history without events', async () => {
+    const { send, take, put, fireTimers, stopReading, resumeReading } = await openWatchers({})
+    for (let index = 0; index < 2500; index += 1) put('other')
+    put('a')
+    stopReading()
+    send({ createRequest: { key, startRevision: 2, progressNotify: true } })
+    await take()
+    fireTimers()
+    resumeReading()
+    expect(await take()).toEqual(['0: events 2502'])
+  })
+
+  it('is notified in each interval without events, to the watchers that have asked for it', async () => {
+    const { take, put, fireTimers } = await openWatchers({}, { key }, { key, progressNotify: true })
+    const endInterval = () => {
+      fireTimers()
+      return take()
+    }
+    put('other')
+    expect([await endInterval(), await endInterval()]).toEqual([['1: progress 2'], ['1: progress 2']])
+    put('a')
+    await take()
+    expect([await endInterval(), await endInterval()]).toEqual([[], ['1: progress 3']])
+  })
+
+  it('is not sent to a watcher that the server has cancelled', async () => {
+    const { send, take, put, fireTimers, api } = await openWatchers({})
+    for (const one of 'abc') put(one)
+    await api.compact({ revision: 4 })
+    send({ createRequest: { key, startRevision: 2, progressNotify: true } })
+    expect((await take()).at(-1)).toBe('0: cancelled')
+    send({ progressRequest: {} })
+    fireTimers()
+    expect(await take()).toEqual([])
+  })
+})
+
+describe('a Watch stream', () => {
+  it('sends all events although every time slice ends after one response', async () => {
+    let nowMs = 0
+    const { take, put } = await openWatchers({ monotonicMs: () => (nowMs += 5) }, { key }, { key }, { key })
+    put('a')
+    expect(await take()).toEqual(['0: events 2', '1: events 2', '2: events 2'])
+  })
+
+  it('fragments a response at the size limit, and sends a larger event alone', async () => {
+    const settings = { ...defaultV3Settings, fragmentBytesMax: 1000 }
+    const { take, put } = await openWatchers({ settings }, { key, fragment: true }, { key })
+    for (const size of [2000, 400, 400, 400]) put('a', size)
+    expect(await take()).toEqual(['0: events 2 …', '0: events 3,4 …', '0: events 5', '1: events 2,3,4,5'])
+  })
+
+  it('gives the current term in the header of events', async () => {
+    const { send, take, put, replica, responses } = await openWatchers({}, { key })
+    put('a')
+    await take()
+    Object.assign(replica, { appliedTerm: 3 })
+    send({ createRequest: { key, startRevision: 2 } })
+    await settle()
+    expect(responses.at(-1)).toMatchObject({ header: { raftTerm: 3 }, events: [{ type: 'PUT' }] })
+  })
+
+  it('ignores the cancellation of an unknown ID, and sends nothing after that of a known one', async () => {
+    const { send, take, put } = await openWatchers({}, { key })
+    for (const watchId of [7n, 0n]) send({ cancelRequest: { watchId } })
+    put('a')
+    expect(await take()).toEqual(['0: cancelled'])
+  })
+
+  it('reads no requests while its client reads no responses', async () => {
+    const { send, take, store, stopReading, resumeReading } = await openWatchers({})
+    stopReading()
+    for (let count = 0; count < 5; count += 1) send({ createRequest: { key } })
+    await take()
+    expect(store.stats.watchers).toBe(1)
+    resumeReading()
+    expect(await take()).toHaveLength(4)
+  })
+
+  it('leaves no watcher and no timer when its client leaves', async () => {
+    const { leave, store, timers } = await openWatchers(
+      {},
+      { key, progressNotify: true },
+      { ...all, progressNotify: true },
+    )
+    expect(timers.size).toBe(1)
+    leave()
+    await settle()
+    expect([store.stats.watchers, timers.size]).toEqual([0, 0])
+  })
+
+  it('is no longer monitored for a leader after its end', async () => {
+    const { api, timers, fireTimers } = open()
+    const leaving = new AbortController()
+    await api.watch({ metadata: { hasleader: 'true' }, signal: leaving.signal })
+    leaving.abort()
+    await settle()
+    fireTimers()
+    expect(timers.size).toBe(0)
+  })
+})
+
+it('no stream and no call within the process begins after the shutdown', async () => {
+  const { api, local, closing } = open()
+  closing.abort()
+  await expect(watch(api, { key })).rejects.toThrow('server stopped')
+  await expect(local.range({ key })).rejects.toThrow('server stopped')
+})
+
+describe('a keep-alive stream', () => {
+  it('is not read while 1,024 renewals wait for the leader', async () => {
+    const { findHandler, replica } = open()
+    const renewals = vi.spyOn(replica.v3, 'renew').mockImplementation(() => undefined)
+    const { send, responses } = await openSlowStream(findHandler, 'leaseKeepAlive')
+    for (let count = 0; count < 3000; count += 1) send({ id: 1n })
+    await settle()
+    expect(renewals).toHaveBeenCalledTimes(1024)
+    for (const [, onRenewed] of renewals.mock.calls.toReversed()) onRenewed({ kind: 'renewed', ttlSeconds: 5 })
+    await settle()
+    expect([responses.length, renewals.mock.calls.length]).toEqual([1024, 2048])
+  })
+
+  it('is not read while its client reads no responses', async () => {
+    const { send, responses, stopReading, resumeReading } = await openSlowStream(open().findHandler, 'leaseKeepAlive')
+    stopReading()
+    for (let count = 0; count < 5; count += 1) send({ id: 1n })
+    await settle()
+    expect(responses).toHaveLength(1)
+    resumeReading()
+    await settle()
+    expect(responses).toHaveLength(5)
+  })
+})
+
+describe('a Snapshot stream', () => {
+  function openLargeStore() {
+    const opened = open()
+    for (let index = 0; index < 40; index += 1) opened.put('a', 300_000)
+    return opened
+  }
+
+  it('counts its remaining bytes down to 0, and leaves no timer', async () => {
+    const { api, timers } = openLargeStore()
+    const remaining: number[] = []
+    for await (const { remainingBytes } of await api.snapshot()) remaining.push(remainingBytes)
+    expect(remaining.slice(0, 2)).toSatisfy(([first, second]) => first > second)
+    expect([remaining.at(-1), timers.size]).toEqual([0, 0])
+  })
+
+  it('keeps compacted revisions, and a physical compaction waits, until its client leaves', async () => {
+    const { api, findHandler, store } = openLargeStore()
+    const { leave, stopReading, resumeReading, responses } = await openSlowStream(findHandler, 'snapshot')
+    stopReading()
+    await api.compact({ revision: store.revision })
+    const freed = [api.defragment({}), api.put({ key }).then(() => api.compact({ revision: 42, physical: true }))]
+    const sizes = Promise.all(freed.map((call) => call.then(() => store.stats.sizeInUseBytes)))
+    await settle()
+    const sentCount = responses.length
+    leave()
+    resumeReading()
+    expect(Math.max(...(await sizes))).toBeLessThan(1_000_000)
+    expect(responses).toHaveLength(sentCount)
+  })
+})
