@@ -5,6 +5,7 @@ import { expect, it } from 'vitest'
 import { dumpStore } from '../src/dump.ts'
 import { publishMemberCommand } from '../src/membership.ts'
 import { setCommand } from '../src/replica/commands.ts'
+import { createStoreLeases } from '../src/replica/leases.ts'
 import type { Replica } from '../src/replica/replica.ts'
 import { createStoresRestorer } from '../src/replica/store-machine.ts'
 import { createCluster, ids } from './local-cluster.ts'
@@ -142,4 +143,14 @@ it('no lease expires during the alarm CORRUPT, and each does afterwards', async 
   await pass(3000)
   expect(leader.v3.store.leases.size).toBe(0)
   await settle(Promise.all(members.map((member) => member.close(20))))
+})
+
+it('the leader tracks all leases again after the alarm CORRUPT, which may have refused their expiries', () => {
+  const { store, v3 } = createMemoryReplica()
+  const leases = createStoreLeases({ store, mvcc: v3.store })
+  const at = { term: 1, timeMs: 0 }
+  v3.store.apply({ kind: 'lease-grant', id: 7n, ttlSeconds: 1 }, at)
+  const disarm = { kind: 'alarm', action: 'deactivate', alarm: { memberId: '1', type: 'corrupt' } } as const
+  leases.noteApplied(disarm, v3.store.apply(disarm, at))
+  expect(leases.take()).toMatchObject([{ id: '7' }])
 })

@@ -61,6 +61,8 @@ describe('KV', () => {
     ['sorted ranges with a limit', (api) => api.range({ ...all, limit: 1, sortOrder: 'DESCEND' })],
     ['counts at an older revision', (api) => api.range({ ...all, countOnly: true, revision: 2 })],
     ['comparisons of ranges', (api) => api.txn({ compare: [{ ...all, target: 'VERSION', version: 1 }] })],
+    ['ranges in a transaction', (api) => api.txn({ success: [{ requestRange: { ...all, keysOnly: true } }] })],
+    ['sorts by value', (api) => api.range({ key: bytes('k1'), rangeEnd: bytes('k10'), sortTarget: 'VALUE' })],
     ['hashes', (api) => api.hashKv({})],
     ['lists of leases', (api) => api.leaseLeases({})],
   ])("runs a client's %s a few in each turn, and another client's in between", async (_, ask) => {
@@ -313,6 +315,25 @@ describe('auto-compaction', () => {
       return store.compactRevision
     })
     expect(compacted).toEqual([2, 2, 6])
+  })
+
+  it('writes no entry for an empty store, or for a revision that is compacted already', () => {
+    const { replica, put, timers, fireTimers } = open()
+    const after = (_ms: number, task: () => void) => {
+      timers.add(task)
+      return () => undefined
+    }
+    startAutoCompaction(
+      { mode: 'revision', retentionRevisions: 0 },
+      replica,
+      { after, nextTurn: setImmediate },
+      silentLogger,
+    )
+    const { appliedIndex } = replica
+    fireTimers()
+    put('a')
+    for (let count = 0; count < 2; count += 1) fireTimers()
+    expect(replica.appliedIndex).toBe(appliedIndex + 1)
   })
 
   it('keeps a number of revisions', () =>

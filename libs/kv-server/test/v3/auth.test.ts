@@ -185,7 +185,7 @@ it('takes the common name of a certificate for the user', async () => {
 })
 
 it('cancels a watcher at the first event after its right is revoked', async () => {
-  const { local, logIn } = await open()
+  const { local, logIn, replica } = await open()
   const stream = await (await logIn('u')).watch()
   const responses = stream[Symbol.asyncIterator]()
   stream.send({ createRequest: { key: bytes('a') } })
@@ -193,6 +193,29 @@ it('cancels a watcher at the first event after its right is revoked', async () =
   await local.userRevokeRole({ name: 'u', role: 'r' })
   await local.put({ key: bytes('a') })
   expect((await responses.next()).value).toMatchObject({ canceled: true, events: [] })
+  expect(replica.v3.store.stats.watchers).toBe(0)
+})
+
+it('gives no token for a wrong password', async () => {
+  const { local } = await open()
+  await expect(local.authenticate({ name: 'u', password: 'wrong' })).rejects.toThrow('authentication failed')
+})
+
+it('creates no watcher for a range beyond the rights of its user', async () => {
+  const stream = await (await (await open()).logIn('u')).watch()
+  stream.send({ createRequest: { key: bytes('a'), rangeEnd: bytes('d') } })
+  expect((await stream[Symbol.asyncIterator]().next()).value).toMatchObject({ created: true, canceled: true })
+})
+
+it('ends the wait for a lock when the right to its keys is revoked', async () => {
+  const { local, logIn, replica } = await open()
+  for (const id of [1n, 2n]) await local.leaseGrant({ id, ttl: 60 })
+  const { key } = await local.lock({ name: bytes('a'), lease: 1n })
+  const waiting = (await logIn('u')).lock({ name: bytes('a'), lease: 2n })
+  await expect.poll(() => replica.v3.store.stats.watchers, { interval: 1 }).toBe(1)
+  await local.userRevokeRole({ name: 'u', role: 'r' })
+  await local.unlock({ key })
+  await expect(waiting).rejects.toThrow('permission denied')
 })
 
 it('refuses a write whose right is revoked while the member catches up', async () => {

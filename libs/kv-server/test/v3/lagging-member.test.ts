@@ -66,7 +66,7 @@ it.each(reads)('a member that lags answers %s only after it has caught up', asyn
   expect(await ask(api).catch((error) => error)).toMatchObject(expected)
 })
 
-it.each([...reads, ['a promotion', (api) => api.memberPromote({ id: 0xb2n }), {}] satisfies (typeof reads)[number]])(
+it.each<[string, Ask, object]>([...reads, ['a promotion', (api) => api.memberPromote({ id: 0xb2n }), {}]])(
   'a member without a majority does not answer %s from its own state',
   async (_, ask) => {
     const { api, replica } = openWithKeys()

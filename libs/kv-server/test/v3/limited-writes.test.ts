@@ -277,4 +277,8 @@ it('a gate that follows a directory sees its keys and their changes, also across
   expect(Object.fromEntries(seen)).toEqual({ '/open/b': '4' })
   await local.deleteRange({ key: bytes('/open/b') })
   await expect.poll(() => seen.size).toBe(0)
+  // More changes than a watcher takes at once.
+  for (let index = 0; index < 2500; index += 1)
+    store.apply({ kind: 'put', key: `/open/${index}`, value: bytes('1') }, at)
+  await expect.poll(() => seen.size).toBe(2500)
 })

@@ -174,6 +174,8 @@ describe('Auth', () => {
       (api) => api.userAdd({ name: 'u', hashedPassword: btoa(`$2a$15$${'a'.repeat(53)}`) }),
       'invalid auth management',
     ],
+    ['a role without a name', (api) => api.roleAdd({}), 'role name is empty'],
+    ['a second role of one name', (api) => api.roleAdd({ name: 'r' }), 'already exists'],
     ['a long name of a role', (api) => api.roleAdd({ name: long }), 'request is too large'],
     ['a login with a long name', (api) => api.authenticate({ name: long }), 'authentication failed'],
     ['a login with a long password', (api) => api.authenticate({ name: 'u', password: long }), 'authentication failed'],
@@ -239,6 +241,20 @@ describe('Lock and Election', () => {
       return watch(request, wake)
     })
     expect((await api.lock({ name, lease: 2n })).key).toEqual(bytes('e/2'))
+  })
+
+  it('tells an observer of an election without candidates about the first one, and then about its successor', async () => {
+    const { api } = open()
+    for (const id of [1n, 2n]) await api.leaseGrant({ id, ttl: 60 })
+    const stream = await api.observe()
+    const leaders = stream[Symbol.asyncIterator]()
+    stream.send({ name })
+    await settle()
+    const { leader } = await api.campaign({ name, lease: 1n })
+    // The first candidate is gone before the observer could list the keys again.
+    await api.resign({ leader })
+    await api.campaign({ name, lease: 2n })
+    for (const lease of [1n, 2n]) expect((await leaders.next()).value).toMatchObject({ kv: { lease } })
   })
 
   it('takes no proclamation for a key that does not exist', async () => {

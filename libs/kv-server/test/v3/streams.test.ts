@@ -1,7 +1,7 @@
 /** The streams of the v3 API: progress, clients that read slowly, and what a stream leaves behind. */
 import { describe, expect, it, vi } from 'vitest'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
-import { all, bytes, open, openSlowStream, settle, watch } from './open-api.ts'
+import { all, bytes, nextTurn, open, openSlowStream, settle, watch } from './open-api.ts'
 
 const key = bytes('a')
 
@@ -34,11 +34,13 @@ describe('progress', () => {
   }
 
   it('is sent on request only after the events of a watcher that is behind', async () => {
-    const { send, take, resumeReading } = await fallBehind()
+    const { send, take, put, resumeReading } = await fallBehind()
     send({ progressRequest: {} })
     expect(await take()).toEqual([])
     resumeReading()
     expect(await take()).toEqual(['0: events 3', '-1: progress 4'])
+    put('a')
+    expect(await take()).toEqual(['0: events 5'])
   })
 
   it('is sent on request when the only watcher that is behind is cancelled', async () => {
@@ -96,11 +98,65 @@ describe('progress', () => {
 })
 
 describe('a Watch stream', () => {
-  it('sends all events although every time slice ends after one response', async () => {
+  it('yields to other work after each time slice, and then sends the rest', async () => {
     let nowMs = 0
-    const { take, put } = await openWatchers({ monotonicMs: () => (nowMs += 5) }, { key }, { key }, { key })
+    const { take, put, responses } = await openWatchers({ monotonicMs: () => (nowMs += 5) }, { key }, { key }, { key })
     put('a')
+    await nextTurn()
+    expect(responses).toHaveLength(1)
     expect(await take()).toEqual(['0: events 2', '1: events 2', '2: events 2'])
+  })
+
+  it('with many watchers takes turns with the other streams', async () => {
+    const { put, findHandler, responses } = await openWatchers({}, ...Array(300).fill({ key }))
+    const other = await openSlowStream(findHandler, 'watch')
+    other.send({ createRequest: { key } })
+    await settle()
+    let sentBefore = 0
+    vi.spyOn(other.responses, 'push').mockImplementation(() => (sentBefore = responses.length))
+    put('a')
+    await settle()
+    expect([sentBefore, responses.length]).toEqual([128, 300])
+  })
+
+  it('yields to other work between requests that take long', async () => {
+    let nowMs = 0
+    const { send, store } = await openWatchers({ monotonicMs: () => (nowMs += 5) })
+    for (let count = 0; count < 10; count += 1) send({ createRequest: { key } })
+    await nextTurn()
+    expect(store.stats.watchers).toBeLessThan(3)
+  })
+
+  it('sends for no further watcher once its client has stopped reading', async () => {
+    const { take, put, stopReading, resumeReading } = await openWatchers({}, { key }, { key })
+    stopReading()
+    put('a')
+    expect(await take()).toEqual(['0: events 2'])
+    resumeReading()
+    expect(await take()).toEqual(['1: events 2'])
+  })
+
+  it('sends a history of large values in responses of about 3 MiB, each with the revision that it reaches', async () => {
+    const { send, put, responses } = await openWatchers({})
+    for (let count = 0; count < 8; count += 1) put('a', 600_000)
+    send({ createRequest: { key, startRevision: 2 } })
+    await settle()
+    expect(responses.slice(1).map(({ header, events }) => [events.length, header?.revision])).toEqual([
+      [6, 7],
+      [2, 9],
+    ])
+  })
+
+  it('sends no history to a watcher that was cancelled before its turn, and frees its ID', async () => {
+    const { send, take, put } = await openWatchers({})
+    put('a')
+    await take()
+    send({ createRequest: { key: bytes('b') } })
+    send({ createRequest: { key, startRevision: 2, watchId: 5n } })
+    send({ cancelRequest: { watchId: 5n } })
+    expect((await take()).slice(2)).toEqual(['5: cancelled'])
+    send({ createRequest: { key, startRevision: 2, watchId: 5n } })
+    expect((await take()).at(-1)).toBe('5: events 2')
   })
 
   it('fragments a response at the size limit, and sends a larger event alone', async () => {
