@@ -819,9 +819,9 @@ export const replicationBugs: readonly Mutation[] = [
   {
     name: 'v3-renewal-ignored',
     about: 'a renewal is confirmed, but the deadline stays',
-    file: 'libs/kv-store/src/v3/store.ts',
-    find: 'if (lease !== undefined) leases.renew(lease, at.timeMs)',
-    replace: '',
+    file: 'libs/kv-server/src/replica/mvcc-replica.ts',
+    find: 'replica.renewLease(mvccLeaseTerms(id,',
+    replace: 'replica.renewLease(mvccLeaseTerms(-id,',
   },
   {
     name: 'v3-count-of-now',

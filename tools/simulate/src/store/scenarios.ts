@@ -583,7 +583,7 @@ async function restoreSavedSnapshot(operator: Operator): Promise<void> {
     const stores = saved.load()
     if (bump > 0) stores.mvcc.bumpRevision(bump)
     const volume = emptyVolume(history)
-    const member = { peerUrls: [peerUrlOf(machine.name)], clusterToken: '', founders, snapshotId: 'a' }
+    const member = { peerUrls: [peerUrlOf(machine.name)], clusterToken: 'restored', founders, snapshotId: 'a' }
     await restoreOnto(volume, world, { stores, nowMs: epochMs + world.timeline.nowMs, member })
     machine.settings = { founders }
     machine.disk.mount(volume)

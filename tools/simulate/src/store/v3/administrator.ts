@@ -11,6 +11,7 @@ const addedRolesMax = 20
 
 export class Administrator {
   readonly #world: SimulationEnvironment
+  readonly #kv: KvCalls
   readonly #pick: () => V3Endpoint | undefined
   /** A new object for each period in which the guest is known to have no right. */
   #revocation: object | undefined
@@ -18,8 +19,9 @@ export class Administrator {
   #addedRoles = 0
 
   /** @param pick returns a member of the history; undefined while the clients are idle */
-  constructor(world: SimulationEnvironment, pick: () => V3Endpoint | undefined) {
+  constructor(world: SimulationEnvironment, kv: KvCalls, pick: () => V3Endpoint | undefined) {
     this.#world = world
+    this.#kv = kv
     this.#pick = pick
   }
 
@@ -36,7 +38,9 @@ export class Administrator {
       // The revocation comes first, because a forked history may have inherited the right.
       await this.#ensure('roleRevokePermission', { role: guest, key }, 'permissionNotGranted')
       this.#revocation = {}
-      await this.#sleep(3_000)
+      // The other members learn of the commit a moment later.
+      const calls = [this.#pick(), this.#pick(), this.#pick()].map((at) => at && this.callAsGuest(at))
+      await Promise.all([...calls, this.#sleep(3_000)])
       this.#revocation = undefined
       await this.#ensure('roleGrantPermission', { name: guest, perm: { permType: 'READWRITE', key } })
       await this.#sleep(1_000)
@@ -56,9 +60,9 @@ export class Administrator {
   }
 
   /** A confirmed revocation holds at every member, also at one that lags. */
-  async callAsGuest(endpoint: V3Endpoint, kv: KvCalls): Promise<void> {
+  async callAsGuest(endpoint: V3Endpoint): Promise<void> {
     const revocation = this.#revocation
-    const operation = this.#world.chance(0.5) ? kv.put(key) : { requestRange: { key } }
+    const operation = this.#world.chance(0.5) ? this.#kv.put(key) : { requestRange: { key } }
     const outcome = await send(endpoint, operation, { user: guest, refusals: ['permissionDenied'] })
     if (outcome === 'permissionDenied') this.#world.reach('a user without the right is refused')
     if (outcome === 'done' && revocation !== undefined && revocation === this.#revocation)

@@ -32,6 +32,7 @@ const endpointsOf = (machines: readonly V3Machine[]): readonly V3Endpoint[] =>
 export class V3Clients {
   readonly #options: V3ClientsOptions
   readonly #world: SimulationEnvironment
+  readonly #kv: KvCalls
   readonly #leases: LeaseCalls
   readonly #residents = new Map<History, Residents>()
   /** Each action as often as its weight says. */
@@ -44,6 +45,7 @@ export class V3Clients {
     const leases = new LeaseCalls(world, kv, ({ history }) => this.#pick(history))
     this.#options = options
     this.#world = world
+    this.#kv = kv
     this.#leases = leases
     const weighted: readonly (readonly [number, Action])[] = [
       [50, (endpoint) => kv.operate(endpoint)],
@@ -62,7 +64,7 @@ export class V3Clients {
       [1, listMembers],
       [world.chance(0.15) ? 1 : 0, raiseAlarm],
       [1, disarm],
-      [8, (endpoint, { administrator }) => administrator?.callAsGuest(endpoint, kv)],
+      [8, (endpoint, { administrator }) => administrator?.callAsGuest(endpoint)],
       [3, (endpoint, { administrator }) => administrator?.addRole(endpoint)],
       [2, (endpoint, { administrator }) => administrator?.listRoles(endpoint)],
     ]
@@ -89,7 +91,7 @@ export class V3Clients {
   /** Authentication adds a read index to every write, which could hide a missing one. So most histories have none. */
   #populate(history: History): Residents {
     const world = this.#world
-    const administrator = world.chance(0.3) ? new Administrator(world, () => this.#pick(history)) : undefined
+    const administrator = world.chance(0.3) ? new Administrator(world, this.#kv, () => this.#pick(history)) : undefined
     const residents = { watchClients: [], administrator }
     this.#residents.set(history, residents)
     this.#spawn(administrator?.run())

@@ -292,7 +292,9 @@ const codecsOf = <Name extends EtcdMethodName>(name: Name) =>
 const cancelled = (): GrpcError => new GrpcError('grpc/cancelled', 'the client has cancelled the call')
 
 const peerOf = (commonName: string | undefined): ServerCall['peer'] =>
-  commonName === undefined ? undefined : { kind: 'tcp', address: '127.0.0.1', port: 1, certificate: { commonName, fingerprint256: '' } }
+  commonName === undefined
+    ? undefined
+    : { kind: 'tcp', address: '127.0.0.1', port: 1, certificate: { commonName, fingerprint256: '' } }
 
 /** The requests of a stream, as `ServerStream.requests` gives them. */
 function createRequestQueue(signal: AbortSignal) {
