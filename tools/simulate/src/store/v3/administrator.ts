@@ -72,7 +72,8 @@ export class Administrator {
   /** Changes at different members race with each other, and none may be lost. */
   async addRole(endpoint: V3Endpoint): Promise<void> {
     if (this.#addedRoles >= addedRolesMax) return
-    const name = `r${this.#addedRoles++}`
+    // A forked history has the roles of its parent, so the counter alone is not unique.
+    const name = `r${this.#addedRoles++}@${Math.floor(this.#world.timeline.nowMs)}`
     if (typeof (await endpoint.read('roleAdd', { name })) === 'object') this.#confirmedRoles.push(name)
   }
 
