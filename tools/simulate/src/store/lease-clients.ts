@@ -7,14 +7,13 @@ import type { StoreCommand } from '@cluster/kv-store/v2'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { CalledMachine } from './clients.ts'
 import type { History } from './history.ts'
+import { validFraction } from './v3/granted-lease.ts'
 
 /** One holder's claim on a key, in virtual time. */
 type Claim = { readonly history: History; heldUntilMs: number; expiredAtMs?: number }
 
 /** Outside the clients' key space, whose checker expects a watch event for every write. */
 const directory = '/4'
-/** A member's clock may be half a percent fast, and a deadline may pass through a second member. */
-export const validFraction = 0.99
 
 export class LeaseClients {
   readonly #world: SimulationEnvironment

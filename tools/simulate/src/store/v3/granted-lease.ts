@@ -1,6 +1,8 @@
 /** What the holder of a v3 lease was told, and the checks that follow from it. Times are virtual. */
 import { violated } from '@cluster/testing/internal/sim'
-import { validFraction } from '../lease-clients.ts'
+
+/** A member's clock may be half a percent fast, and a deadline may pass through a second member. */
+export const validFraction = 0.99
 
 /** A lease whose grant was confirmed. IDs are not reused. */
 export class GrantedLease {
