@@ -73,7 +73,7 @@ export async function simulateStore(seed: number, options: StoreSimOptions = {})
 }
 
 /** Runs the events of the timeline until the script has finished, or an invariant is violated. */
-async function drive(cluster: Cluster, script: () => Promise<void>): Promise<void> {
+export async function drive(cluster: Pick<Cluster, 'world' | 'failure'>, script: () => Promise<void>): Promise<void> {
   const { timeline } = cluster.world
   let [isDone, hasPromises] = [false, true]
   const notePromise = (): void => {
