@@ -30,9 +30,10 @@ it('virtual time waits for pending promises, also in a run that begins outside a
   const world = new SimulationEnvironment(1)
   let settledAtMs: number | undefined
   const script = async (): Promise<void> => {
-    world.timeline.after(5, () => undefined)
+    const slept = new Promise<void>((resolve) => world.timeline.after(5, resolve))
     for (let count = 0; count < 20; count += 1) await Promise.resolve()
     settledAtMs = world.timeline.nowMs
+    await slept
   }
   await new Promise((resolve) => setImmediate(() => resolve(drive({ world, failure: undefined }, script))))
   expect(settledAtMs).toBe(0)
