@@ -140,15 +140,6 @@ describe('a snapshot of kvd', () => {
     expect(treeWith([])?.valueOf('/1/key')).toBe('v2')
     expect(treeWith([{ key: Buffer.from('clusterVersion'), value: Buffer.from('3.5.0') }])).toBeUndefined()
   })
-
-  it('in the first format is still read', () => {
-    const frame = (bytes: Uint8Array) => Buffer.concat([Buffer.of(0, 0, bytes.length >> 8, bytes.length & 255), bytes])
-    const head = Buffer.from('{"index":3,"term":1,"version":1,"revision":7,"keys":2}')
-    const frames = [frame(head), ...Array.from(snapshotParts(createStores()), frame), frame(Buffer.of())]
-    const content = Buffer.concat([Buffer.from('kvd snapshot 1\n'), ...frames])
-    const file = Buffer.concat([content, createHash('sha256').update(content).digest()])
-    expect(ownPartsOf(load(file))).toEqual(['v2', 'agent'])
-  })
 })
 
 describe('a directory that etcdutl has restored', () => {

@@ -12,7 +12,7 @@ export const notApplicable: Readonly<Record<string, RegExp>> = {
   "they change or copy the files in a member's data directory":
     /^Test(EtcdCorruptHash|(Periodic|CompactHash)CheckDetects?Corruption(Interrupt)?|HTTPLivezReadyzHandler|UtlCtlV2Backup)$/,
   "they wait for a line of etcd's or Go's log":
-    /^Test(ServerJsonLogging|ConnectionRejectMessage|BootstrapDefragFlag|V2Deprecation|EtcdPeer(CN|MultiCN|Name)Auth)$/,
+    /^Test(ServerJsonLogging|ConnectionRejectMessage|BootstrapDefragFlag|V2Deprecation|GrpcProxyAutoSync|EtcdPeer(CN|MultiCN|Name)Auth)$/,
   'their members talk over unix sockets': /^Test(EtcdUnixPeers|ClusterVersion|MixVersionsSnapshotByAddingMember)$/,
   'they expect the clients of the gateway to share one gRPC connection': /^TestV3Curl_MaxStreams_ReachLimit_/,
   'they assert on wall time under load, and etcd fails them on two cores': /^TestWatchDelayFor/,

@@ -6,9 +6,12 @@ import { execFile, execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 import { kvdCommand } from '../src/server-process.ts'
 import { differences, notApplicable } from './etcd-e2e-differences.ts'
+
+// A test has up to four members, and time limits of its own.
+vi.setConfig({ maxConcurrency: 3 })
 
 const pathOf = (name: string): string => execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim()
 const [program, etcdBin] = [pathOf('etcd-e2e'), dirname(pathOf('etcdutl'))]
@@ -46,7 +49,7 @@ function run(name: string, bin: string): Promise<Run> {
     execFile('unshare', isolated, options, (error, stdout, stderr) => {
       rmSync(home, { recursive: true, force: true })
       const result = error !== null ? 'failed' : stdout.includes(`\n--- PASS: ${name} `) ? 'passed' : 'skipped'
-      settle({ result, output: `${stdout}${stderr}`.replace(/^ *logger\.go.*\n/gm, '').slice(-6000) })
+      settle({ result, output: `${stdout}${stderr}`.replace(/^ *logger\.go.*\n/gm, '').slice(0, 20_000) })
     }),
   )
 }

@@ -82,7 +82,7 @@ describe('bad input', { timeout }, () => {
     const callAgain = connectWithoutReading(url)
     for (let index = 0; index < 500; index += 1)
       callAgain(etcdMethods.range.path, [etcdMethods.range.request.encode(all)])
-    const started = 'grpc_server_started_total{grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Range"}'
+    const started = 'grpc_server_started_total{grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
     await waitUntil('ranges have begun', [], async () => (await metricOf(url, started)) > 0)
     // This one waits behind the large ranges that have begun.
     expect((await api.range({ ...all, keysOnly: true })).kvs).toHaveLength(10_000)
@@ -164,10 +164,11 @@ it('compacts by itself, and serves only metrics and probes at the metrics URL', 
   )
   await expect(api.range({ key, revision: 3 })).rejects.toThrow('has been compacted')
 
-  const handled = 'grpc_server_handled_total{grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method='
+  const handled = (code: string, method: string): string =>
+    `grpc_server_handled_total{grpc_code="${code}",grpc_method="${method}",grpc_service="etcdserverpb.KV",grpc_type="unary"}`
   const names = [
-    `${handled}"Put",grpc_code="OK"}`,
-    `${handled}"Range",grpc_code="OutOfRange"}`,
+    handled('OK', 'Put'),
+    handled('OutOfRange', 'Range'),
     'etcd_server_quota_backend_bytes',
     'etcd_server_is_leader',
     'kv_mvcc_keys',

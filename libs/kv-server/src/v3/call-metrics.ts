@@ -31,11 +31,12 @@ export function createCallMetrics({ meter, monotonicMs, settings }: V3Context) {
       const { path, isStreaming } = etcdMethods[name]
       const [, service = '', method = ''] = path.split('/')
       const type = bidirectional.includes(name) ? 'bidi_stream' : isStreaming ? 'server_stream' : 'unary'
-      const labels = { grpc_type: type, grpc_service: service, grpc_method: method }
+      // In etcd's order, because scripts search for whole lines.
+      const labels = { grpc_method: method, grpc_service: service, grpc_type: type }
       let [startedCount, succeededCount] = [0, 0]
       flushes.push(() => {
         if (startedCount > 0) started.add(labels, startedCount)
-        if (succeededCount > 0) handled.add({ ...labels, grpc_code: 'OK' }, succeededCount)
+        if (succeededCount > 0) handled.add({ grpc_code: 'OK', ...labels }, succeededCount)
         startedCount = 0
         succeededCount = 0
       })
@@ -50,7 +51,7 @@ export function createCallMetrics({ meter, monotonicMs, settings }: V3Context) {
           succeededCount += 1
         },
         fail: (error: unknown): void =>
-          handled.add({ ...labels, grpc_code: grpcCodeName(isClusterError(error) ? error.code : '') }),
+          handled.add({ grpc_code: grpcCodeName(isClusterError(error) ? error.code : ''), ...labels }),
       }
     },
     flush(): void {

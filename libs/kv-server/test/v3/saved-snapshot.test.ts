@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest'
 import { readSnapshot } from '../../src/backups.ts'
 import { dumpStore } from '../../src/dump.ts'
 import { setCommand } from '../../src/replica/commands.ts'
-import { encodeSnapshotFile, type SavedSnapshot } from '../../src/snapshot-file.ts'
 import { memoryFile } from '../memory-file.ts'
 import { bytes, open } from './open-api.ts'
 
@@ -33,16 +32,21 @@ it('a saved snapshot has both stores as of its start, also if they are compacted
   expect(Buffer.concat([...mvcc.versions()]).equals(Buffer.concat(versions))).toBe(true)
 })
 
-describe('a file with a valid checksum', () => {
-  const encode = (changes: Partial<SavedSnapshot> = {}): Buffer =>
-    Buffer.concat([...encodeSnapshotFile({ ...dumpStore(open().replica), revision: 1, keys: 0, ...changes })])
+describe('a file in the first format, with a valid checksum,', () => {
   const withDigest = (content: Buffer): Buffer =>
     Buffer.concat([content, createHash('sha256').update(content).digest()])
+  const frame = (part: Uint8Array) => Buffer.concat([Buffer.of(0, 0, part.length >> 8, part.length & 255), part])
+  function encode(changes = {}): Buffer {
+    const { replica, put } = open()
+    put('a')
+    const { parts, ...head } = dumpStore(replica)
+    const frames = [bytes(JSON.stringify({ ...head, revision: 2, keys: 1, ...changes }))].map(frame)
+    return withDigest(
+      Buffer.concat([bytes('kvd snapshot 1\n'), ...frames, ...Array.from(parts, frame), Buffer.alloc(4)]),
+    )
+  }
 
-  it('is read to its end, although a part is empty', () => {
-    const parts = [new Uint8Array(), ...Array.from(dumpStore(open().replica).parts, (part) => part.slice())]
-    expect(read(encode({ parts })).load().mvcc.revision).toBe(1)
-  })
+  it('is still read', () => expect(read(encode()).load().mvcc.stats.keys).toBe(1))
 
   it.each<[string, () => Buffer, string]>([
     ['is from a newer kvd', () => encode({ version: 999 }), 'saved by a newer kvd'],

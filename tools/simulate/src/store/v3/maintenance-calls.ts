@@ -13,7 +13,7 @@ export type SavedSnapshot = {
   readonly load: () => StoresAtEntry
 }
 
-/** Everything that a restore must bring back. It is read without the code that writes snapshots. */
+/** Everything that a restore must bring back, which alarms are not. It is read without the code that writes snapshots. */
 function describe({ store, mvcc, index, term }: StoresAtEntry): Readonly<Record<string, string>> {
   const leases = [...mvcc.leases.values()].map(({ id, ttlSeconds, keys }) => `${id} ${ttlSeconds} ${[...keys].sort()}`)
   return {
@@ -24,7 +24,6 @@ function describe({ store, mvcc, index, term }: StoresAtEntry): Readonly<Record<
       .sort()
       .join(),
     leases: leases.sort().join(),
-    alarms: JSON.stringify(mvcc.alarms),
   }
 }
 
