@@ -253,6 +253,10 @@ describe('a configuration', () => {
     ['--auth-token jwt,sign-method=RS256', 'needs priv-key or pub-key'],
     ['--auth-token jwt,pub-key=a,pub-key=b', 'found pub-key=b'],
     ['--auth-token jwt,pub-key=a,sign-method=RS256,ttl=5', 'must be a duration'],
+    [
+      '--listen-client-urls http://a:1,https://a:1 --advertise-client-urls http://a:1 --auto-tls --client-cert-auth --trusted-ca-file c',
+      'which serves http too',
+    ],
     ['--metrics all', 'must be basic or extensive'],
     ['--v2-deprecation write-only --enable-v2', 'mutually exclusive'],
     ['--peer-client-cert-file a', 'must be given together'],

@@ -90,6 +90,14 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (isClientCertRequired && trustedCaFile === undefined) return err('-client-cert-auth needs -trusted-ca-file')
   const crlFile = unlessEmpty(values.clientCrlFile)
   if (crlFile !== undefined && !isClientCertRequired) return err('-client-crl-file needs -client-cert-auth')
+  const hasTwin = (url: string): boolean => listenClientUrls.some((other) => other !== url && isSameAddress(url, other))
+  const mixed = listenClientUrls.find(hasTwin)
+  if (
+    mixed !== undefined &&
+    isClientCertRequired &&
+    (!isImplied || crlFile !== undefined || allowedHostnames.length > 0)
+  )
+    return err(`client certificates cannot protect the port of ${mixed}, which serves http too: give http another port`)
   const isAlone = source.kind === 'list' && source.members.length < 2
   if (intent === 'join' && isAlone) {
     return err('-initial-cluster-state existing needs the other members in -initial-cluster')
@@ -156,7 +164,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
       peerTls.certFile ? 'cert-file' : values.peerAutoTls ? 'auto-tls' : undefined,
     ),
     ...listenClientUrls
-      .filter((url) => url.startsWith('http:') && (certFile !== undefined || keyFile !== undefined))
+      .filter((url) => url.startsWith('http:') && !hasTwin(url) && (certFile !== undefined || keyFile !== undefined))
       .map(
         (url) => `The scheme of client url ${url} is HTTP while key/cert files are presented. Ignored key/cert files.`,
       ),

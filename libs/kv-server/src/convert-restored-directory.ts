@@ -22,7 +22,12 @@ import { writeStoreDirectory } from './restore.ts'
 export async function convertRestoredDirectory(directory: string, nowMs: number): Promise<string> {
   const [partial, original] = [join(directory, 'converting'), join(directory, 'member.converted')]
   const isResumed = existsSync(partial)
-  const restored = hasRaftLog(directory) && !isResumed ? undefined : readRestoredEtcdMember(directory)
+  if (hasRaftLog(directory) && !isResumed) {
+    throw new KvServerError('kv-server/data-directory', `${directory} has the data of both a kvd and an etcd`, {
+      hint: 'to use the restored snapshot in member, move all other files out of it; to keep the data of kvd, move member out',
+    })
+  }
+  const restored = readRestoredEtcdMember(directory)
   if (restored === undefined) {
     throw new KvServerError('kv-server/data-directory', `${directory} is the data directory of an etcd`, {
       hint: `convert it for kvd: kvctl import --data-dir ${directory} --to NEW-DIRECTORY`,
@@ -37,6 +42,7 @@ export async function convertRestoredDirectory(directory: string, nowMs: number)
     // The log moves last, because it makes the directory one of kvd.
     for (const name of ['snapshots', 'log']) moveDurably(join(partial, name), join(directory, name))
   }
+  rmSync(original, recursive)
   moveDurably(join(directory, 'member'), original)
   rmSync(partial, recursive)
   return original

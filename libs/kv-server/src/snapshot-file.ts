@@ -6,7 +6,6 @@ import { createHash } from 'node:crypto'
 import { assert } from '@cluster/prelude/internal'
 import { createV3AuthReader } from './auth/v3-state.ts'
 import { toEtcdBuckets } from './etcd-files/backend.ts'
-import { compareLeaseKeys } from './etcd-files/bolt-keys.ts'
 import { type BucketEntries, encodeBoltPages, measureBoltFile } from './etcd-files/bolt-writer.ts'
 import { toOwnBuckets } from './etcd-files/own-buckets.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
@@ -31,10 +30,9 @@ export function* encodeSnapshotFile(
   const [history, measuredTree, sentTree] = [mvcc.pinHistory(), store.snapshot(), store.snapshot()]
   try {
     const [summary, auth] = [{ revision: mvcc.revision, keys: mvcc.stats.keys }, createV3AuthReader(store)()]
-    const leases = [...mvcc.leases.values()].sort((one, other) => compareLeaseKeys(one.id, other.id))
     const bucketsWith = (tree: typeof sentTree): BucketEntries => ({
-      ...toEtcdBuckets({ history, leases, auth, index, term }),
-      ...(content === 'all' && toOwnBuckets(summary, tree, leases)),
+      ...toEtcdBuckets({ history, auth, index, term }),
+      ...(content === 'all' && toOwnBuckets(summary, tree, history.leases())),
     })
     while (history.prepare() === 'more') yield noChunk
     const { metaPages, sizeBytes } = yield* measure(bucketsWith(measuredTree))

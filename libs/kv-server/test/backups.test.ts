@@ -159,23 +159,30 @@ describe('a directory that etcdutl has restored', () => {
     expect(members[0]?.memberId).not.toBe(members[1]?.memberId)
   })
 
-  it.each([[['converting/log']], [['converting', 'snapshots/left']], [['converting', 'log']]])(
-    'is converted after a crash that left %j',
-    async (left) => {
-      const directory = layDownMember('a')
-      for (const path of left) mkdirSync(join(directory, path), { recursive: true })
-      await convertRestoredDirectory(directory, 0)
-      expect(readdirSync(directory).filter((name) => name !== 'snapshots')).toEqual(['log', 'member.converted'])
-      expect(existsSync(join(directory, 'snapshots/left'))).toBe(false)
-    },
-  )
+  it.each([
+    [['converting/log']],
+    [['converting', 'snapshots/left']],
+    [['converting', 'log']],
+    [['member.converted/older']],
+  ])('is converted although an earlier start has left %j', async (left) => {
+    const directory = layDownMember('a')
+    for (const path of left) mkdirSync(join(directory, path), { recursive: true })
+    await convertRestoredDirectory(directory, 0)
+    expect(readdirSync(directory).filter((name) => name !== 'snapshots')).toEqual(['log', 'member.converted'])
+    expect(existsSync(join(directory, 'snapshots/left'))).toBe(false)
+  })
+
+  it('is imported with the v2 keys of its snapshot', () =>
+    expect(readEtcdDirectory(layDownMember('a')).store.valueOf('/1/old')).toBe('v2'))
 
   it('is refused once an etcd has run on it, or beside the data of a kvd', async () => {
     const beside = layDownMember('a')
     mkdirSync(join(beside, 'log'))
     for (const directory of [layDownFiles(), beside]) {
       const before = readdirSync(directory)
-      await expect(convertRestoredDirectory(directory, 0)).rejects.toThrow('is the data directory of an etcd')
+      await expect(convertRestoredDirectory(directory, 0)).rejects.toThrow(
+        /directory of an etcd|both a kvd and an etcd/,
+      )
       expect(readdirSync(directory)).toEqual(before)
     }
   })

@@ -1,8 +1,11 @@
 /** Leases of both APIs on three members: renewals stay out of the log, and an election shortens none. */
+import { createStore } from '@cluster/kv-store/v2'
+import { createMvccStore } from '@cluster/kv-store/v3'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEmbeddedKv } from '../src/embedded.ts'
 import { publishMemberCommand } from '../src/membership.ts'
 import { setCommand } from '../src/replica/commands.ts'
+import { createStoreLeases } from '../src/replica/leases.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { propose } from './local-replica.ts'
@@ -224,6 +227,18 @@ describe('a long lease of v3', () => {
     await passSeconds(4)
     expect(members.map(apis.v3.exists)).toEqual([false, false, false])
     await settle(Promise.all(members.map((member) => member.close(0))))
+  })
+
+  it('that was imported gets a deadline in the log, once', () => {
+    const stores = { store: createStore(), mvcc: createMvccStore() }
+    stores.mvcc.load({ compactRevision: -1, leases: [{ id: 1n, ttlSeconds: 3600 }], versions: [] })
+    const leases = createStoreLeases(stores)
+    leases.noteRestored()
+    const [imported] = leases.take()
+    const command = { kind: 'lease-renew', ids: [1n] } as const
+    expect([imported?.graceMs, imported?.expiry(5000, 1)]).toEqual([1000, command])
+    stores.mvcc.apply(command, { term: 1, timeMs: 5000 })
+    expect(imported?.expiry(6000, 1)).toBeUndefined()
   })
 
   it('is renewed for its whole TTL by a member that had not applied its grant', async () => {

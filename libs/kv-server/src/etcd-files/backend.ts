@@ -142,14 +142,10 @@ function readAuth(buckets: BoltBuckets): V3AuthState {
 }
 
 /** What a backend is written from. It must not change while the store goes on. */
-export type BackendContent = Omit<EtcdBackend, 'mvcc'> & {
-  readonly history: PinnedHistory
-  /** In the order of `leaseKey`. */
-  readonly leases: readonly Pick<Lease, 'id' | 'ttlSeconds'>[]
-}
+export type BackendContent = Omit<EtcdBackend, 'mvcc'> & { readonly history: PinnedHistory }
 
 /** The buckets of a backend without members, which `etcdutl snapshot restore` adds. Alarms are left out. */
-export function toEtcdBuckets({ history, leases, auth, index, term }: BackendContent): BucketEntries {
+export function toEtcdBuckets({ history, auth, index, term }: BackendContent): BucketEntries {
   const compacted = revisionKey(Math.max(0, history.compactRevision), 0)
   const users = Array.from(auth.users, ([name, { hash, roles }]) => ({
     key: Buffer.from(name),
@@ -173,7 +169,7 @@ export function toEtcdBuckets({ history, leases, auth, index, term }: BackendCon
     authUsers: sorted(users),
     cluster: [],
     key: toRevisionEntries(history),
-    lease: toLeaseEntries(leases),
+    lease: toLeaseEntries(history.leases()),
     members: [],
     members_removed: [],
     meta: named({
@@ -184,7 +180,7 @@ export function toEtcdBuckets({ history, leases, auth, index, term }: BackendCon
   }
 }
 
-function* toLeaseEntries(leases: BackendContent['leases']) {
+function* toLeaseEntries(leases: readonly Lease[]) {
   for (const { id, ttlSeconds } of leases) yield { key: leaseKey(id), value: lease.encode({ id, ttlSeconds }) }
 }
 

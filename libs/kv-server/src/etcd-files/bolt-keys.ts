@@ -7,7 +7,3 @@ export function bigEndian(number: number | bigint): Buffer {
 }
 
 export const leaseKey = (id: bigint): Buffer => bigEndian(BigInt.asUintN(64, id))
-
-/** Orders different lease IDs as their keys are ordered: a negative ID comes after all others. */
-export const compareLeaseKeys = (one: bigint, other: bigint): number =>
-  BigInt.asUintN(64, one) < BigInt.asUintN(64, other) ? -1 : 1

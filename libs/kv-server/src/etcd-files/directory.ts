@@ -43,6 +43,9 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
       hint: 'stop etcd first',
     })
   }
+  // Only such a directory can have the v2 keys of a kvd in its backend.
+  const restored = readRestoredEtcdMember(directory)
+  if (restored !== undefined) return restored.load()
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const found = readBackend(directory, snapshot.index)
   if (found === undefined && snapshot.store.valueOf('/0/version')?.startsWith('3.'))

@@ -5,7 +5,7 @@
  * @see docs/decisions/046-renewals-in-memory.md
  */
 import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
-import type { LeaseId, Lease as MvccLease } from '@cluster/kv-store/v3'
+import type { LeaseId } from '@cluster/kv-store/v3'
 import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
 import { canAllMembersLease } from '../membership.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
@@ -25,6 +25,7 @@ const fullGraceSecondsMax = 15
 const memoryTtlSecondsMax = 300
 /** The grace of those leases. Clients renew every third of a TTL, so half of one leaves them time. */
 const graceMsMax = memoryTtlSecondsMax * 500
+const waitMsMin = 1000
 
 export const mvccLeaseTerms = (id: LeaseId, ttlSeconds: number): LeaseTerms => ({
   id: `${id}`,
@@ -35,10 +36,6 @@ export const mvccLeaseTerms = (id: LeaseId, ttlSeconds: number): LeaseTerms => (
 })
 
 export const isRenewedInLog = (ttlSeconds: number): boolean => ttlSeconds > memoryTtlSecondsMax
-
-/** Whether a lease's deadline in the log counts. An imported lease has none until its first renewal. */
-export const hasLoggedDeadline = ({ ttlSeconds, deadlineMs }: MvccLease): boolean =>
-  isRenewedInLog(ttlSeconds) && deadlineMs > 0
 
 export type StoreLeases = ReturnType<typeof createStoreLeases>
 
@@ -72,19 +69,24 @@ export function createStoreLeases({ store, mvcc }: Stores) {
       expiresByLog(term) || mvcc.alarms.some(({ type }) => type === 'corrupt')
         ? undefined
         : { kind: 'lease-revoke', id }
-    if (!hasLoggedDeadline(lease)) return void granted.push({ ...mvccLeaseTerms(id, lease.ttlSeconds), exists, expiry })
+    if (!isRenewedInLog(lease.ttlSeconds))
+      return void granted.push({ ...mvccLeaseTerms(id, lease.ttlSeconds), exists, expiry })
     // The leader looks at the deadline in the log again and again, the last time when it has passed.
-    let waitMs = graceMsMax
+    const graceMs = lease.deadlineMs === 0 ? waitMsMin : graceMsMax
+    let waitMs = graceMs
     granted.push({
       id: `${id}`,
       get ttlMs() {
         return waitMs
       },
-      graceMs: graceMsMax,
+      graceMs,
       exists,
       expiry: (timeMs, term) => {
-        const leftMs = (mvcc.leases.get(id)?.deadlineMs ?? 0) - timeMs
-        waitMs = Math.min(graceMsMax, Math.max(1000, Math.ceil(leftMs)))
+        const deadlineMs = mvcc.leases.get(id)?.deadlineMs ?? 0
+        // A lease that was imported or restored has no deadline yet.
+        if (deadlineMs === 0) return { kind: 'lease-renew', ids: [id] }
+        const leftMs = deadlineMs - timeMs
+        waitMs = Math.min(graceMsMax, Math.max(waitMsMin, Math.ceil(leftMs)))
         return leftMs > 0 ? undefined : expiry(timeMs, term)
       },
     })

@@ -22,7 +22,7 @@ import type {
 } from '@cluster/replica/internal/parts'
 import { serverLimits } from '../limits.ts'
 import { canAllMembersLease, canAllMembersReadV3 } from '../membership.ts'
-import { hasLoggedDeadline, isRenewedInLog, mvccLeaseTerms } from './leases.ts'
+import { isRenewedInLog, mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
@@ -184,7 +184,8 @@ export function createMvccReplica(
     })
   }
 
-  const leftInLog = ({ deadlineMs }: Lease): number => deadlineMs - replica.nowMs()
+  const leftInLog = ({ deadlineMs, ttlSeconds }: Lease): number =>
+    deadlineMs === 0 ? ttlSeconds * 1000 - 1 : deadlineMs - replica.nowMs()
 
   const timeToLive: MvccReplica['timeToLive'] = (id, settle) => {
     const answer = (failure: ProposalFailure | undefined, remainingMs: (lease: Lease) => number): void => {
@@ -198,7 +199,7 @@ export function createMvccReplica(
     if (canAllMembersLease(tree))
       replica.readLease(`${id}`, (failure, leftMs) =>
         answer(failure, (lease) =>
-          hasLoggedDeadline(lease) ? leftInLog(lease) : (leftMs ?? lease.ttlSeconds * 1000 - 1),
+          isRenewedInLog(lease.ttlSeconds) ? leftInLog(lease) : (leftMs ?? lease.ttlSeconds * 1000 - 1),
         ),
       )
     else replica.readIndex((failure) => answer(failure, leftInLog))

@@ -18,6 +18,7 @@ import { isManualLearner } from '../membership.ts'
 import { type AccessControlOptions, createAccessControl } from './access.ts'
 import { type AuthServiceOptions, createAuthService } from './auth.ts'
 import { createCallMetrics } from './call-metrics.ts'
+import { createCallQueue } from './call-queue.ts'
 import { createClusterService } from './cluster.ts'
 import { createConcurrencyService } from './concurrency.ts'
 import { createV3Context, type Service, type V3Context, type V3Dependencies } from './context.ts'
@@ -31,7 +32,7 @@ import { createMaintenanceService } from './maintenance.ts'
 import { createOpenStreams, requiresLeader } from './open-streams.ts'
 import { messageBytesMaxOf } from './settings.ts'
 import { createV3StoreReader } from './store-reader.ts'
-import { createTokens, type Tokens, tokenOf } from './tokens.ts'
+import { createTokens, type Tokens } from './tokens.ts'
 import { createWatchService } from './watch.ts'
 
 export type V3ApiOptions = Omit<
@@ -56,8 +57,8 @@ export type V3Api = {
 export function createV3Api(options: V3ApiOptions): V3Api {
   const { jwt, tokenTtlMs } = options.settings
   const nowMs = (): number => options.replica.nowMs()
-  const tokens: Tokens = jwt === undefined ? createTokens(nowMs, tokenTtlMs) : createJwtTokens(nowMs, jwt)
-  const prepareToken = (call: ServerCall) => tokens.prepare?.(tokenOf(call) ?? '')
+  const tokens: Tokens =
+    jwt === undefined ? createTokens(nowMs, tokenTtlMs) : createJwtTokens(nowMs, jwt, createCallQueue(options.timers))
   const reader = createV3StoreReader(options.replica, options.timers)
   const unlimited = createV3Context({ ...options, access: createAccessControl({ ...options, tokens, reader }) })
   const context = options.gate === undefined ? unlimited : withLimitedWrites(unlimited, options.gate, reader)
@@ -85,7 +86,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       return streamHandler(method, async (stream) => {
         counts.start()
         try {
-          if (jwt !== undefined) await prepareToken(stream)
+          if (tokens.prepare !== undefined) await tokens.prepare(stream)
           check(stream)
           await streams.run(stream, handle)
           counts.succeed()
@@ -100,7 +101,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       handle: async (bytes, call) => {
         const endTiming = counts.start()
         try {
-          if (jwt !== undefined) await prepareToken(call)
+          if (tokens.prepare !== undefined) await tokens.prepare(call)
           check(call)
           const reply = await handle(request.decode(bytes), call, bytes.length)
           counts.succeed()

@@ -26,8 +26,8 @@ function sign({ tokenKey = '', users }: V3AuthState, name: string, issuedMs: num
 export type Tokens = {
   /** @throws GrpcError if this member cannot sign */
   readonly issue: (state: V3AuthState, name: string) => string | Promise<string>
-  /** Await it before `userOf` gets a token. Undefined if there is nothing to wait for. */
-  readonly prepare?: (token: string) => Promise<void> | undefined
+  /** Await it before `userOf` gets the call's token. Undefined if there is nothing to wait for. */
+  readonly prepare?: (call: ServerCall) => Promise<void> | undefined
   /**
    * The user of a valid token.
    *

@@ -121,6 +121,21 @@ describe('a JSON Web Token', () => {
     await expect(local.authenticate({ name: 'u', password: 'secret' })).rejects.toThrow('verify-only key')
   })
 
+  it("does not wait behind another client's forged tokens", async () => {
+    const codec = await createJwtCodec(keys)
+    const asked: string[] = []
+    const verify: typeof codec.verify = (token) => {
+      asked.push(token)
+      return codec.verify(token)
+    }
+    const { clientOf, logIn } = await open({ settings: { ...defaultV3Settings, jwt: { ...codec, verify } } })
+    const [own, fromOtherMember] = [await logIn('u'), await codec.sign?.({ name: 'u', revision: 99, endMs: 5000 })]
+    const stranger = { ...peer, address: '192.0.2.2' }
+    const forged = Array.from({ length: 100 }, (_, at) => clientOf(stranger, `forged${at}`).range(read))
+    await Promise.allSettled([...forged, own.range(read), clientOf(peer, fromOtherMember).range(read)])
+    expect([asked.length, asked.slice(0, 10).includes(fromOtherMember ?? '')]).toEqual([101, true])
+  })
+
   it.each<[string, Partial<JwtOptions>]>([
     ['another method', { method: 'RS256' }],
     ['a public key for another method', { method: 'RS256', privateKey: undefined, publicKey }],

@@ -1,28 +1,42 @@
-/** Reads all versions in the order of their revisions, as etcd's files have them, while commands are applied. */
+/** Reads all versions and leases in the order of etcd's files, while commands are applied. */
 import { afterAllKeys } from './key-range.ts'
 import type { State } from './state.ts'
-import type { PinnedHistory } from './store-port.ts'
+import type { Lease, PinnedHistory } from './store-port.ts'
 import type { Version } from './version-table.ts'
 
+type Sorted = { readonly compacted: readonly Version[]; readonly leases: readonly Lease[] }
+
 export function pinHistory(state: State): PinnedHistory {
-  const { table, revision, compactRevision } = state
-  const reader = { compactRevision }
+  const { table, revision, compactRevision, options } = state
+  const [reader, leases] = [{ compactRevision }, [...state.leases.byId.values()]]
   state.readers.add(reader)
-  const sorting = sortCompacted(state, compactRevision)
-  let compacted: readonly Version[] | undefined
+
+  function* sortAll(): Generator<void, Sorted> {
+    const older = yield* collectCompacted(state, compactRevision)
+    const byRevision = (one: Version, other: Version): number => table.revisionOf(one) - table.revisionOf(other)
+    const compacted = yield* sortInSlices(older, byRevision, options.sliceChangesMax)
+    return { compacted, leases: yield* sortInSlices(leases, byUnsignedId, options.sliceChangesMax) }
+  }
+  const sorting = sortAll()
+  let sorted: Sorted | undefined
   const prepare = (): 'done' | 'more' => {
-    if (compacted !== undefined) return 'done'
+    if (sorted !== undefined) return 'done'
     const step = sorting.next()
-    if (step.done === true) compacted = step.value
+    if (step.done === true) sorted = step.value
     return 'more'
   }
+  const finish = (): Sorted => {
+    while (sorted === undefined) prepare()
+    return sorted
+  }
+
   return {
     revision,
     compactRevision,
     prepare,
+    leases: () => finish().leases,
     *versions() {
-      while (compacted === undefined) prepare()
-      for (const version of compacted) yield table.encodedOf(version)
+      for (const version of finish().compacted) yield table.encodedOf(version)
       const end = state.positionOf(revision + 1)
       for (let at = state.positionOf(compactRevision); at < end; at++) yield table.encodedOf(state.changeAt(at))
     },
@@ -30,35 +44,51 @@ export function pinHistory(state: State): PinnedHistory {
   }
 }
 
-/** The versions before `compactRevision` that are still current there. Only the index has them, by key: a merge sort. */
-function* sortCompacted({ table, index, options }: State, compactRevision: number): Generator<void, Version[]> {
-  const runs: Version[][] = []
+const byUnsignedId = (one: Lease, other: Lease): number =>
+  BigInt.asUintN(64, one.id) < BigInt.asUintN(64, other.id) ? -1 : 1
+
+/** The versions before `compactRevision` that are still current there. Only the index has them, by key. */
+function* collectCompacted({ table, index, options }: State, compactRevision: number): Generator<void, Version[]> {
+  const found: Version[] = []
   for (let from = compactRevision > 1 ? '' : afterAllKeys; from !== afterAllKeys; ) {
-    const [start, run]: [string, Version[]] = [from, []]
+    const start = from
     let visited = 0
     from = afterAllKeys
     index.walk(start, afterAllKeys, compactRevision, (key, version) => {
       if (visited++ === options.sliceChangesMax) from = key
-      else if (table.revisionOf(version) < compactRevision) run.push(version)
+      else if (table.revisionOf(version) < compactRevision) found.push(version)
       return from === afterAllKeys
     })
-    runs.push(run.sort((one, other) => table.revisionOf(one) - table.revisionOf(other)))
+    yield
+  }
+  return found
+}
+
+/** Merging an item costs a fraction of what sorting it into a slice does. */
+const mergedPerSorted = 16
+
+/** A merge sort that pauses after about as much work as sorting `sliceLength` items. */
+function* sortInSlices<Item>(
+  items: readonly Item[],
+  compare: (one: Item, other: Item) => number,
+  sliceLength: number,
+): Generator<void, Item[]> {
+  const runs: Item[][] = []
+  for (let at = 0; at < items.length; at += sliceLength) {
+    runs.push(items.slice(at, at + sliceLength).sort(compare))
     yield
   }
   while (runs.length > 1) {
     const [left = [], right = []] = runs.splice(0, 2)
-    const merged: Version[] = []
-    for (let [atLeft, atRight] = [0, 0]; merged.length < left.length + right.length; ) {
-      const [one, other] = [left[atLeft] ?? 0, right[atRight] ?? 0]
-      const isLeft = other === 0 || (one !== 0 && table.revisionOf(one) <= table.revisionOf(other))
-      if (isLeft) atLeft += 1
-      else atRight += 1
-      if (merged.push(isLeft ? one : other) % (mergedPerChange * options.sliceChangesMax) === 0) yield
+    const merged: Item[] = []
+    for (let [atLeft, atRight] = [0, 0]; ; ) {
+      const [one, other] = [left[atLeft], right[atRight]]
+      const next =
+        one !== undefined && (other === undefined || compare(one, other) <= 0) ? left[atLeft++] : right[atRight++]
+      if (next === undefined) break
+      if (merged.push(next) % (mergedPerSorted * sliceLength) === 0) yield
     }
     runs.push(merged)
   }
   return runs[0] ?? []
 }
-
-/** Merging a version costs a fraction of what a change does. */
-const mergedPerChange = 16

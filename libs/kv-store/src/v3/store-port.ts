@@ -84,8 +84,10 @@ export type PinnedHistory = {
   readonly revision: number
   /** -1 if the store was never compacted. */
   readonly compactRevision: number
-  /** Does a slice of the sorting that `versions` would otherwise do at once. */
+  /** Does a slice of the sorting that `versions` and `leases` would otherwise do at once. */
   prepare(): 'done' | 'more'
+  /** By ID, read as an unsigned number. Their keys and deadlines are the current ones. */
+  leases(): readonly Lease[]
   /** As `MvccStore.versions`. */
   versions(): Iterable<EncodedKeyValue>
   close(): void
