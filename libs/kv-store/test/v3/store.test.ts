@@ -204,6 +204,18 @@ describe('leases', () => {
     expect([outcomeOf(10), outcomeOf(5)]).toMatchObject([{ kind: 'put' }, { code: 'lease-not-found' }])
   })
 
+  it.each([
+    [-1n, 'greater'],
+    [0n, 'equal'],
+    [1n, 'less'],
+  ] as const)('are compared by all 64 bits of their IDs: an operand that differs by %s gives %s', (offset, result) => {
+    // etcd's IDs are consecutive and far above 2^53, so neighbours are the same as a `number`.
+    const id = 0x694d_7a5c_3e1f_0b04n
+    const store = storeAfter({ kind: 'lease-grant', id, ttlSeconds: 10 }, put('a', { lease: id }))
+    const compare = [{ key: 'a', target: 'lease', result, operand: id + offset }] as const
+    expect(store.read({ ...txn([]), compare })).toMatchObject({ succeeded: true })
+  })
+
   it("ignore a former leader's expiry, and a renewal that was delayed", () => {
     const store = leased()
     store.apply({ kind: 'lease-expire', term: 1 }, { term: 2, timeMs: 60_000 })
@@ -248,6 +260,13 @@ describe('watchers', () => {
       .map((batch) => (batch.kind === 'events' ? batch.events : []))
     expect(one?.map(({ prevKv }) => prevKv !== undefined)).toEqual([true, true])
     expect(one?.[1]).toBe(other?.[1])
+  })
+
+  it('that start at a future revision get no earlier event from a snapshot that the store restores', () => {
+    const store = createMvccStore()
+    const watcher = store.watch({ key: 'a', startRevision: 4 }, () => undefined)
+    restore(store, partsOf(storeAfter(put('a'), put('a'), put('a'))))
+    expect(watcher.take()).toMatchObject({ events: [{ revision: 4 }] })
   })
 
   it('that are never read become slow, and are cancelled by a compaction', () => {
