@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { readSnapshot } from '../../src/backups.ts'
 import { dumpStore } from '../../src/dump.ts'
+import { readEtcdBackend } from '../../src/etcd-files/backend.ts'
 import { setCommand } from '../../src/replica/commands.ts'
 import { memoryFile } from '../memory-file.ts'
 import { bytes, open } from './open-api.ts'
@@ -30,6 +31,18 @@ it('a saved snapshot has both stores as of its start, also if they are compacted
     ['leased'],
   ])
   expect(Buffer.concat([...mvcc.versions()]).equals(Buffer.concat(versions))).toBe(true)
+})
+
+it("a saved snapshot has the exact bytes of a permission in etcd's buckets, also if they are not ASCII", async () => {
+  const { api } = open()
+  const [key, rangeEnd] = ['/\x80', '/\x81']
+  await api.roleAdd({ name: 'r' })
+  await api.roleGrantPermission({ name: 'r', perm: { permType: 'WRITE', key: bytes(key), rangeEnd: bytes(rangeEnd) } })
+  const blobs: Uint8Array[] = []
+  for await (const { blob } of await api.snapshot()) blobs.push(blob)
+  // `readSnapshot` would take the roles from kvd's own buckets, which etcd ignores.
+  const { auth } = readEtcdBackend(memoryFile(Buffer.concat(blobs)))
+  expect(auth.roles.get('r')).toEqual([{ permType: 'WRITE', key, rangeEnd }])
 })
 
 describe('a file in the first format, with a valid checksum,', () => {
