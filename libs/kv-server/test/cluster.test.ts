@@ -18,6 +18,17 @@ const quorumRead = (replica: RunningReplica, path: string) =>
   new Promise((resolve) => submitCommand(replica, { kind: 'get', path, isRecursive: false, isSorted: false }, resolve))
 
 describe('three members', () => {
+  it('ignore the leader of another cluster that has the same ID and term', async () => {
+    const onFatal = vi.fn()
+    const { settle, start, until, network } = createCluster({ onFatal })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    await settle(propose(leader, set('before', 'x')))
+    const { status, appliedTerm: term } = leader
+    network.deliver({ type: 'heartbeat', from: 'ff', to: status.memberId, term, commit: 0, round: 1 })
+    expect([(await settle(propose(leader, set('after', 'x')))).kind, onFatal.mock.calls]).toEqual(['applied', []])
+  })
+
   it('agree on every write, whichever member it was given to', async () => {
     const { settle, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))

@@ -218,6 +218,7 @@ export class RaftDriver {
     const raft = this.#raft
     const { toApply, monotonicMs } = this.#options
     const { from } = message
+    if (this.#isFromForeignLeader(message)) return
     this.#health.noteHeard(from)
     if (message.type === 'proposals' || message.type === 'forward-read' || message.type === 'renew-leases')
       this.#commitBatching.noteClient(from)
@@ -279,6 +280,17 @@ export class RaftDriver {
       default:
         raft.step(message)
     }
+  }
+
+  /**
+   * A member that has lost its disk and bootstrapped again leads alone, perhaps in the term of its old cluster. The transport
+   * tells the two clusters apart only once this one has applied a command.
+   */
+  #isFromForeignLeader(message: PeerMessage): boolean {
+    const { type, from } = message
+    if (type !== 'heartbeat' && type !== 'append-entries' && type !== 'install-snapshot') return false
+    const { kind, term } = this.#raft.role
+    return kind === 'leader' && message.term === term && !this.#membership.others.includes(from)
   }
 
   /** A heartbeat's commit index never exceeds what this member has acknowledged, unless it has lost entries. */
