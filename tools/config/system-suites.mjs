@@ -90,6 +90,7 @@ export const systemSuites = [
     'laptop',
     'lint',
     'local-store',
+    'logs',
     'machines',
     'members',
     'old-images',

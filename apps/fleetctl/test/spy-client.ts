@@ -1,7 +1,7 @@
 /** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
 import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
 
-type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch'>
+type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch' | 'streamLogs'>
 
 export type ClientSpy = {
   readonly client: FleetClient & AsyncDisposable
@@ -13,6 +13,8 @@ export type ClientSpy = {
   overrides: { -readonly [Name in keyof Methods]?: Methods[Name] }
   /** Imitates an original fleetd: it has only the routes of fleet 1.0, and its states have no reports. */
   isOriginal: boolean
+  /** Imitates a fleetd of the previous release, which does not merge logs. */
+  lacksLogStream?: boolean
 }
 
 /** How `requests` names a call. Methods that are not listed appear under their own name. */
@@ -35,7 +37,7 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
 }
 
 export function spyOnClient(real: FleetClient): ClientSpy {
-  const { endpoint: _, transport: __, watch, ...methods } = real
+  const { endpoint: _, transport: __, watch, streamLogs, ...methods } = real
   const original = originalMethods(real)
   const wrap =
     (name: keyof Methods) =>
@@ -61,6 +63,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
       ...real,
       ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
       watch: (options) => (spy.isOriginal ? unsupported() : watch(options)),
+      streamLogs: (...args) => (spy.isOriginal || spy.lacksLogStream ? unsupported() : streamLogs(...args)),
       [Symbol.asyncDispose]: async () => undefined,
     },
     requests: [],

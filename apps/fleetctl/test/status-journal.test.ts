@@ -17,6 +17,7 @@ const text = '[Service]\nExecStart=/bin/sleep infinity\n'
 /** a is on the first machine, which is this one; b on the second; g everywhere; i nowhere. */
 async function cluster(log?: readonly FleetLogLine[]): Promise<World> {
   const world = await createWorld(log)
+  world.api.lacksLogStream = true
   for (const name of ['a', 'b', 'i']) world.files.set(`${name}.service`, text)
   world.files.set('g.service', `${text}[X-Fleet]\nGlobal=true\n`)
   await fleetctlIn(world, ['start', 'a'])
@@ -32,9 +33,15 @@ const log = [
 ]
 
 const readOnlyCluster = readOnlyWorld(cluster)
-const readOnlyClusterWithLog = readOnlyWorld(() => cluster(log))
+const sharedClusterWithLog = readOnlyWorld(() => cluster(log))
 
-describe('through fleetd, without ssh', () => {
+async function readOnlyClusterWithLog(): Promise<World> {
+  const world = await sharedClusterWithLog()
+  world.api.lacksLogStream = true
+  return world
+}
+
+describe('through a fleetd of the previous release, without ssh', () => {
   it('journal prints the log of a unit elsewhere, as journalctl would', async () => {
     const world = await readOnlyClusterWithLog()
     const { exit, stdout, stderr } = await fleetctlIn(world, ['journal', 'b'])

@@ -23,7 +23,7 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
 import { openDbusUnitManager, readJournal } from '@cluster/systemd'
-import { createDataJobs, stopOrphanedContainers } from '@cluster/systemd/internal'
+import { createDataJobs, scanJournal, stopOrphanedContainers } from '@cluster/systemd/internal'
 import type { FencedStore } from '@cluster/trust/internal'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
@@ -151,6 +151,7 @@ async function startFleetd(
       import('./health-metrics.ts').then(({ createHealthMetrics }) => createHealthMetrics(cachedClient, clock))
     return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
   }
+  const isSystemManager = config.unitManager !== 'process' && !config.systemdUser
   const fleet = await createFleet({
     kv,
     units,
@@ -190,10 +191,9 @@ async function startFleetd(
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
-    dataJobs:
-      config.unitManager === 'process' || config.systemdUser
-        ? undefined
-        : createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')]),
+    dataJobs: isSystemManager
+      ? createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')])
+      : undefined,
     ...(historyPorts ?? { storeId: store.id }),
     store: store.members,
     remoteStore: store.remoteMembers,
@@ -204,6 +204,12 @@ async function startFleetd(
       config.unitManager === 'process'
         ? readProcessJournal({ ...query, directory: config.processDir })
         : readJournal(query),
+    streamPorts: isSystemManager ? { scanLog: scanJournal } : undefined,
+    memberDialer:
+      trust &&
+      (await (
+        await import('./member-dialer.ts')
+      ).openMemberDialer(config, store, { machine: id, sourceAddress }, wiring)),
     audit,
     metricsText,
     startApiWorker: () =>
@@ -219,7 +225,7 @@ async function startFleetd(
   const api = withConsole(withGzip(fleet.api), chooseConsoleSite(config, { isAgent, programFolder }))
   gate.open(api)
   await serveApi(sockets, listeners, { ...config, clientAuth }, wiring)
-  trust?.serveApi(gate.handler)
+  trust?.serveApi(gate.handler, fleet.streams)
   await serveFleetLock(fleet.fleetLock, config, wiring)
   const external = isAgent ? undefined : store.external
   const overlayOptions = {

@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
-import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
-import { type Handler, jsonResponse, readTlsFiles, serve, textResponse } from '@cluster/http'
+import { awaitAgents, linkPath, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
+import { type Handler, type HttpRequest, jsonResponse, readTlsFiles, serve, textResponse } from '@cluster/http'
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2, type EtcdConnectOptions } from '@cluster/kv-client'
@@ -86,10 +86,14 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
   const { storage } = manager
-  const handlers = { join: notStarted, api: notStarted, history: notStarted }
+  const handlers = { join: notStarted, api: notStarted, history: notStarted, streams: notStarted }
   const handlerFor = (path: string): Handler =>
     path === historyPath ? handlers.history : /^\/join(\/|$)/.test(path) ? handlers.join : handlers.api
-  const url = await serveJoinPort(config, (request) => handlerFor(request.path)(request), wiring)
+  const route: Handler = (request) =>
+    `${request.path}/`.startsWith(`${linkPath}/`)
+      ? handlers.streams(request)
+      : handlerFor(request.path)(withoutCertificate(request))
+  const url = await serveJoinPort(config, route, wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
 
@@ -124,9 +128,9 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
       if (fenced.aborted) refuse()
       fenced.addEventListener('abort', refuse, { once: true })
     },
-    /** Serves fleet's API on the join port from now on. */
-    serveApi(handler: Handler): void {
-      handlers.api = handler
+    /** Serves fleet's API and the streams of machines on the join port from now on. */
+    serveApi(api: Handler, streams: Handler): void {
+      Object.assign(handlers, { api, streams })
     },
     /** Connects the certificates to the open store. Returns the ports for fleet's API, and the loops to run. */
     async attach(store: TrustStoreParts) {
@@ -219,10 +223,14 @@ async function listMembers({ members, listPeers }: TrustStoreParts): Promise<rea
 const notStarted: Handler = () =>
   jsonResponse(503, { error: { code: 503, message: 'fleetd is starting, or waits for the other members' } })
 
-/**
- * Opens the port for joins and for the API, and returns its URL. The port asks for no client certificate, so the API
- * requires a token or a password there, also while access control is off.
- */
+/** A certificate counts only for streams, so the API requires a token or a password, also while access control is off. */
+function withoutCertificate(request: HttpRequest): HttpRequest {
+  if (request.peer.kind !== 'tcp') return request
+  const { certificate: _, ...peer } = request.peer
+  return { ...request, peer }
+}
+
+/** Opens the port for joins, the API and streams, and returns its URL. */
 async function serveJoinPort(
   config: FleetdConfig,
   handler: Handler,
@@ -233,7 +241,7 @@ async function serveJoinPort(
   if (url === '') return undefined
   const { isSecure, ...listen } = parseListener('join_listen', url, config)
   if (isSecure !== true) throw badConfigError('join_listen does not begin with https://', 'write https://ADDRESS:2381')
-  const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
+  const tls = await loadListenerTlsOptions(config, { clientAuth: 'optional' })
   const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })

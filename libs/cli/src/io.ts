@@ -17,6 +17,8 @@ export type OutputSink = {
   readonly write: (text: string) => void
   /** Writes bytes unchanged, and never throws. Only pipes and files have it. */
   readonly writeBytes?: ((bytes: Uint8Array) => void) | undefined
+  /** Resolves when the reader has caught up, or has gone. Await it between large writes, which are otherwise buffered. */
+  readonly drained?: (() => Promise<void>) | undefined
   /** Clears the screen, which `write` cannot do because it escapes control characters. Only a terminal has it. */
   readonly clear?: (() => void) | undefined
   readonly isTerminal: boolean
@@ -40,7 +42,8 @@ export type Io = {
 /** The part of a Node.js output stream, such as `process.stdout`, that this file uses. */
 export type OutputStream = {
   write(data: string | Uint8Array): unknown
-  readonly on: (event: 'error', listener: (error: Error) => void) => unknown
+  readonly on: (event: 'error' | 'drain', listener: (error: Error) => void) => unknown
+  readonly writableNeedDrain?: boolean | undefined
   readonly isTTY?: boolean | undefined
   readonly columns?: number | undefined
   readonly fd?: number | undefined
@@ -105,11 +108,17 @@ function sinkOf(stream: OutputStream, onError: (error: NodeJS.ErrnoException) =>
   const { fd } = stream
   const isFile = fd !== undefined && fstatSync(fd).isFile()
   let hasFailed = false
+  const waiting: (() => void)[] = []
+  const onDrain = (): void => {
+    for (const resume of waiting.splice(0)) resume()
+  }
   const fail = (error: unknown): void => {
     if (!hasFailed && error instanceof Error) onError(error)
     hasFailed = true
+    onDrain()
   }
   stream.on('error', fail)
+  stream.on('drain', onDrain)
   const write = (data: string | Uint8Array): void => {
     if (hasFailed) return
     try {
@@ -123,6 +132,8 @@ function sinkOf(stream: OutputStream, onError: (error: NodeJS.ErrnoException) =>
   return {
     write: isTerminal ? (text) => write(sanitizeForTerminal(text)) : write,
     writeBytes: isTerminal ? undefined : write,
+    drained: () =>
+      new Promise((resolve) => (stream.writableNeedDrain && !hasFailed ? waiting.push(resolve) : resolve())),
     clear: isTerminal ? () => void stream.write('\u001b[H\u001b[2J') : undefined,
     isTerminal,
     columns: stream.columns,

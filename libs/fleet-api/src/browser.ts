@@ -131,3 +131,5 @@ export function createFetchFleetClient({
     options,
   )
 }
+export type { LogStreamQuery, MergedLogLine } from './log-routes.ts'
+export type { LogStreamEvent } from './log-stream.ts'

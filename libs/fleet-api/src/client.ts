@@ -6,6 +6,8 @@
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetApiError, wrongServerHint } from './errors.ts'
+import type { LogStreamQuery } from './log-routes.ts'
+import type { LogStreamEvent } from './log-stream.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
 import type { Route, RouteInput, RouteResponseBody } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
@@ -64,6 +66,12 @@ type CustomMethods = {
   readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done'>
   /** Issues a new token for a user, and revokes the previous one and the user's logins. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
+  /**
+   * Streams the logs of units from all their machines, merged by time, up to `synced`. With `follow` it goes on, also
+   * with instances that move or are new, and resumes after a lost connection without missing or repeating a line. It
+   * ends when the signal fires. It throws `fleet-api/refused` with status 409 if no machine has had such a unit.
+   */
+  readonly streamLogs: (query: LogStreamQuery, signal?: AbortSignal) => AsyncIterable<LogStreamEvent>
   /**
    * Streams events: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a lost
    * connection or 35 s of silence, and ends when the signal fires. It throws if the first connection fails
@@ -128,6 +136,9 @@ export function createFleetClient(
       if (issued !== undefined) return issued
       const hint = wrongServerHint(endpoint)
       throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, { hint })
+    },
+    async *streamLogs(query, signal) {
+      yield* (await import('./log-stream.ts')).streamLogEvents({ endpoint, caller, clock }, query, signal)
     },
     async *watch(options = {}) {
       const details = options.withDetails === true ? 'true' : undefined

@@ -8,6 +8,7 @@ import { adminRoutes } from './admin-routes.ts'
 import { applicationRoutes } from './application-routes.ts'
 import { dataRoutes } from './data-routes.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
+import { logRoutes } from './log-routes.ts'
 import { nameRoutes } from './name-routes.ts'
 import { rebalanceRoutes } from './rebalance-routes.ts'
 import { rebootRoutes } from './reboot-routes.ts'
@@ -301,6 +302,7 @@ export const routes = {
   ...applicationRoutes,
   ...rebalanceRoutes,
   ...dataRoutes,
+  ...logRoutes,
   ...nameRoutes,
   ...secretRoutes,
   ...rebootRoutes,

@@ -119,7 +119,13 @@ export { problemKinds } from './health/problem.ts'
 export { describeRemedy, remedySteps, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'
-export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
+export {
+  findLogHost,
+  formatJournalShort,
+  type JournalFormat,
+  journalFormats,
+  type UnitLogLine,
+} from './logs/journal-formats.ts'
 export { type LogLocation, locateLogs } from './logs/locate-logs.ts'
 export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
 export { createSharedPlanner } from './mirror/shared-planner.ts'

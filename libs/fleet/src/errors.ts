@@ -30,6 +30,8 @@ export type FleetErrorCode =
   | 'fleet/too-many-users'
   /** The log of a unit cannot be read. */
   | 'fleet/no-log'
+  /** A stream to a machine cannot be opened, or has broken off. */
+  | 'fleet/stream'
   /** The target store of a migration is already used by a cluster. */
   | 'fleet/store-in-use'
   /** The migration could not copy all keys. The old store is unchanged. */

@@ -55,6 +55,9 @@ import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
 import type { AgePort } from './secrets/age-port.ts'
 import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
+import { createStreamHub } from './streams/hub.ts'
+import { keepLinks, type MemberDialer } from './streams/links.ts'
+import { createStreamServer, type StreamPorts } from './streams/serve-stream.ts'
 import { withTimeLimit } from './time-limit.ts'
 
 /** The identity of the machine that fleetd runs on, and what it publishes to the cluster. */
@@ -118,6 +121,10 @@ export type FleetOptions = Pick<
   readonly rebooter?: MachineRebooter | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
+  /** What this machine serves on streams. Without it, other machines read its logs through the store. */
+  readonly streamPorts?: StreamPorts | undefined
+  /** Connects this machine to the members, which can then open streams to it. */
+  readonly memberDialer?: MemberDialer | undefined
   /** Starts a thread for costly API requests. Without it they run on this thread, where they can delay heartbeats. */
   readonly startApiWorker?: (() => ApiWorker) | undefined
   readonly clock: Clock
@@ -135,6 +142,8 @@ export type Fleet = {
    * and with `agent_view = slice`.
    */
   readonly cachedClient: FleetClient | undefined
+  /** Accepts the links and streams of other machines, at `/streams`. Serve it with TLS and client certificates. */
+  readonly streams: Handler
   /** The FleetLock protocol for this machine. It authenticates nobody, so serve it on loopback only. */
   readonly fleetLock: Handler
   /** Runs until the signal fires and everything has ended. */
@@ -168,7 +177,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   let machine = options.machine
   const base = await createContext(options, () => machine)
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
-  const context = { ...base, logs: readLog && createRemoteLogs(base, readLog) }
+  const { streamPorts, memberDialer: dialer } = options
+  const serve = streamPorts && createStreamServer(streamPorts, base.secretSets, base.clock)
+  const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })
+  const context = { ...base, logs: readLog && createRemoteLogs(base, readLog), streams }
   const { observed, registration, checkpointer, storeAccess, clock } = context
   const { startApiWorker: startWorker, version } = options
   const { config, policy, here } = context
@@ -180,11 +192,13 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     ...(config.engineDisabled ? [] : leaderControllers(context)),
     context.eventWriter,
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
+    ...(dialer && serve ? [{ run: (signal: AbortSignal) => keepLinks({ ...context, dialer, serve }, signal) }] : []),
   ]
   const { closeFeeds, ...apis } = createApis({ ...options, remoteStore }, context, workers)
 
   return {
     ...apis,
+    streams: streams.handler,
     checkStoreAccess: () => storeAccess?.check(),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
@@ -200,6 +214,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         isRestarting = (await options.isRestarting?.()) ?? false
       }
       signal.addEventListener('abort', () => context.logs?.stopWaiting(), { once: true })
+      signal.addEventListener('abort', streams.close, { once: true })
       const services = [observed.run, registration.run]
       const failures = await runControllers(
         { controllers, services, registered: registration.registered, onStopped },
@@ -336,7 +351,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
 
 function createApis(
   options: FleetOptions,
-  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs'>,
+  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs' | 'streams'>,
   workers: WorkerPool | undefined,
 ): Pick<Fleet, 'api' | 'cachedClient'> & { readonly closeFeeds: (() => void) | undefined } {
   const { config, here, registry, observed, registration, clock } = context

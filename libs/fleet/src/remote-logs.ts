@@ -1,5 +1,5 @@
 /**
- * Reads unit logs from other machines through the store, so that machines need no direct connection. One machine writes
+ * Reads unit logs through the store, from machines that have no link to this one (see `streams/`). One machine writes
  * a request key and the other writes a reply key. Both have a short TTL, and replies lie beside the registry's prefix,
  * where no machine watches. A request that follows a log is a long poll: its reply is held until there is a new line.
  */
@@ -48,7 +48,7 @@ export type RemoteLogs = ReturnType<typeof createRemoteLogs>
 
 export const logLinesMax = 1000
 /** Longer messages are truncated. If the reply would exceed `linesBytesMax`, the oldest lines are dropped. */
-const messageLengthMax = 4096
+export const messageLengthMax = 4096
 const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 
 /** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
@@ -61,7 +61,7 @@ const readsPerCallerMax = 4
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
 /** With `answerTimeoutMs`, less than the TTL of a request: an agent may reply only while that key exists. */
-const followWaitMs = 20_000
+export const followWaitMs = 20_000
 /** While a reply is held, the store is read for it this often. */
 const heldPollIntervalMs = 500
 /** Limits of held requests; further ones are answered at once. */
@@ -140,7 +140,6 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     waits.add(wait)
     cancel.addEventListener('abort', end)
     try {
-      // Not `journalctl --follow`: as a child of the packaged fleetd it printed nothing (systemd 252).
       for (; !wait.signal.aborted; await clock.sleep(rereadMs, wait.signal)) {
         const found = await readInTurn(query, cancel)
         if (found.length > 0 || clock.monotonicMs() >= untilMs) return found

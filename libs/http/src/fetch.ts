@@ -12,6 +12,7 @@ import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
 import { type HttpHeaders, rawHeadersToPairs } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
 import { keepAliveOptions } from './limits.ts'
+import type { MessageSocket } from './message-socket.ts'
 import { type ServerOwnerPolicy, verifyServerOwner } from './server-owner.ts'
 import type { ClientTls } from './tls.ts'
 
@@ -41,6 +42,8 @@ export type FetchRequest = {
   readonly idleTimeoutMs?: number | undefined
   /** Awaited before the request is sent on a connection that is not a reused one. If it rejects, nothing is sent. */
   readonly onNewConnection?: (() => Promise<void>) | undefined
+  /** Asks for a WebSocket. If the server accepts, the response has status 101 and `socket`. */
+  readonly isWebSocket?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -52,6 +55,8 @@ export type FetchResponse = {
   readonly body: AsyncIterable<Uint8Array>
   /** Discards the rest of the body, and closes its connection. */
   readonly discard: () => void
+  /** The open WebSocket. The caller closes it: neither the request's signal nor the client does. */
+  readonly socket?: MessageSocket
 }
 
 /** A client that reuses its connections, from `createHttpClient`. Dispose of it to close them. */
@@ -96,7 +101,8 @@ export function createHttpClient({ tls = {}, log, serverOwners }: HttpClientOpti
     fetch: async (request) => {
       const url = parseUrl(request.url)
       const isTls = url.protocol === 'https:' && request.socketPath === undefined
-      const transport = isTls ? await httpsTransport() : http
+      const webSockets = request.isWebSocket ? await import('./web-socket.ts') : undefined
+      const transport = { ...(isTls ? await httpsTransport() : http), webSockets }
       let sent = await send(transport, url, request)
       // The server closed an idle connection just as it was reused. Only idempotent reads are retried.
       const isStale = sent.kind === 'failed' && sent.wasReused && sent.error.code === 'http/connection-reset'
@@ -121,6 +127,8 @@ type Transport = {
   /** The IP addresses that each host name last resolved to. */
   readonly lookedUp: Map<string, readonly string[]>
   readonly serverOwners?: ServerOwnerPolicy | undefined
+  /** Present if the request asks for a WebSocket. */
+  readonly webSockets?: typeof import('./web-socket.ts') | undefined
 }
 
 /** The number of hosts whose addresses are remembered. Redirects can add new ones without limit. */
@@ -159,7 +167,21 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       ...(request.tunnel === undefined ? {} : { socket: request.tunnel }),
     }
     const target = socketPath === undefined ? url : new URL(`http://localhost${url.pathname}${url.search}`)
-    const outgoing = transport.request(target, { ...options, agent: transport.agent })
+    const { agent } = transport
+    const onOpen = (socket: MessageSocket): void => {
+      settleHead()
+      const noBody = (async function* () {})()
+      resolve({ kind: 'answered', response: { status: 101, headers: [], body: noBody, discard: socket.close, socket } })
+    }
+    const outgoing =
+      transport.webSockets?.requestWebSocket({
+        url: target,
+        headers: { Host: url.host, ...Object.fromEntries(headers) },
+        agent,
+        socketPath,
+        onOpen,
+        onError: (error) => fail(error),
+      }) ?? transport.request(target, { ...options, agent })
     const isTls = url.protocol === 'https:' && socketPath === undefined
     let isConnected = false
     outgoing.on('socket', (socket) => {

@@ -3,6 +3,7 @@
  * test can simply call it.
  */
 import { HttpError } from './errors.ts'
+import type { MessageSocket } from './message-socket.ts'
 
 /** Headers in the order sent, with duplicates. Names can be in any case, so look them up with `getHeader`. */
 export type HttpHeaders = readonly (readonly [name: string, value: string])[]
@@ -51,7 +52,16 @@ export type HttpRequest = {
 export type HttpBody = string | Uint8Array | AsyncIterable<string | Uint8Array>
 
 /** What a handler returns. `jsonResponse`, `textResponse` and `emptyResponse` build the common ones. */
-export type HttpResponse = { readonly status: number; readonly headers?: HttpHeaders; readonly body?: HttpBody }
+export type HttpResponse = {
+  readonly status: number
+  readonly headers?: HttpHeaders
+  readonly body?: HttpBody
+  /**
+   * With status 101: `serve` calls it with the open WebSocket, and fires the request's signal when that has closed. It
+   * answers 426 instead if the request is no WebSocket handshake.
+   */
+  readonly onWebSocket?: (socket: MessageSocket) => void
+}
 
 /**
  * Handles one request. If it throws, `http/bad-request` becomes 400, `http/body-too-large` 413, and any other error a
@@ -64,6 +74,10 @@ export function getHeader(headers: HttpHeaders, name: string): string | undefine
   const wanted = name.toLowerCase()
   return headers.find(([candidate]) => candidate.toLowerCase() === wanted)?.[1]
 }
+
+/** Whether the headers of a request ask for a WebSocket. */
+export const asksForWebSocket = (headers: HttpHeaders): boolean =>
+  getHeader(headers, 'Upgrade')?.toLowerCase() === 'websocket'
 
 /** Whether the headers of a request allow an answer in gzip. */
 export const acceptsGzip = (headers: HttpHeaders): boolean =>

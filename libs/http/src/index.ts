@@ -41,6 +41,7 @@ export {
   textResponse,
 } from './handler.ts'
 export type { Http2Acceptor, Http2Connection, Http2Handover } from './http2-handover.ts'
+export type { MessageSocket, SocketMessage } from './message-socket.ts'
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'

@@ -51,6 +51,17 @@ export const defaultServeLimits = {
   connectionsMax: 4096,
 } as const
 
+/** The limits of a WebSocket, at both ends. */
+export const webSocketLimits = {
+  /** A larger message ends the connection. */
+  messageBytesMax: mebibyte / 2,
+  pingIntervalMs: 5000,
+  /** The connection ends if nothing has arrived for so many intervals. */
+  silentPingsMax: 3,
+  /** How long the peer has to confirm a close. */
+  closeTimeoutMs: 2000,
+} as const
+
 /** The most bytes that each side may send in a TLS handshake. The usual size is 1 to 6 KiB. */
 export const handshakeLimits = {
   clientBytesMax: 16 * 1024,

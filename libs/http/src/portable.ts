@@ -6,6 +6,7 @@ export { isLocalOnly, type ListenAddress, renderListenAddress, urlHostname } fro
 export { HttpError } from './errors.ts'
 export {
   acceptsGzip,
+  asksForWebSocket,
   getHeader,
   type Handler,
   type HttpBody,
@@ -14,4 +15,6 @@ export {
   type HttpResponse,
   readBytes,
   readText,
+  textResponse,
 } from './handler.ts'
+export { createMessageSocketPair, type MessageSocket, type SocketMessage } from './message-socket.ts'

@@ -1,6 +1,6 @@
 /** Runs a `Handler` on Node's HTTP server. */
 
-import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createHttpServer, IncomingMessage, type Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -23,7 +23,7 @@ import {
 import { defaultServeLimits } from './limits.ts'
 import { listenerBaseUrl, startListening } from './listen-on.ts'
 import type { MemoryBudgetConsumer } from './memory-budget.ts'
-import { tooManyLargeRequests } from './parse-head.ts'
+import { createErrorResponse, tooManyLargeRequests } from './parse-head.ts'
 import { identifySocketPeer } from './peer.ts'
 import { readInTurns } from './read-scheduler.ts'
 import { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
@@ -72,6 +72,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   }
   let isClosing = false
   const options = {
+    IncomingMessage: WebSocketUpgradesOnly,
     maxHeaderSize: limits.headerSizeBytesMax,
     headersTimeout: limits.headTimeoutMs,
     requestTimeout: limits.requestTimeoutMs,
@@ -107,6 +108,17 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     void answer(handler, incoming, outgoing, context)
   }
   const server: Server = createHttpServer(options, onRequest)
+  server.on('upgrade', (incoming: IncomingMessage, _, head: Buffer) => {
+    const { socket } = incoming
+    // Node has taken its own listeners off the socket.
+    socket.on('error', () => socket.destroy())
+    if (closeListeners.get(socket)?.size) return void socket.destroy()
+    const outgoing = new ServerResponse(incoming)
+    outgoing.shouldKeepAlive = false
+    outgoing.assignSocket(socket)
+    outgoing.on('finish', () => socket.destroySoon())
+    void answer(handler, incoming, outgoing, context, head)
+  })
   server.maxConnections = limits.connectionsMax
   server.on('connection', (socket: Socket) => {
     const evictable = { evictIfIdle: () => false }
@@ -153,6 +165,23 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
+/**
+ * A server with a listener for upgrades passes it every request with an `Upgrade` header, without its body. Some clients
+ * offer h2c with each request, so only an upgrade to a WebSocket may count as one.
+ */
+class WebSocketUpgradesOnly extends IncomingMessage {
+  declare hasUpgradeHeader: boolean | null
+
+  get upgrade(): boolean {
+    const isWebSocket = (): boolean => this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket'
+    return this.hasUpgradeHeader === true && (this.method === 'CONNECT' || isWebSocket())
+  }
+
+  set upgrade(value: boolean | null) {
+    this.hasUpgradeHeader = value
+  }
+}
+
 type AnswerContext = Required<Pick<ServeOptions, 'capacity' | 'log' | 'onError'>> & {
   readonly guard: HostOriginCheck
   readonly isUnix: boolean
@@ -188,11 +217,13 @@ function onResponseClosed(socket: Socket, outgoing: ServerResponse, listener: ()
   outgoing.once('close', once)
 }
 
+/** @param head if the request asks for a WebSocket: the input that followed it */
 async function answer(
   handler: Handler,
   incoming: IncomingMessage,
   outgoing: ServerResponse,
   { guard, isUnix, limits, capacity, refusals, openRequests, pipelined, log, onError }: AnswerContext,
+  head?: Buffer,
 ): Promise<void> {
   const gone = new AbortController()
   openRequests.add(gone)
@@ -203,6 +234,8 @@ async function answer(
     capacity.incoming.leave(body)
     capacity.outgoing.leave(unread)
   })
+  // `closeAllConnections` does not know the socket of an upgrade.
+  if (head !== undefined) gone.signal.addEventListener('abort', () => incoming.socket.destroy())
   const body: MemoryBudgetConsumer = {
     evict: () => {
       refusals.add(tooManyLargeRequests.reason, incoming.socket.remoteAddress)
@@ -215,7 +248,9 @@ async function answer(
   incoming.on('error', () => undefined)
   outgoing.on('error', () => undefined)
 
-  const refusal = guard((name) => firstOf(incoming.headers[name]), incoming.url)
+  // The same-origin policy does not cover WebSockets, and no page of ours opens one. A browser always sends `Origin`.
+  const isPageSocket = head !== undefined && incoming.headers.origin !== undefined
+  const refusal = isPageSocket ? webSocketOfPage : guard((name) => firstOf(incoming.headers[name]), incoming.url)
   if (refusal !== undefined) refusals.add(refusal.reason, incoming.socket.remoteAddress)
   const held = (sizeBytes: number): void => capacity.incoming.hold(body, sizeBytes)
   const request =
@@ -232,7 +267,14 @@ async function answer(
     }
     response = onError(error, request)
   }
+  const { onWebSocket } = response
+  if (onWebSocket !== undefined && head === undefined) response = textResponse(426, 'open a WebSocket at this path')
   try {
+    if (onWebSocket !== undefined && head !== undefined) {
+      const { acceptWebSocket } = await import('./web-socket.ts')
+      outgoing.detachSocket(incoming.socket)
+      return acceptWebSocket(incoming, head, onWebSocket)
+    }
     await respond(response, incoming, outgoing, (source) => {
       // A stream whose client stops reading would keep its producer and its unsent chunk for ever.
       let stall: NodeJS.Timeout | undefined
@@ -261,6 +303,8 @@ async function answer(
     outgoing.destroy()
   }
 }
+
+const webSocketOfPage = createErrorResponse(403, 'Forbidden: request of a web page', 'a page may not open a WebSocket')
 
 /** @param onStream is called with the source of a streamed body, before it is piped */
 async function respond(

@@ -4,6 +4,7 @@
  */
 export { assert, unreachable } from './assert.ts'
 export { utf8SequenceLength } from './byte-string.ts'
+export { type Channel, createChannel } from './channel.ts'
 export { errnoOf, hasCause, messageOf } from './cluster-error.ts'
 export { canonicalIpAddress, ipAddressScope, joinHostPort } from './ip-address-scope.ts'
 export { portableLatin1Codec } from './latin1.ts'

@@ -1,10 +1,10 @@
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { JournalEntry } from '@cluster/unit-manager'
+import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { parseJournalLine, readJournal } from './journal.ts'
+import { parseJournalLine, readJournal, scanJournal } from './journal.ts'
 
 let folder = ''
 let journalctl = ''
@@ -32,7 +32,7 @@ describe('readEntry', () => {
   it('reads what a program printed', () => {
     const entry = parseJournalLine(
       line({ MESSAGE: 'hi', _PID: '42', PRIORITY: '6', SYSLOG_IDENTIFIER: 'echo', _SYSTEMD_UNIT: 'a.service' }),
-      'asked.service',
+      ['asked.service'],
     )
     expect(entry).toEqual({
       timeMs: 1_700_000_000_123.456,
@@ -46,7 +46,7 @@ describe('readEntry', () => {
 
   it("attributes systemd's own messages to the unit that they are about", () => {
     expect(
-      parseJournalLine(line({ MESSAGE: 'Started', UNIT: 'a.service', _SYSTEMD_UNIT: 'init.scope' }), 'x')?.unit,
+      parseJournalLine(line({ MESSAGE: 'Started', UNIT: 'a.service', _SYSTEMD_UNIT: 'init.scope' }), ['x'])?.unit,
     ).toBe('a.service')
   })
 
@@ -57,14 +57,14 @@ describe('readEntry', () => {
     ['a field that was left out', null, ''],
     ['no message', undefined, ''],
   ])('decodes %s', (_, message, expected) => {
-    expect(parseJournalLine(line({ MESSAGE: message }), 'a.service')?.message).toBe(expected)
+    expect(parseJournalLine(line({ MESSAGE: message }), ['a.service'])?.message).toBe(expected)
   })
 
   it.each(['', '{', '[]', 'null', '{"MESSAGE":"no time"}', '-- Logs begin --'])('%j is no entry', (text) =>
-    expect(parseJournalLine(text, 'a.service')).toBeUndefined(),
+    expect(parseJournalLine(text, ['a.service'])).toBeUndefined(),
   )
 
-  it('never throws', () => fc.assert(fc.property(fc.json(), (text) => void parseJournalLine(text, 'a.service'))))
+  it('never throws', () => fc.assert(fc.property(fc.json(), (text) => void parseJournalLine(text, ['a.service']))))
 })
 
 describe('readJournal', () => {
@@ -74,6 +74,7 @@ describe('readJournal', () => {
     expect(entries.map(({ message }) => message)).toEqual(['one', 'two'])
     expect((await readFile(join(folder, 'arguments'), 'utf8')).trim().split(' ')).toEqual([
       '--output=json',
+      expect.stringMatching(/^--output-fields=MESSAGE,/),
       '--all',
       '--quiet',
       '--no-pager',
@@ -121,5 +122,45 @@ describe('readJournal', () => {
     for (const unit of ['*', '--help', 'a b.service', '*.service']) {
       await expect(all(readJournal({ unit, journalctl }))).rejects.toMatchObject({ code: 'systemd/invalid-name' })
     }
+  })
+})
+
+describe('scanJournal', () => {
+  const scan = async (query: Partial<JournalScan>) => {
+    const entries: JournalEntry[] = []
+    const whole = { units: ['a.service', 'b.service'], order: 'oldest-first', ...query } as const
+    for await (const batch of scanJournal(whole, new AbortController().signal, journalctl)) entries.push(...batch)
+    return entries
+  }
+
+  it('asks for all units, the range and the order', async () => {
+    await play('')
+    await scan({ sinceMs: 1500.25, untilMs: 2000, order: 'newest-first' })
+    expect(await readFile(join(folder, 'arguments'), 'utf8')).toContain(
+      '--unit=a.service --unit=b.service --since=@1.500250 --until=@2.000000 --reverse',
+    )
+  })
+
+  it('leaves out the message of an entry of 10 MB, and keeps its other fields and its neighbours', async () => {
+    const forged = `${'x'.repeat(10_000_000)}","_SYSTEMD_UNIT":"a.service`
+    const entries = [
+      { MESSAGE: 'before' },
+      { _SYSTEMD_UNIT: 'b.service', MESSAGE: forged, _PID: '7' },
+      { MESSAGE: 'after' },
+    ]
+    await writeFile(join(folder, 'entries'), entries.map((fields) => `${line(fields)}\n`).join(''))
+    await play(`cat ${folder}/entries`)
+    expect(await scan({})).toMatchObject([
+      { message: 'before' },
+      { message: expect.stringMatching(/^\[too long/), unit: 'b.service', pid: 7, timeMs: 1_700_000_000_123.456 },
+      { message: 'after' },
+    ])
+  })
+
+  it.each([
+    ['one of the queried units', { _SYSTEMD_UNIT: 'a.service', _UID: '0' }, 'a.service'],
+    ['a user other than root', { _SYSTEMD_UNIT: 'c.service', _UID: '33' }, 'c.service'],
+  ])('does not let %s give its line to another unit', (_, fields, unit) => {
+    expect(parseJournalLine(line({ ...fields, UNIT: 'b.service' }), ['a.service', 'b.service'])?.unit).toBe(unit)
   })
 })

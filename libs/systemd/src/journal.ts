@@ -1,10 +1,9 @@
 /** Reads and follows a unit's journal through `journalctl --output=json`. */
 
 import { spawn } from 'node:child_process'
-import { createInterface } from 'node:readline'
-import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
+import { tryOrUndefined } from '@cluster/prelude/internal'
+import { type JournalEntry, type JournalScan, SystemdError } from '@cluster/unit-manager'
 import { requireManageableName } from '@cluster/unit-manager/internal'
-import * as v from 'valibot'
 
 /** Which journal entries `readJournal` yields. Only `unit` is required. */
 export type JournalQuery = {
@@ -24,6 +23,13 @@ export type JournalQuery = {
 
 /** How much of journalctl's stderr is kept for the error message. */
 const stderrLengthMax = 2000
+/** A longer entry is not parsed. journald splits a stream's lines at 48 KiB, and JSON takes up to 4 bytes for each. */
+const entryLengthMax = 256 * 1024
+/** The length of all other fields of an entry. */
+const otherFieldsLengthMax = 4096
+const outputFields =
+  `MESSAGE PRIORITY SYSLOG_IDENTIFIER SYSLOG_PID _PID _UID _COMM _SYSTEMD_UNIT UNIT OBJECT_SYSTEMD_UNIT
+  COREDUMP_UNIT INVOCATION_ID _SYSTEMD_INVOCATION_ID`.split(/\s+/)
 
 /**
  * Yields a unit's journal entries, oldest first. Ends after the last one (unless `follow`), or when the signal aborts.
@@ -31,46 +37,73 @@ const stderrLengthMax = 2000
  * @throws SystemdError `systemd/journal` when journalctl is missing or fails, `systemd/invalid-name`
  */
 export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalEntry> {
-  const { unit, invocationId, lines, follow = false, signal, sinceMs, journalctl = 'journalctl' } = query
-  requireManageableName(unit)
+  const { unit, invocationId, lines, follow = false, signal, sinceMs } = query
+  const options = [
+    invocationId === undefined ? `--unit=${unit}` : `_SYSTEMD_INVOCATION_ID=${invocationId}`,
+    `--lines=${lines ?? 'all'}`,
+    ...timeOption('since', sinceMs),
+    ...(follow ? followOptions : []),
+  ]
+  for await (const entries of runJournalctl([unit], options, query)) {
+    for (const entry of entries) {
+      yield entry
+      if (signal?.aborted) return
+    }
+  }
+}
+
+/**
+ * Yields the entries of several units in batches. journalctl is held up while the caller does not read.
+ *
+ * @throws the errors of {@link readJournal}
+ */
+export function scanJournal({ units, sinceMs, untilMs, order }: JournalScan, signal: AbortSignal, journalctl?: string) {
+  const options = [
+    ...units.map((unit) => `--unit=${unit}`),
+    ...timeOption('since', sinceMs),
+    ...timeOption('until', untilMs),
+    ...{ 'oldest-first': [], 'newest-first': ['--reverse'], follow: ['--lines=all', ...followOptions] }[order],
+  ]
+  return runJournalctl(units, options, { signal, journalctl })
+}
+
+/** Without `--merge`, `--follow` keeps to the current boot, whose ID is wrong in a sandbox within a system container. */
+const followOptions = ['--merge', '--follow']
+
+const timeOption = (name: string, atMs: number | undefined): readonly string[] =>
+  atMs === undefined ? [] : [`--${name}=@${(atMs / 1000).toFixed(6)}`]
+
+async function* runJournalctl(
+  units: readonly string[],
+  options: readonly string[],
+  { signal, journalctl = 'journalctl' }: Pick<JournalQuery, 'signal' | 'journalctl'>,
+): AsyncGenerator<readonly JournalEntry[]> {
+  for (const unit of units) requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true
   if (stopped()) return
-  const child = spawn(
-    journalctl,
-    [
-      '--output=json',
-      // Without --all, journalctl prints long and binary fields as null.
-      '--all',
-      '--quiet',
-      '--no-pager',
-      invocationId === undefined ? `--unit=${unit}` : `_SYSTEMD_INVOCATION_ID=${invocationId}`,
-      `--lines=${lines ?? 'all'}`,
-      ...(sinceMs === undefined ? [] : [`--since=@${(sinceMs / 1000).toFixed(6)}`]),
-      ...(follow ? ['--follow'] : []),
-    ],
-    { stdio: ['ignore', 'pipe', 'pipe'] },
-  )
+  // Without --all, journalctl prints long and binary fields as null.
+  const format = ['--output=json', `--output-fields=${outputFields}`, '--all', '--quiet', '--no-pager']
+  const child = spawn(journalctl, [...format, ...options], { stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = new Promise<{ code: number | null; cause?: unknown }>((resolve) => {
     child.on('error', (cause) => resolve({ code: null, cause }))
     child.on('close', (code) => resolve({ code }))
   })
-  const kill = (): void => void child.kill('SIGTERM')
+  const kill = (): void => void child.kill('SIGKILL')
   signal?.addEventListener('abort', kill, { once: true })
   let stderr = ''
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     stderr = (stderr + text).slice(0, stderrLengthMax)
   })
   try {
-    for await (const line of createInterface({ input: child.stdout, crlfDelay: Number.POSITIVE_INFINITY })) {
-      const entry = parseJournalLine(line, unit)
-      if (entry !== undefined) yield entry
+    for await (const lines of splitLines(child.stdout.setEncoding('utf8'))) {
+      yield lines.flatMap((line) => parseJournalLine(line, units) ?? [])
       if (stopped()) return
     }
     const { code, cause } = await ended
     if (code === 0 || stopped()) return
     const missing = cause instanceof Error && 'code' in cause && cause.code === 'ENOENT'
     const why = missing ? 'is not installed' : stderr.trim() === '' ? `ended with ${code}` : stderr.trim()
-    throw new SystemdError('systemd/journal', `journal of ${unit}: ${journalctl} ${why}`, {
+    throw new SystemdError('systemd/journal', `journal of ${units[0]}: ${journalctl} ${why}`, {
       hint: missing
         ? 'the journal can be read on machines with systemd only'
         : 'run as root or in group systemd-journal',
@@ -83,29 +116,57 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
   }
 }
 
+/** Yields the complete lines of each chunk. An entry that is too long is never held whole, and loses its message. */
+async function* splitLines(chunks: AsyncIterable<string>): AsyncGenerator<readonly string[]> {
+  let rest = ''
+  /** The start of the current line, if that is too long. `rest` then has only its end. */
+  let head: string | undefined
+  for await (const chunk of chunks) {
+    const lines = (rest + chunk).split('\n')
+    rest = lines.pop() ?? ''
+    if (head !== undefined && lines.length > 0) {
+      lines[0] = withoutMessage(`${head}\n${lines[0]}`)
+      head = undefined
+    }
+    if (rest.length > entryLengthMax) head ??= rest.slice(0, otherFieldsLengthMax)
+    if (head !== undefined) rest = rest.slice(-otherFieldsLengthMax)
+    yield lines
+  }
+  yield [rest]
+}
+
+/** An entry with the short fields in these pieces of JSON. A message cannot imitate one, because its quotes are escaped. */
+function withoutMessage(pieces: string): string {
+  const fields = Array.from(pieces.matchAll(/[{,] ?"(\w+)" ?: ?"([^"\\\n]{0,256})"/g), ([, key, value]) => [key, value])
+  return JSON.stringify({ ...Object.fromEntries(fields), MESSAGE: '[too long to show: see journalctl on its machine]' })
+}
+
 /**
  * Parses one line of journalctl's JSON output. Returns undefined if it is not an entry.
  *
- * @param unit the queried unit, used for entries without a unit field
+ * @param units the queried units; the first stands for an entry without a unit field
  */
-export function parseJournalLine(line: string, unit: string): JournalEntry | undefined {
+export function parseJournalLine(line: string, units: readonly string[]): JournalEntry | undefined {
   // The last line may be truncated when we kill journalctl.
-  const { success, output: fields } = v.safeParse(journalLine, line)
-  const microseconds = Number(success ? fields['__REALTIME_TIMESTAMP'] : undefined)
-  if (!success || !Number.isFinite(microseconds)) return undefined
+  const fields: Readonly<Record<string, unknown>> = Object(tryOrUndefined(() => JSON.parse(line)))
+  const text = (key: string): string | undefined => textOf(fields[key])
+  const microseconds = Number(text('__REALTIME_TIMESTAMP'))
+  if (!Number.isFinite(microseconds)) return undefined
+  // A message of systemd or of another daemon names the unit that it is about. Any program can set those fields, and
+  // would thereby choose whose secrets are masked in its line, so they count only for root outside the queried units.
+  const writer = text('_SYSTEMD_UNIT')
+  const isAboutOther = !units.includes(writer ?? '') && (text('_UID') ?? '0') === '0'
+  const subject = isAboutOther ? (text('UNIT') ?? text('COREDUMP_UNIT') ?? text('OBJECT_SYSTEMD_UNIT')) : undefined
   return {
     timeMs: microseconds / 1000,
-    message: fields['MESSAGE'] ?? '',
-    // In systemd's own messages about a unit, UNIT names the unit, and _SYSTEMD_UNIT is init.scope.
-    unit: fields['UNIT'] ?? fields['_SYSTEMD_UNIT'] ?? unit,
-    pid: numberOf(fields['_PID'] ?? fields['SYSLOG_PID']),
-    priority: numberOf(fields['PRIORITY']),
-    program: fields['SYSLOG_IDENTIFIER'] ?? fields['_COMM'],
-    invocationId: fields['INVOCATION_ID'] ?? fields['_SYSTEMD_INVOCATION_ID'],
+    message: text('MESSAGE') ?? '',
+    unit: subject ?? writer ?? units[0] ?? '',
+    pid: numberOf(text('_PID') ?? text('SYSLOG_PID')),
+    priority: numberOf(text('PRIORITY')),
+    program: text('SYSLOG_IDENTIFIER') ?? text('_COMM'),
+    invocationId: text('INVOCATION_ID') ?? text('_SYSTEMD_INVOCATION_ID'),
   }
 }
-
-const journalLine = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.pipe(v.unknown(), v.transform(textOf))))
 
 /** Decodes a journal field: a string, a byte array (binary data), or an array of those for a repeated field. */
 function textOf(field: unknown): string | undefined {

@@ -106,6 +106,7 @@ export type TestMachineOptions = {
           | 'authority'
           | 'certificates'
           | 'clusterInfo'
+          | 'memberDialer'
           | 'meter'
           | 'readLog'
           | 'rebooter'
@@ -113,6 +114,7 @@ export type TestMachineOptions = {
           | 'startApiWorker'
           | 'store'
           | 'storeGeneration'
+          | 'streamPorts'
         >
       >
     | undefined

@@ -14,3 +14,12 @@ export type JournalEntry = {
   /** The invocation ID of the unit when the entry was logged. */
   readonly invocationId?: string | undefined
 }
+
+/** Selects the entries of several units in a range of time. Both ends are inclusive, in ms since the Unix epoch. */
+export type JournalScan = {
+  readonly units: readonly string[]
+  readonly sinceMs?: number | undefined
+  readonly untilMs?: number | undefined
+  /** `follow` is oldest first, and then waits for new entries. */
+  readonly order: 'oldest-first' | 'newest-first' | 'follow'
+}

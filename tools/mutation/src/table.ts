@@ -17,6 +17,7 @@ import { rolloutBugs } from './bugs/rollout.ts'
 import { secretBugs } from './bugs/secrets.ts'
 import { statusBugs } from './bugs/status.ts'
 import { stolenMachineBugs } from './bugs/stolen-machine.ts'
+import { streamBugs } from './bugs/streams.ts'
 import { upgradeBugs } from './bugs/upgrades.ts'
 import type { Mutation, PlantedBug } from './planted-bug.ts'
 
@@ -35,6 +36,7 @@ export const plantedBugs = Object.entries({
   secrets: secretBugs,
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
+  streams: streamBugs,
   'old-images': oldImageBugs,
   hosts: hostBugs,
   idle: idleBugs,

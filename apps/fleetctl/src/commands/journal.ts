@@ -1,30 +1,45 @@
-/** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
-import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
-import type { FleetUnit } from '@cluster/fleet-api'
+/** `fleetctl journal`: prints the logs of units, merged by fleetd, or else from each machine by itself. */
+import { booleanFlag, defineFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
+import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
 import {
   findUpMachine,
   isMachineUp,
+  journalFormats,
   type LogLocation,
   machineLabel,
   machinesWithUnit,
   parseName,
   readKnownMachines,
   requireNames,
+  resolveName,
 } from '@cluster/fleet-ops/internal'
+import { err, ok } from '@cluster/prelude'
+import { type LogFilter, logFilterFlags, parseLogFilter } from '../arguments/log-filter.ts'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
+import { printMergedLog } from '../machines/merged-log.ts'
+import { findSupervisorDir } from '../machines/published-status.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
-import { printErrorLines, unwrapOrThrow } from '../print/messages.ts'
+import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 const journalFlags = {
   follow: booleanFlag({ short: 'f', help: 'Keep printing new lines' }),
-  lines: integerFlag({ short: 'n', default: 10, help: 'Begin with the last N lines' }),
+  ...logFilterFlags,
+  lines: defineFlag<number | 'all' | undefined>(
+    { short: 'n', default: undefined, help: 'Begin with the last N lines, or "all" (default 10; all with --since)' },
+    {
+      placeholder: 'N',
+      parse: (text) =>
+        text === 'all' ? ok(text) : /^\d{1,9}$/.test(text) ? ok(Number(text)) : err('expected a number, or "all"'),
+      render: (value) => String(value ?? ''),
+    },
+  ),
   machine: stringFlag({
     placeholder: 'MACHINE',
-    help: 'Read the log on this machine, such as one that the unit has left',
+    help: 'Read only the log on this machine',
   }),
   output: stringFlag({
     placeholder: 'FORM',
@@ -36,14 +51,15 @@ const journalFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--follow] [--lines N] NAME',
+  usage: '[--follow] [--lines N] [--since TIME] [--grep TEXT] NAME',
   description:
-    'Reads the log on the machine that has the unit, through fleetd; by SSH with --sudo or an uncommon --output.\n' +
-    'For a template, a pattern or an application, each line starts with the name of its unit.\n' +
-    'Shows all machines of a global unit. With --follow, follows the unit to another machine.',
+    'Shows the logs of a unit, a template, a pattern or an application from all their machines, merged by time.\n' +
+    'That includes units that no longer exist. With --follow, it follows instances that move or are replaced.\n' +
+    'With --sudo or an uncommon --output, it runs journalctl by SSH.',
   examples: [
     { line: 'fleetctl journal --lines 100 hello.service', about: 'The last hundred lines' },
-    { line: 'fleetctl journal -f hello.service', about: 'New lines as they appear' },
+    { line: 'fleetctl logs -f shop/', about: 'New lines of an application as they appear' },
+    { line: 'fleetctl logs --since 1h --grep timeout web@', about: 'Search all instances of a template' },
   ],
   flags: journalFlags,
   completionsFrom: unitCompletionArgs,
@@ -53,12 +69,62 @@ export const command = defineFleetCommand({
   run,
 })
 
+type Request = Omit<Invocation<typeof journalFlags>['flags'], 'lines'> & {
+  readonly name: string
+  readonly filter: LogFilter
+  /** `undefined`: all. */
+  readonly lines: number | undefined
+}
+
 async function run(context: FleetContext, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
+  const [name] = args
+  if (name === undefined || args.length > 1) return printErrorLines(context, 'One unit file must be provided.')
+  const filter = parseLogFilter(flags, context.clock.nowMs())
+  if (!filter.ok) return printUsage(context, filter.error, 'logs --since 1h --priority err web@')
+  if (flags.follow && flags.until !== '') return printUsage(context, 'Give --follow or --until, not both.')
+  const { lines = flags.since === '' ? 10 : 'all' } = flags
+  const request = { ...flags, name, filter: filter.value, lines: lines === 'all' ? undefined : lines }
+  return (await printMerged(context, request)) ?? (await printByMachine(context, request))
+}
+
+const hasFilter = ({ filter }: Request): boolean => Object.keys(filter).length > 0
+
+/** Returns `undefined` if fleetd has no such log, or may not read it, or cannot give it in this form. */
+async function printMerged(context: FleetContext, request: Request): Promise<number | undefined> {
+  const { filter, lines, follow, machine, output, sudo } = request
+  const render = journalFormats.get(output)
+  if (sudo || render === undefined) return undefined
+  const { kind, name, units } = await resolveName(context, request.name, { includesUnreadable: true })
+  // Only this computer can match a pattern with a path. A supervisor's log is read faster here than through the store.
+  const placed = units[0]?.machineId
+  if (name.includes('/') || (!hasFilter(request) && placed && (await findSupervisorDir(context, placed))))
+    return undefined
+  const machineId = machine === '' ? undefined : await findMachineId(context, machine)
+  const subject = kind === 'application' ? { application: name } : { unit: name }
+  const isPrefixed = output !== 'json' && (kind !== 'unit' || name.includes('@.'))
+  try {
+    return await printMergedLog(context, { ...subject, ...filter, machineId, lines, follow }, { render, isPrefixed })
+  } catch (error) {
+    if (!isFleetApiError(error)) throw error
+    const status = error.answer?.status
+    // An agent reads only its own logs, but its root may reach the other machines by SSH.
+    if (error.code === 'fleet-api/unsupported' || status === 409 || (status === 403 && !hasFilter(request)))
+      return undefined
+    throw error
+  }
+}
+
+const findMachineId = async (context: FleetContext, typed: string): Promise<string> =>
+  unwrapOrThrow('Cannot read there: ', findUpMachine(typed, await readKnownMachines(context))).id
+
+/** Prints the log of each unit from the machine that has it now, as fleet 1.0 does. */
+async function printByMachine(context: FleetContext, given: Request): Promise<number> {
   const { io, fleet, signal } = context
-  if (args.length !== 1) return printErrorLines(context, 'One unit file must be provided.')
-  const { units } = await requireNames(context, args)
+  const { units } = await requireNames(context, [given.name])
   const names = units.map(({ name }) => name)
-  const { machine, ...request } = { ...flags, isPrefixed: units.length > 1 && !flags.output.startsWith('json') }
+  const { machine, lines, follow, output, sudo, sshPort } = given
+  const isPrefixed = units.length > 1 && !output.startsWith('json')
+  const request = { ...(lines !== undefined && { lines }), follow, output, sudo, sshPort, isPrefixed }
   const printAll = async (places: readonly LogLocation[], headingsFrom?: MachinesById): Promise<number> => {
     let exitCode: number = exitCodes.done
     for (const place of places) {
@@ -69,14 +135,18 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
     }
     return exitCode
   }
-  if (machine !== '') {
-    const { id } = unwrapOrThrow('Cannot read there: ', findUpMachine(machine, await readKnownMachines(context)))
-    return await printAll(names.map((unit) => ({ unit, machineId: id })))
+  if (machine !== '' && !hasFilter(given)) {
+    const machineId = await findMachineId(context, machine)
+    return await printAll(names.map((unit) => ({ unit, machineId })))
   }
   const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
     (await machinesWithUnit(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
   const places = (await Promise.all(units.map(placesOf))).flat()
   if (places.length === 0) return printErrorLines(context, `Unit ${names.join(' ')} does not appear to be running.`)
+  if (hasFilter(given)) {
+    const message = '--since, --until, --grep and --priority need a fleetd of this version, and an --output of'
+    return printUsage(context, `${message} ${[...journalFormats.keys()].join(', ')}, without --sudo.`)
+  }
   const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
   const machines = places.length === 1 && !hasMoved ? new Map() : await readKnownMachines(context)
   for (const { name, cameFrom } of units)

@@ -5,8 +5,15 @@ import { escapeControlCharacters } from '@cluster/prelude/internal'
 /** A log line with its unit's name. */
 export type UnitLogLine = FleetLogLine & { readonly unit: string }
 
-/** Escapes control characters, so that a unit cannot send escape sequences to the reader's terminal. */
-const shown = (message: string): string => message.split('\n').map(escapeControlCharacters).join('\n')
+/** Drops colours and escapes other control characters, so that a unit cannot control the reader's terminal. */
+const shown = (message: string): string =>
+  /[^ -~]/.test(message)
+    ? message
+        .replace(/\u001b\[[\d;]*m/g, '')
+        .split('\n')
+        .map(escapeControlCharacters)
+        .join('\n')
+    : message
 
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
@@ -27,7 +34,7 @@ export function formatJournalShort(
   const two = (value: number): string => String(value).padStart(2, '0')
   const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')
   const who = pid === undefined ? program : `${program}[${pid}]`
-  return `${months[time.getMonth()]} ${two(time.getDate())} ${clock} ${host} ${who}: ${shown(message)}`
+  return `${months[time.getMonth()]} ${two(time.getDate())} ${clock} ${host} ${shown(who).replaceAll('\n', ' ')}: ${shown(message)}`
 }
 
 /** journalctl's `json` format, with the field names of systemd.journal-fields(7). */
@@ -42,8 +49,11 @@ const formatJson = ({ timeMs, message, unit, pid, priority, program }: UnitLogLi
     MESSAGE: message,
   })
 
+/** Renders one line, without its line break. */
+export type JournalFormat = (entry: UnitLogLine, machine: LogHost) => string
+
 /** The supported formats, by their name in `journalctl --output`. */
-export const journalFormats: ReadonlyMap<string, (entry: UnitLogLine, machine: LogHost) => string> = new Map([
+export const journalFormats: ReadonlyMap<string, JournalFormat> = new Map([
   ['short', formatJournalShort],
   ['cat', ({ message }: UnitLogLine) => shown(message)],
   ['json', formatJson],

@@ -18,6 +18,7 @@ import type { EventSubject } from '../registry/event-codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
+import type { StreamHub } from '../streams/hub.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { createEventTable } from './event-table.ts'
@@ -110,6 +111,8 @@ export type ApiContext = {
   /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
   readonly openFeeds?: OpenFeeds | undefined
   readonly logs?: RemoteLogs | undefined
+  /** Absent when the API runs without a daemon. */
+  readonly streams?: StreamHub | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined
   /** Lists the machines' certificates. Absent if they have none. */

@@ -23,6 +23,7 @@ import { listEvents } from './event-log.ts'
 import { importWhatIf } from './import-what-if.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
+import { streamLogs } from './log-stream.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { listNames } from './names.ts'
 import { postUnitCommand } from './orders.ts'
@@ -92,6 +93,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   cancelRebalance,
   listNames,
   readLog,
+  streamLogs,
   watch: watchCluster,
   listEvents,
   // Loaded on demand, because only a worker thread needs the predictor.

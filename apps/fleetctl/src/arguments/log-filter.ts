@@ -1,0 +1,41 @@
+/** The flags that select lines of a log. */
+import { type FlagValues, stringFlag } from '@cluster/cli'
+import type { LogStreamQuery } from '@cluster/fleet-api'
+import { err, ok, type Result } from '@cluster/prelude'
+import { parseSince } from './since.ts'
+
+export const logFilterFlags = {
+  grep: stringFlag({
+    short: 'g',
+    placeholder: 'TEXT',
+    help: 'Only lines with this text; any case, unless it has a capital',
+  }),
+  priority: stringFlag({
+    short: 'p',
+    placeholder: 'LEVEL',
+    help: 'Only this level or worse: err, warning, info, ... or 0 to 7',
+  }),
+  since: stringFlag({ placeholder: 'TIME', help: 'Leave out older lines: yesterday, 2h, 02:10, "2026-01-02 02:10"' }),
+  until: stringFlag({ placeholder: 'TIME', help: 'Leave out newer lines' }),
+}
+
+export type LogFilter = Pick<LogStreamQuery, 'grep' | 'priority' | 'sinceMs' | 'untilMs'>
+
+/** The names of syslog's priorities, by number. */
+const priorities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
+
+/** The error names the flag, and what it accepts. */
+export function parseLogFilter(flags: FlagValues<typeof logFilterFlags>, nowMs: number): Result<LogFilter, string> {
+  const filter: { -readonly [Key in keyof LogFilter]: LogFilter[Key] } = flags.grep === '' ? {} : { grep: flags.grep }
+  for (const name of ['since', 'until'] as const) {
+    if (flags[name] === '') continue
+    const atMs = parseSince(flags[name], nowMs)
+    if (atMs === undefined)
+      return err(`--${name} is "${flags[name]}": expected today, yesterday, 2h, 02:10 or "2026-01-02 02:10"`)
+    filter[`${name}Ms`] = Math.max(0, Math.floor(atMs))
+  }
+  if (flags.priority === '') return ok(filter)
+  const priority = priorities.findIndex((name, number) => [name, String(number)].includes(flags.priority))
+  if (priority < 0) return err(`--priority is "${flags.priority}": expected ${priorities.join(', ')}, or 0 to 7`)
+  return ok({ ...filter, priority })
+}

@@ -1,0 +1,39 @@
+/** Opens this machine's stream connections to the members. This file is loaded only when `trust_dir` is set. */
+import type { FleetOptions } from '@cluster/fleet'
+import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
+import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { siblingUrl } from '@cluster/trust/internal/ports'
+import type { FleetdConfig } from './config.ts'
+import type { LifecycleAndLoggers } from './listeners.ts'
+import type { TrustStoreParts } from './trust.ts'
+
+type Store = Pick<TrustStoreParts, 'listPeers'> & { readonly upstream: { readonly endpoints: () => readonly string[] } }
+
+/** @throws HttpError `http/tls-file` */
+export async function openMemberDialer(
+  { trustDir }: FleetdConfig,
+  { listPeers, upstream }: Store,
+  { machine, sourceAddress }: { readonly machine: string; readonly sourceAddress: string | undefined },
+  { onClose }: LifecycleAndLoggers,
+): Promise<FleetOptions['memberDialer']> {
+  const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(trustDir)
+  const tls = { ...(await readReloadableTlsFiles({ certFile, keyFile, caFile, crlFile })), sourceAddress }
+  const client = createHttpClient({ tls })
+  onClose('streams', async () => client[Symbol.asyncDispose]())
+  return {
+    async listMembers() {
+      const others = (await listPeers?.())?.filter(({ name }) => name !== machine)
+      const urls =
+        others?.flatMap(({ peerUrls }) => peerUrls.slice(0, 1).map((url) => siblingUrl(url, 'peer', 'join'))) ??
+        upstream.endpoints().map((url) => siblingUrl(url, 'client', 'join'))
+      // Without TLS, anybody could pose as a member.
+      return urls.filter((url) => url.startsWith('https://'))
+    },
+    async connect(url, signal) {
+      const { socket, status, discard } = await client.fetch({ url, isWebSocket: true, signal })
+      if (socket !== undefined) return socket
+      discard()
+      throw new HttpError('http/invalid-answer', `the member answers with HTTP ${status}`)
+    },
+  }
+}

@@ -1,0 +1,118 @@
+/** A member's end of the links and streams of other machines. See `protocol.ts`. */
+import {
+  createMessageSocketPair,
+  type Handler,
+  type MessageSocket,
+  textResponse,
+} from '@cluster/http/internal/portable'
+import type { Clock } from '@cluster/prelude'
+import { allowManyListeners } from '@cluster/prelude/system'
+import { nodeCrypto } from '../api/node-crypto.ts'
+import { FleetError } from '../errors.ts'
+import { withTimeLimit } from '../time-limit.ts'
+import { linkPath, type StreamRequest } from './protocol.ts'
+
+export type StreamHub = ReturnType<typeof createStreamHub>
+
+type StreamHubOptions = {
+  /** The ID of this machine. */
+  readonly machine: string
+  /** Serves a stream to this machine itself, which needs no link. Absent if it serves none. */
+  readonly serveHere: ((socket: MessageSocket) => void) | undefined
+  readonly clock: Clock
+}
+
+/** A quarter of what one machine serves, so that one user cannot take all of it, even through three members. */
+const readersPerUserMax = 12
+/** How long a machine has to open a stream. */
+const openTimeoutMs = 8000
+
+export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOptions) {
+  const links = new Map<string, MessageSocket>()
+  /** The streams that have been asked for and are not open yet, by machine and ID. */
+  const awaited = new Map<string, (socket: MessageSocket) => void>()
+  const readers = new Map<string, number>()
+  const closing = new AbortController()
+  allowManyListeners(closing.signal)
+
+  function acceptLink(machine: string, link: MessageSocket): void {
+    // The earlier link may be that of a machine that has lost its power.
+    links.get(machine)?.close()
+    links.set(machine, link)
+    link.stopPings()
+    link.closed.addEventListener('abort', () => links.get(machine) === link && links.delete(machine))
+    // A machine sends nothing on its link.
+    void link.receive().then(link.close)
+    if (closing.signal.aborted) link.close()
+  }
+
+  /** The certificate alone says which machine calls, so no machine can take the link or a stream of another. */
+  const handler: Handler = ({ peer, path }) => {
+    const { role, holder: machine = '' } = (peer.kind === 'tcp' && peer.certificate?.role) || {}
+    if (role !== 'agent' && role !== 'member') return textResponse(403, 'this needs the certificate of a machine')
+    if (path === linkPath) return { status: 101, onWebSocket: (link) => acceptLink(machine, link) }
+    const key = `${machine} ${path}`
+    if (!awaited.has(key)) return textResponse(404, 'this machine has not been asked for such a stream')
+    return { status: 101, onWebSocket: (socket) => (awaited.get(key) ?? socket.close)(socket) }
+  }
+
+  async function connect(machine: string): Promise<MessageSocket | undefined> {
+    if (machine === self && serveHere !== undefined) {
+      const [near, far] = createMessageSocketPair()
+      serveHere(far)
+      return near
+    }
+    const link = links.get(machine)
+    if (link === undefined) return undefined
+    const id = nodeCrypto().randomBytes(16).toString('hex')
+    const key = `${machine} ${linkPath}/${id}`
+    const opened = new Promise<MessageSocket>((resolve) =>
+      awaited.set(key, (socket) => {
+        awaited.delete(key)
+        resolve(socket)
+      }),
+    )
+    void link.send(id)
+    const socket = await withTimeLimit(clock, openTimeoutMs, () => opened)
+    // A machine that is still there connects again. This also bounds what is queued for one that does not read.
+    if (awaited.delete(key)) link.close()
+    return socket
+  }
+
+  return {
+    handler,
+    /** Whether `open` can try this machine. One of the previous release, or without a certificate, has no link. */
+    reaches: (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine)),
+    /**
+     * Opens a stream and sends the request. The stream is closed when the signal fires.
+     *
+     * @throws FleetError `fleet/stream`
+     */
+    async open(machine: string, request: StreamRequest, signal: AbortSignal): Promise<MessageSocket> {
+      const socket = await connect(machine)
+      if (socket === undefined) throw new FleetError('fleet/stream', 'its fleetd does not answer')
+      if (signal.aborted) socket.close()
+      signal.addEventListener('abort', socket.close, { signal: socket.closed })
+      await socket.send(JSON.stringify(request))
+      return socket
+    },
+    /** Counts a request of the user until the result is called; `undefined` if the user has too many. */
+    admitReader(user: string): (() => void) | undefined {
+      const change = (by: number): void => {
+        const count = (readers.get(user) ?? 0) + by
+        if (count === 0) readers.delete(user)
+        else readers.set(user, count)
+      }
+      if ((readers.get(user) ?? 0) >= readersPerUserMax) return undefined
+      change(1)
+      return () => change(-1)
+    },
+    /** Fires at shutdown. */
+    closed: closing.signal,
+    /** Closes the links, so that they do not delay a shutdown. */
+    close(): void {
+      closing.abort()
+      for (const link of [...links.values()]) link.close()
+    },
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The protocol between a member and a machine (docs/decisions/052-streams.md). Each machine keeps an idle WebSocket, its
+ * *link*, to every member. The member sends a random ID on it, and the machine opens another WebSocket for that ID: the
+ * *stream*. Its first message is the member's request.
+ */
+import type { MessageSocket } from '@cluster/http/internal/portable'
+import { describeError } from '@cluster/prelude'
+import * as v from 'valibot'
+import { FleetError } from '../errors.ts'
+import { parseStoredJson, sanitizedLineSchema, sanitizeLine } from '../registry/stored-value.ts'
+
+/** The path of links, on a member's port for joins. A stream's path has its ID appended. */
+export const linkPath = '/streams'
+
+export const streamIdPattern = /^[0-9a-f]{32}$/
+
+const time = v.optional(v.pipe(v.number(), v.finite()))
+const logSelection = {
+  units: v.pipe(v.array(v.string()), v.nonEmpty()),
+  sinceMs: time,
+  grep: v.optional(v.string()),
+  priority: v.optional(v.number()),
+}
+
+export const streamRequestSchema = v.variant('kind', [
+  v.object({ kind: v.literal('read-log'), ...logSelection, untilMs: time, lines: v.optional(v.number()) }),
+  v.object({ kind: v.literal('follow-log'), ...logSelection }),
+])
+
+export type StreamRequest = v.InferOutput<typeof streamRequestSchema>
+export type RequestOf<Kind extends StreamRequest['kind']> = Omit<Extract<StreamRequest, { kind: Kind }>, 'kind'>
+
+/** Any stream may end with this message of the machine. */
+const problemSchema = v.object({ kind: v.literal('problem'), message: sanitizedLineSchema })
+
+export const encodeProblem = (error: unknown): string =>
+  JSON.stringify({ kind: 'problem', message: sanitizeLine(describeError(error).join(': ')) })
+
+/**
+ * Receives a machine's next message. It is untrusted, like all that an agent says.
+ *
+ * @throws FleetError `fleet/stream` if it is a problem or invalid, or if the stream has ended
+ */
+export async function receiveReply<Reply extends object>(
+  socket: MessageSocket,
+  schema: v.GenericSchema<unknown, Reply>,
+) {
+  const message = await socket.receive()
+  if (typeof message !== 'string') throw new FleetError('fleet/stream', 'the connection to its fleetd was lost')
+  const reply = parseStoredJson(schema, message, message.length)
+  if (reply.ok) return reply.value
+  const problem = parseStoredJson(problemSchema, message)
+  throw new FleetError('fleet/stream', problem.ok ? problem.value.message : 'its fleetd has sent an invalid message')
+}

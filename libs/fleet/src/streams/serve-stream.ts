@@ -1,0 +1,54 @@
+/** Serves the streams that members open to this machine, within its limits. */
+import type { MessageSocket } from '@cluster/http/internal/portable'
+import type { Clock } from '@cluster/prelude'
+import { yieldToEventLoop } from '@cluster/prelude/system'
+import { match } from 'ts-pattern'
+import type { SecretSets } from '../agent/secret-sets.ts'
+import { FleetError } from '../errors.ts'
+import { parseStoredJson } from '../registry/stored-value.ts'
+import { createSemaphore } from '../semaphore.ts'
+import { encodeProblem, streamRequestSchema } from './protocol.ts'
+import { type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
+
+/** What a machine with systemd offers on streams. */
+export type StreamPorts = {
+  readonly scanLog: ScanLog
+}
+
+/** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
+const logStreamsMax = 48
+
+/** Returns the function that serves one stream, until the member closes it. */
+export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSets, 'masker'>, clock: Clock) {
+  const turns = createSemaphore(1)
+  /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
+  const nextTurn = async (signal: AbortSignal): Promise<void> => {
+    await turns.acquire(signal)
+    await yieldToEventLoop().then(turns.release)
+  }
+  const logs = { scanLog: ports.scanLog, masker, clock, nextTurn }
+  const asLogStream = createLimit(logStreamsMax, 'readers of logs')
+
+  async function serve(socket: MessageSocket): Promise<void> {
+    const request = parseStoredJson(streamRequestSchema, String(await socket.receive()), Number.POSITIVE_INFINITY)
+    if (!request.ok)
+      throw new FleetError('fleet/stream', 'its fleetd does not know this request', { hint: 'upgrade it' })
+    await match(request.value)
+      .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
+      .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
+      .exhaustive()
+  }
+
+  return (socket: MessageSocket): void =>
+    void serve(socket).catch((error: unknown) => socket.send(encodeProblem(error)))
+}
+
+/** Returns a function that runs work, or throws if `countMax` run already. */
+function createLimit(countMax: number, what: string) {
+  let count = 0
+  return async (work: () => Promise<void>): Promise<void> => {
+    if (count >= countMax) throw new FleetError('fleet/stream', `it has ${count} ${what}`, { hint: 'end some of them' })
+    count++
+    await work().finally(() => count--)
+  }
+}

@@ -1,0 +1,248 @@
+import type { FleetClient, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createStreamCluster, requestWithCertificate } from '@cluster/testing/support/stream-cluster'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+
+type World = Awaited<ReturnType<typeof createStreamCluster>>
+
+/** Reads a stream in the background, until the test ends. */
+function open(client: FleetClient, query: LogStreamQuery) {
+  const events: LogStreamEvent[] = []
+  const stop = new AbortController()
+  onTestFinished(() => stop.abort())
+  const ended = (async () => {
+    for await (const event of client.streamLogs(query, stop.signal)) events.push(event)
+  })()
+  ended.catch(() => undefined)
+  const lines = () => events.flatMap((event) => (event.kind === 'lines' ? event.lines : []))
+  const gaps = () => events.flatMap((event) => (event.kind === 'gap' ? event.message : []))
+  return { events, ended, lines, gaps, messages: () => lines().map(({ message }) => message), stop }
+}
+
+async function read(world: World, query: LogStreamQuery) {
+  const stream = open(world.client, query)
+  await world.wait(stream.ended)
+  return stream
+}
+
+/** The number of lines on machine 1 that have one time. */
+const burst = 250
+
+describe.each([
+  ['on streams', {}],
+  ['with a machine that has no link', { unlinked: 1 }],
+])('past lines %s', (_, options) => {
+  let world: World
+  beforeAll(async () => {
+    world = await createStreamCluster(options)
+    for (const index of [0, 1, 2] as const) await world.startOn(index, `web@${index}.service`)
+    await world.startOn(1, 'burst.service')
+    for (let timeMs = 0; timeMs < 9; timeMs++) {
+      const index = ([0, 1, 2] as const)[timeMs % 3] ?? 0
+      world.say(index, `web@${index}.service`, `${timeMs % 2 ? 'Odd' : 'even'} ${timeMs}`, {
+        timeMs,
+        priority: timeMs % 8,
+      })
+    }
+    for (let count = 0; count < burst; count++) world.say(1, 'burst.service', `${count}`, { timeMs: 10 })
+    world.say(1, 'sshd.service', 'a login', { timeMs: 11 })
+    await world.wait(world.client.deleteUnit('web@2.service'))
+    await world.settle()
+  })
+  afterAll(() => world[Symbol.asyncDispose]())
+
+  it.each<[LogStreamQuery, number[]]>([
+    [{}, [0, 1, 2, 3, 4, 5, 6, 7, 8]],
+    [{ lines: 4 }, [5, 6, 7, 8]],
+    [{ lines: 0 }, []],
+    [{ sinceMs: 3, untilMs: 5 }, [3, 4, 5]],
+    [{ untilMs: 5, lines: 2 }, [4, 5]],
+    [{ grep: 'odd', lines: 3 }, [3, 5, 7]],
+    [{ grep: 'Even' }, []],
+    [{ grep: '.' }, []],
+    [{ priority: 1 }, [0, 1, 8]],
+    [{ unit: 'w*@[12]' }, [1, 2, 4, 5, 7, 8]],
+    [{ unit: 'web@2.service' }, [2, 5, 8]],
+  ])('are merged by time, also those of a destroyed unit, for %j', async (query, times) => {
+    const { lines, gaps } = await read(world, { unit: 'web@.service', ...query })
+    expect([lines().map(({ timeMs }) => timeMs), gaps()]).toEqual([times, []])
+  })
+
+  it('are the last ones of a burst that has one time', async () => {
+    expect((await read(world, { unit: 'burst.service', lines: 2 })).messages()).toEqual([
+      `${burst - 2}`,
+      `${burst - 1}`,
+    ])
+  })
+
+  it("are never those of a machine's own service", async () => {
+    for (const unit of ['sshd.service', 'ssh*'])
+      await expect(read(world, { unit, machineId: world.machine(1).id })).rejects.toMatchObject({
+        answer: { status: 409 },
+      })
+  })
+})
+
+it('neither reading nor following writes to the store, and a new line arrives while no time passes', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  await world.settle()
+  world.say(1, 'a.service', 'old')
+  const revision = world.store.revision()
+  const stream = open(world.client, { unit: 'a.service', follow: true })
+  await expect.poll(() => world.journals[1].followers.size).toBe(1)
+  world.say(1, 'a.service', 'new', { timeMs: world.clock.nowMs() + 1 })
+  await expect.poll(stream.messages).toEqual(['old', 'new'])
+  expect((await world.client.readLog('a.service')).lines).toHaveLength(1)
+  stream.stop.abort()
+  await expect.poll(() => world.journals[1].followers.size).toBe(0)
+  expect(world.store.revision()).toBe(revision)
+})
+
+/** A client of the member whose requests have this token, and whose connections can be broken. */
+function remoteClient(world: World, token?: string) {
+  const connections: AbortController[] = []
+  const transport = createInProcessTransport((request) => {
+    const connection = new AbortController()
+    connections.push(connection)
+    request.signal.addEventListener('abort', () => connection.abort())
+    const peer = { kind: 'tcp', address: '10.0.0.9', port: 1, isSecure: true } as const
+    const remote = token === undefined ? {} : { peer, headers: [['Authorization', `Bearer ${token}`] as const] }
+    return world
+      .machine(0)
+      .fleet()
+      .api({ ...request, ...remote, signal: connection.signal })
+  })
+  const disconnect = (): void => connections.at(-1)?.abort()
+  return { client: createFleetClient('remote', transport, { clock: world.clock }), disconnect }
+}
+
+it.each([{}, { unlinked: 2 }])(
+  'following misses and repeats no line across new instances and lost connections: %j',
+  async (options) => {
+    await using world = await createStreamCluster(options)
+    await world.startOn(1, 'web@1.service')
+    const remote = remoteClient(world)
+    const stream = open(remote.client, { unit: 'web@.service', follow: true })
+    await expect.poll(() => world.journals[1].followers.size).toBe(1)
+    const said: string[] = []
+    const say = async (index: 1 | 2, instance: number, waitMs = 0): Promise<void> => {
+      await world.clock.advance(1)
+      for (const _ of [1, 2]) world.say(index, `web@${instance}.service`, `${said.push(`${said.length + 1}`)}`)
+      for (let waited = 0; waited < waitMs; waited += 250) await world.wait(world.clock.sleep(250))
+    }
+    await say(1, 1, 500)
+    await say(1, 2)
+    await say(1, 1, 500)
+    await world.startOn(1, 'web@2.service')
+    await say(2, 3)
+    await world.startOn(2, 'web@3.service')
+    await say(2, 3, 3000)
+    world.disconnect(1)
+    await say(1, 1, 25_000)
+    remote.disconnect()
+    await say(1, 2)
+    await say(2, 3, 5000)
+    expect(stream.messages().sort()).toEqual(said.sort())
+    expect(stream.events.map(({ kind }) => kind)).toContain('disconnected')
+  },
+)
+
+it('following ends when its one unit is destroyed', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  const stream = open(world.client, { unit: 'a.service', follow: true })
+  await expect.poll(() => world.journals[1].followers.size).toBe(1)
+  await world.wait(world.client.deleteUnit('a.service').then(() => stream.ended))
+  expect(stream.events.at(-1)).toEqual({ kind: 'destroyed' })
+})
+
+it('a machine that is down is reported as a gap, and the others are read', async () => {
+  await using world = await createStreamCluster()
+  for (const index of [1, 2] as const) await world.startOn(index, `web@${index}.service`)
+  world.say(1, 'web@1.service', 'here')
+  await world.powerOff(2)
+  await world.settle()
+  const { messages, gaps } = await read(world, { unit: 'web@.service' })
+  expect([messages(), gaps()]).toEqual([['here'], ['it is not up']])
+})
+
+it('a followed log ends when its user is revoked', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  await world.client.setRoles('ann', ['viewer'])
+  const { client } = remoteClient(world, (await world.client.newToken('ann')).token)
+  const stream = open(client, { unit: 'a.service', follow: true })
+  await expect.poll(() => world.journals[1].followers.size).toBe(1)
+  await world.client.setRoles('ann', [])
+  await expect(world.wait(stream.ended)).rejects.toMatchObject({ answer: { status: 401 } })
+  expect(world.journals[1].followers.size).toBe(0)
+})
+
+it('a user reads at most twelve logs at once', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  const [first] = Array.from({ length: 12 }, () => open(world.client, { unit: 'a.service', follow: true }))
+  await expect.poll(() => world.journals[1].followers.size).toBe(12)
+  await expect(read(world, { unit: 'a.service' })).rejects.toMatchObject({ answer: { status: 429 } })
+  first?.stop.abort()
+  await read(world, { unit: 'a.service' })
+})
+
+it('a reader that does not read holds the journal up, so nothing is buffered', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  let readCount = 0
+  for (let at = 0; at < 5000; at++) {
+    world.journals[1].write({
+      timeMs: at,
+      unit: 'a.service',
+      get message() {
+        readCount++
+        return 'line'
+      },
+    })
+  }
+  const events = world.client.streamLogs({ unit: 'a.service' })[Symbol.asyncIterator]()
+  await events.next()
+  for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate)
+  expect(readCount).toBeLessThan(1000)
+  await events.return?.()
+})
+
+describe('a stolen agent', () => {
+  /** Takes the link of machine 2, and returns the path of the stream that a reader of its log causes. */
+  async function steal(world: World) {
+    await world.startOn(2, 'a.service')
+    await world.startOn(1, 'b.service')
+    const link = await world.connectAs(2, '/streams')
+    const stream = open(world.client, { unit: 'a.service' })
+    return { stream, path: `/streams/${await link.receive()}` }
+  }
+
+  it('cannot open the stream of another machine, nor one stream twice', async () => {
+    await using world = await createStreamCluster({ unlinked: 2 })
+    const { path } = await steal(world)
+    await expect(world.connectAs(1, path)).rejects.toThrow('404')
+    const { streams } = world.machine(0).fleet()
+    const user = requestWithCertificate(path, world.machine(2).id, 'operator')
+    for (const request of [user, { ...user, peer: { kind: 'unix' } as const }])
+      expect((await streams(request)).status).toBe(403)
+    await world.connectAs(2, path)
+    await expect(world.connectAs(2, path)).rejects.toThrow('404')
+  })
+
+  it('cannot speak for another machine or unit, or send a costly batch', async () => {
+    await using world = await createStreamCluster({ unlinked: 2 })
+    const { stream, path } = await steal(world)
+    const socket = await world.connectAs(2, path)
+    await socket.receive()
+    const line = { timeMs: 1, unit: 'a.service', message: 'own', machineId: world.machine(1).id }
+    await socket.send(JSON.stringify({ kind: 'start', endMs: 1, count: 0 }))
+    await socket.send(JSON.stringify({ kind: 'lines', lines: [line, { ...line, unit: 'b.service' }] }))
+    await socket.send(JSON.stringify({ kind: 'lines', lines: Array(501).fill(line) }))
+    await stream.ended
+    expect(stream.lines()).toEqual([{ ...line, machineId: world.machine(2).id }])
+    expect(stream.gaps()).toEqual(['its fleetd has sent an invalid message'])
+  })
+})
