@@ -125,6 +125,7 @@ export const systemSuites = [
     'container-updates',
     'data-faults',
     'docker',
+    'exec',
     'files',
     'name-docker',
     'name-podman',

@@ -8,6 +8,7 @@ import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'
 import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
+import type { LocalTerminal } from './machines/local-terminal.ts'
 
 /** The computer that fleetctl runs on. */
 type Host = {
@@ -19,6 +20,8 @@ type Host = {
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
+  /** The streams, the terminal and the signals of this process, for a command that runs elsewhere. */
+  readonly openTerminal: () => Promise<LocalTerminal>
   /** All bytes of stdin, or more than `bytesMax` of them; `undefined` if stdin is a terminal. */
   readonly readPipedInput: (bytesMax: number, signal: AbortSignal) => Promise<Uint8Array | undefined>
   /** All bytes of a file or a pipe, or more than `bytesMax` of them. The error is a code such as `ENOENT`. */

@@ -7,7 +7,7 @@ import { version } from './version.ts'
 
 /** The names that systemctl, kubectl, docker and others have for a command. The usage error suggests ours. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
-  start: ['run', 'up', 'create', 'enable', 'launch'],
+  start: ['up', 'create', 'enable', 'launch'],
   apply: ['deploy', 'update', 'upgrade', 'rollout'],
   rollback: ['undo', 'revert'],
   'list-apps': ['apps', 'list-applications'],
@@ -28,7 +28,8 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   unload: ['unschedule'],
   destroy: ['delete', 'remove', 'del'],
   'list-machines': ['machines', 'nodes', 'hosts', 'list-nodes'],
-  ssh: ['exec', 'shell', 'connect'],
+  exec: ['shell', 'attach'],
+  ssh: ['connect'],
   drain: ['evacuate'],
   engine: ['leader'],
   store: ['members', 'member'],
@@ -117,6 +118,8 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['list-timers', 'List timers, with their last and next runs', () => import('./commands/list-timers.ts')],
     ['names', 'List the DNS names of units, with their instances', () => import('./commands/names.ts')],
     ['journal', 'Show the logs of a unit or an application', () => import('./commands/journal.ts')],
+    ['exec', 'Run a command or a shell in a running unit', () => import('./commands/exec.ts')],
+    ['run', 'Run a one-off task with the settings of a unit', () => import('./commands/run.ts')],
     ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],
     ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
     ['cat', 'Print a unit file as the cluster has it', () => import('./commands/cat.ts')],

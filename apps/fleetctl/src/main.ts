@@ -43,6 +43,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     bootId: async () => (await computer()).readOwnBootId(),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
+    openTerminal: async () => (await import('./machines/local-terminal.ts')).openLocalTerminal(),
     readPipedInput: async (...given) => (await import('./prompt.ts')).readPipedInput(...given),
     readFileOrPipe: async (...given) => (await import('./prompt.ts')).readFileOrPipe(...given),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),

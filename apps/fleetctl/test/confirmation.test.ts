@@ -68,7 +68,7 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
     ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],
-  "it opens or ends only the caller's own session": ['ssh', 'console', 'login', 'logout'],
+  "it opens or ends only the caller's own session": ['ssh', 'exec', 'run', 'console', 'login', 'logout'],
 }
 
 it('classifies every command, and exactly those that ask have --yes and --dry-run', async () => {

@@ -1,6 +1,7 @@
 /** Runs fleetctl in one process against any cluster, with virtual time and files in memory. */
 
 import { basename } from 'node:path'
+import { Readable } from 'node:stream'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
@@ -167,6 +168,15 @@ export async function runFleetctl(
       bootId: async () => '',
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
+      openTerminal: async () => ({
+        size: isTerminal ? { rows: 24, columns: 80 } : undefined,
+        input: Readable.from([Buffer.from(stdin)]),
+        write: (stream, bytes) => io[stream].write(Buffer.from(bytes).toString()),
+        forwardSignals: (control) =>
+          interruption.signal.addEventListener('abort', () => control({ kind: 'signal', signal: 'SIGINT' })),
+        enterRawMode: () => undefined,
+        [Symbol.dispose]: () => undefined,
+      }),
       readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
       readFileOrPipe: async (path) => {
         const file = world.files.get(path)

@@ -28,7 +28,11 @@ const defaults: FleetdConfig = {
 async function fleetOptions(config: Partial<FleetdConfig>) {
   using _units = vi
     .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
-    .mockResolvedValue({ ...createFakeSystemd().open(), probeExec: () => expect.unreachable() })
+    .mockResolvedValue({
+      ...createFakeSystemd().open(),
+      probeExec: () => expect.unreachable(),
+      openSession: () => expect.unreachable(),
+    })
   using create = vi.spyOn(await import('@cluster/fleet'), 'createFleet').mockRejectedValue(new Error('creating'))
   const closers: (() => unknown)[] = []
   const lifecycle: DaemonLifecycle = {

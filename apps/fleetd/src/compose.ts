@@ -22,7 +22,7 @@ import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
-import { openDbusUnitManager, readJournal } from '@cluster/systemd'
+import { type DbusUnitManager, openDbusUnitManager, readJournal } from '@cluster/systemd'
 import { createDataJobs, scanJournal, stopOrphanedContainers } from '@cluster/systemd/internal'
 import type { FencedStore } from '@cluster/trust/internal'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
@@ -204,7 +204,7 @@ async function startFleetd(
       config.unitManager === 'process'
         ? readProcessJournal({ ...query, directory: config.processDir })
         : readJournal(query),
-    streamPorts: isSystemManager ? { scanLog: scanJournal } : undefined,
+    streamPorts: isSystemManager && 'openSession' in units ? { ...units, scanLog: scanJournal } : undefined,
     memberDialer:
       trust &&
       (await (
@@ -284,7 +284,7 @@ function openUnits(
   id: string,
   process: FleetdEnvironment,
   log: Logger,
-): Promise<ProbingUnitManager> {
+): Promise<ProbingUnitManager | DbusUnitManager> {
   if (config.unitManager === 'process') {
     return openProcessSupervisor(config, { id, programFolder: process.programFolder, log, clock: systemClock })
   }

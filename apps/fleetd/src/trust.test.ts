@@ -239,7 +239,11 @@ describe("fleetd's client of an external store", () => {
   async function connectOptions({ defaults, wiring }: Machine, config: Partial<FleetdConfig>) {
     using _units = vi
       .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
-      .mockResolvedValue({ ...createFakeSystemd().open(), probeExec: () => expect.unreachable() })
+      .mockResolvedValue({
+        ...createFakeSystemd().open(),
+        probeExec: () => expect.unreachable(),
+        openSession: () => expect.unreachable(),
+      })
     using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd').mockImplementation(() => {
       throw new Error('connecting')
     })

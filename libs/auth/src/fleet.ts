@@ -19,6 +19,8 @@ export type FleetAccess =
   | ({ readonly action: 'run' } & UnitSubject)
   /** Create or change a unit file. This allows running any command as root. */
   | ({ readonly action: 'submit' } & UnitSubject)
+  /** Run any command with the rights and the secrets of a unit. */
+  | ({ readonly action: 'exec' } & UnitSubject)
   /** Change one machine. Without `machine`, change cluster settings, users or roles. */
   | { readonly action: 'manage'; readonly machine?: string | undefined }
 
@@ -31,8 +33,8 @@ type RoleKind = {
 const roleKinds: Readonly<Record<string, RoleKind>> = {
   viewer: { actions: ['read'] },
   operator: { actions: ['read', 'run'], scope: 'units' },
-  deployer: { actions: ['read', 'run', 'submit'], scope: 'units' },
-  admin: { actions: ['read', 'run', 'submit', 'manage'] },
+  deployer: { actions: ['read', 'run', 'exec', 'submit'], scope: 'units' },
+  admin: { actions: ['read', 'run', 'exec', 'submit', 'manage'] },
   // The role of one machine's fleetd.
   agent: { actions: ['read', 'manage'], scope: 'machine' },
 }

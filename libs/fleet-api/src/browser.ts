@@ -131,5 +131,6 @@ export function createFetchFleetClient({
     options,
   )
 }
+export type { ExecControl, ExecRequest } from './exec-session.ts'
 export type { LogStreamQuery, MergedLogLine } from './log-routes.ts'
 export type { LogStreamEvent } from './log-stream.ts'

@@ -6,6 +6,7 @@
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetApiError, wrongServerHint } from './errors.ts'
+import type { ExecRequest } from './exec-session.ts'
 import type { LogStreamQuery } from './log-routes.ts'
 import type { LogStreamEvent } from './log-stream.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
@@ -66,6 +67,11 @@ type CustomMethods = {
   readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done'>
   /** Issues a new token for a user, and revokes the previous one and the user's logins. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
+  /**
+   * Runs a command as the unit's user, in its sandbox or container, and resolves to its exit code: 128 plus the number of
+   * a fatal signal. The signal ends the command. It needs the right `exec`, and throws `fleet-api/exec-failed`.
+   */
+  readonly exec: (unit: string, request: ExecRequest, signal?: AbortSignal) => Promise<number>
   /**
    * Streams the logs of units from all their machines, merged by time, up to `synced`. With `follow` it goes on, also
    * with instances that move or are new, and resumes after a lost connection without missing or repeating a line. It
@@ -137,6 +143,8 @@ export function createFleetClient(
       const hint = wrongServerHint(endpoint)
       throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, { hint })
     },
+    exec: async (unit, request, signal) =>
+      (await import('./exec-session.ts')).execInUnit(caller, unit, request, signal),
     async *streamLogs(query, signal) {
       yield* (await import('./log-stream.ts')).streamLogEvents({ endpoint, caller, clock }, query, signal)
     },

@@ -69,7 +69,7 @@ export function createHttpTransport(
   // Compression only costs time on a unix socket, unless that is the end of a tunnel.
   const acceptsGzip = endpoint.kind !== 'unix' || options.shownAs !== undefined
   const transport: FleetTransport = async (request) => {
-    const { method, path, body, isStream, isRaw, signal } = request
+    const { method, path, body, isStream, isRaw, isWebSocket, signal } = request
     const timeoutMs = Math.max(options.timeoutMs ?? 10_000, request.timeoutMs ?? 0)
     // HTTP needs a host name even on a unix socket; this is the one that the original fleetctl sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
@@ -85,8 +85,10 @@ export function createHttpTransport(
         socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : undefined,
         timeToHeadersMs: timeoutMs,
         idleTimeoutMs: isStream || isRaw ? streamIdleTimeoutMs : timeoutMs,
+        isWebSocket,
         signal,
       })
+      if (answer.socket !== undefined) return { status: answer.status, body: '', socket: answer.socket, warnings: [] }
       if (isRaw || (isStream && answer.status === 200)) {
         const stream = (async function* () {
           try {

@@ -26,6 +26,8 @@ export type FleetApiErrorCode =
   | 'fleet-api/unknown-authority'
   /** The caller's signal fired. */
   | 'fleet-api/aborted'
+  /** The command of `exec` could not start, or was ended before its exit. */
+  | 'fleet-api/exec-failed'
 
 /** The daemon's error response. */
 export type FleetErrorResponse = {

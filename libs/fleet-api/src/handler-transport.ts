@@ -1,25 +1,38 @@
 /** A transport without a network: it calls the API's HTTP handler in the same process. */
-import type { Handler, HttpBody } from '@cluster/http'
+import { createMessageSocketPair, type Handler, type HttpBody } from '@cluster/http/internal/portable'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 
 /** Creates a transport that calls the handler directly. Requests have full access, as if from the unix socket. */
 export const createInProcessTransport =
   (handler: Handler): FleetTransport =>
-  async ({ method, path, headers: given = {}, body = '', isStream = false, signal = new AbortController().signal }) => {
+  async ({
+    method,
+    path,
+    headers: given = {},
+    body = '',
+    isStream = false,
+    isWebSocket,
+    signal = new AbortController().signal,
+  }) => {
     const url = new URL(path, 'http://local')
     const response = await handler({
       method,
       target: path,
       path: url.pathname,
       query: url.searchParams,
-      headers: Object.entries(given),
+      headers: Object.entries({ ...given, ...(isWebSocket && { Upgrade: 'websocket' }) }),
       body: chunksOf(body),
       peer: { kind: 'unix' },
       signal,
     })
     const { status, headers = [] } = response
     const warnings = headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarningHeader(value) : []))
+    if (isWebSocket && response.onWebSocket !== undefined) {
+      const [socket, far] = createMessageSocketPair()
+      response.onWebSocket(far)
+      return { status, body: '', socket, warnings }
+    }
     const stream = chunksOf(response.body ?? '')
     if (isStream && status === 200) return { status, body: '', stream, warnings }
     const decoder = new TextDecoder()

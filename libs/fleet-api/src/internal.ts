@@ -21,6 +21,7 @@ export {
 export { describeEvent, describeInterruption, eventSentence } from './describe-event.ts'
 export { eventFactSchema } from './event-fact.ts'
 export { lastTimeOf } from './event-log-schema.ts'
+export { encodeExecData, execClientMessage, execInputWindow } from './exec-routes.ts'
 export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { logMachinesMax, type ServerLogEvent } from './log-routes.ts'

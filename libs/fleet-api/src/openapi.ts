@@ -69,7 +69,9 @@ function operationOf(operationId: string, route: Route, convert: (schema: Schema
     requestBody: body && { content: contentOf(body) },
     responses: {
       ...(reply === undefined
-        ? { 204: { description: 'Done' } }
+        ? route.isWebSocket
+          ? {}
+          : { 204: { description: 'Done' } }
         : { 200: { description: 'The reply', content: contentOf(reply) } }),
       ...Object.fromEntries(Object.entries(statuses).map(([status, description]) => [status, { description }])),
       default: { description: 'Refused, or failed', content: contentOf(errorBody) },

@@ -105,6 +105,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
     timeoutMs: route.timeoutMs,
     isIdempotent: route.isIdempotent ?? (route.method === 'GET' || route.method === 'ANY'),
     isStream: route.reply === 'text/event-stream',
+    isWebSocket: route.isWebSocket,
     signal,
   }
 }

@@ -2,7 +2,7 @@
 import type { DecodedValue, Schema } from './wire.ts'
 
 /**
- * What the caller must be allowed to do. `run` is checked for the unit in the path, `manage-machine` for the machine in
+ * What the caller must be allowed to do. `run` and `exec` are checked for the unit in the path, `manage-machine` for the machine in
  * the path; `own-session` is open to every role, and its changes are audited; `none` needs no authentication. `run-some` and
  * `submit-some` need that right for at least one unit, and the handler checks it for each unit that is affected.
  */
@@ -11,6 +11,7 @@ export type RoutePermission =
   | 'read'
   | 'own-session'
   | 'run'
+  | 'exec'
   | 'run-some'
   | 'submit-some'
   | 'manage'
@@ -38,6 +39,8 @@ export type Route = {
   readonly bodyBytesMax?: number
   /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */
   readonly reply?: Schema | `${string}/${string}`
+  /** The request opens a WebSocket, and success is status 101. */
+  readonly isWebSocket?: true
   /** The reply is one page of a list. The client reads all pages and returns the items. */
   readonly isPaged?: true
   /**

@@ -8,6 +8,7 @@ import { adminRoutes } from './admin-routes.ts'
 import { applicationRoutes } from './application-routes.ts'
 import { dataRoutes } from './data-routes.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
+import { execRoutes } from './exec-routes.ts'
 import { logRoutes } from './log-routes.ts'
 import { nameRoutes } from './name-routes.ts'
 import { rebalanceRoutes } from './rebalance-routes.ts'
@@ -303,6 +304,7 @@ export const routes = {
   ...rebalanceRoutes,
   ...dataRoutes,
   ...logRoutes,
+  ...execRoutes,
   ...nameRoutes,
   ...secretRoutes,
   ...rebootRoutes,

@@ -1,5 +1,5 @@
 /** The HTTP transport interface of the API client. Node, browsers and in-process handlers each implement it. */
-import type { HttpHeaders } from '@cluster/http'
+import type { HttpHeaders, MessageSocket } from '@cluster/http'
 
 export type FleetRequest = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH'
@@ -11,6 +11,8 @@ export type FleetRequest = {
   readonly body?: string | undefined
   /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */
   readonly isStream?: boolean | undefined
+  /** Asks for a WebSocket: with status 101, the transport returns `socket`. A browser's transport cannot. */
+  readonly isWebSocket?: boolean | undefined
   /** For a proxy: whatever the status, the transport returns `raw`, and the body in `stream` as it was sent. */
   readonly isRaw?: boolean | undefined
   /** Turns failover off: a transport with several endpoints uses only this one, which is from an earlier `raw`. */
@@ -27,6 +29,7 @@ export type FleetResponse = {
   readonly body: string
   /** The body as it arrives, if the request had `isStream`. Throws like the transport itself. */
   readonly stream?: AsyncIterable<Uint8Array> | undefined
+  readonly socket?: MessageSocket | undefined
   /** The endpoint that has answered, and its headers, if the request had `isRaw` and went over a network. */
   readonly raw?: { readonly endpoint: string; readonly headers: HttpHeaders } | undefined
   /** Texts of `Warning` headers with code 299, decoded. */

@@ -1,5 +1,4 @@
 import type { FleetClient, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createStreamCluster, requestWithCertificate } from '@cluster/testing/support/stream-cluster'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
@@ -99,30 +98,12 @@ it('neither reading nor following writes to the store, and a new line arrives wh
   expect(world.store.revision()).toBe(revision)
 })
 
-/** A client of the member whose requests have this token, and whose connections can be broken. */
-function remoteClient(world: World, token?: string) {
-  const connections: AbortController[] = []
-  const transport = createInProcessTransport((request) => {
-    const connection = new AbortController()
-    connections.push(connection)
-    request.signal.addEventListener('abort', () => connection.abort())
-    const peer = { kind: 'tcp', address: '10.0.0.9', port: 1, isSecure: true } as const
-    const remote = token === undefined ? {} : { peer, headers: [['Authorization', `Bearer ${token}`] as const] }
-    return world
-      .machine(0)
-      .fleet()
-      .api({ ...request, ...remote, signal: connection.signal })
-  })
-  const disconnect = (): void => connections.at(-1)?.abort()
-  return { client: createFleetClient('remote', transport, { clock: world.clock }), disconnect }
-}
-
 it.each([{}, { unlinked: 2 }])(
   'following misses and repeats no line across new instances and lost connections: %j',
   async (options) => {
     await using world = await createStreamCluster(options)
     await world.startOn(1, 'web@1.service')
-    const remote = remoteClient(world)
+    const remote = world.remoteClient()
     const stream = open(remote.client, { unit: 'web@.service', follow: true })
     await expect.poll(() => world.journals[1].followers.size).toBe(1)
     const said: string[] = []
@@ -171,7 +152,7 @@ it('a followed log ends when its user is revoked', async () => {
   await using world = await createStreamCluster()
   await world.startOn(1, 'a.service')
   await world.client.setRoles('ann', ['viewer'])
-  const { client } = remoteClient(world, (await world.client.newToken('ann')).token)
+  const { client } = world.remoteClient((await world.client.newToken('ann')).token)
   const stream = open(client, { unit: 'a.service', follow: true })
   await expect.poll(() => world.journals[1].followers.size).toBe(1)
   await world.client.setRoles('ann', [])

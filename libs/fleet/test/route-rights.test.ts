@@ -43,14 +43,15 @@ function mayNaively(roles: readonly string[], route: string, name: string, isNew
     const { sees, runs, submits, manages } = documented.get(kind) ?? {}
     // A backup and its key give control of the cluster.
     if (route.includes('/backup')) return manages
-    if (route.startsWith('GET') || /\/(what-if|plan|blobs)$/.test(route) || route.includes('/sessions/'))
+    const isExec = route.endsWith('/exec')
+    if ((route.startsWith('GET') && !isExec) || /\/(what-if|plan|blobs)$/.test(route) || route.includes('/sessions/'))
       return sees || kind === 'agent'
     if (kind === 'agent') return isOfMachine(route) && name === scope
     // The scope is checked for each unit that is affected: see application-api.test.ts.
     if (/\/(apps|blobs)\//.test(route)) return /\/(scale|promotion)$/.test(route) ? runs : submits
     if (!route.includes('/units/') || route.endsWith('/transfer')) return manages
     return (
-      (isNewContent ? submits : runs) &&
+      (isNewContent || isExec ? submits : runs) &&
       new RegExp(`^${scope.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
     )
   })

@@ -1,5 +1,5 @@
 /**
- * The unit in which `HealthCheck=exec` runs. It gets the `[Service]` lines of the checked unit and of its drop-ins as
+ * The unit in which `HealthCheck=exec` or a session runs. It gets the `[Service]` lines of its unit and of the drop-ins as
  * text, because only text can carry a setting that this code does not know. Pure.
  */
 import { valueOr } from '@cluster/prelude/internal'
@@ -16,10 +16,18 @@ export type LoadedService = {
   readonly options: readonly UnitOption[]
 }
 
+/** What a companion is for, in the words of its name and of a refusal. */
+const purposes = {
+  health: { subject: 'HealthCheck=exec', noun: 'a check', remedy: 'use an http or tcp check' },
+  session: { subject: 'the command', noun: 'it', remedy: 'use "fleetctl ssh"' },
+} as const
+
+export type CompanionPurpose = keyof typeof purposes
+
 /** A companion has the instance of its unit, so that `%i` means the same in both. */
-export function companionName(unit: string, id: string): string {
+export function companionName(unit: string, id: string, purpose: CompanionPurpose = 'health'): string {
   const { prefix = '', instance = '' } = unitNameParts(unit) ?? {}
-  return `fleet-health-${prefix.replace(/[^\w.-]/g, '_').slice(0, 60)}-${id}${instance && `@${instance}`}.service`
+  return `fleet-${purpose}-${prefix.replace(/[^\w.-]/g, '_').slice(0, 60)}-${id}${instance && `@${instance}`}.service`
 }
 
 /** A second mount of a disk image can corrupt it. */
@@ -60,7 +68,7 @@ function directorySettings(unit: LoadedService): readonly { readonly key: string
   })
 }
 
-const escapePercent = (text: string): string => text.replaceAll('%', '%%')
+export const escapePercent = (text: string): string => text.replaceAll('%', '%%')
 
 /** Expands the specifiers that would have another value in the companion. `%d` stays: it has its own credentials. */
 function expandNameSpecifiers({ name, properties }: LoadedService, value: string): string {
@@ -77,17 +85,32 @@ function expandNameSpecifiers({ name, properties }: LoadedService, value: string
 }
 
 /**
- * The text of a companion: a shell whose input and output are the socket.
+ * The `[Service]` lines that give a companion the user, the environment and the sandbox of its unit.
  *
  * @throws SystemdError `systemd/refused`
  */
-export function renderCompanion(unit: LoadedService, socketPath: string): string {
+export function inheritedSettings(unit: LoadedService, purpose: CompanionPurpose): readonly string[] {
+  const { noun, remedy } = purposes[purpose]
   const image = imageKeys.find((key) => isSet(unit, key))
-  if (image !== undefined) throw refusal(`a check cannot share ${image}=`, 'use an http or tcp check')
+  if (image !== undefined) throw companionRefusal(purpose, `${noun} cannot share ${image}=`, remedy)
   const inherited = unit.options.filter(({ name }) => isInherited(unit, name))
   const directories = directorySettings(unit).filter(
     ({ item }) => !dbusArrayItems(unit.properties['Environment']).some((own) => variableOf(own) === variableOf(item)),
   )
+  return [
+    ...inherited.map(({ name, value }) => `${name}=${expandNameSpecifiers(unit, value)}`),
+    // The defaults of these depend on the unit's name.
+    ...['User', 'Group', 'Slice'].flatMap((key) => (unit.properties[key] ? `${key}=${unit.properties[key]}` : [])),
+    ...directories.map(({ key, item }) => `${key}=${escapePercent(JSON.stringify(item))}`),
+  ]
+}
+
+/**
+ * The text of a health check's companion: a shell whose input and output are the socket.
+ *
+ * @throws SystemdError `systemd/refused`
+ */
+export function renderCompanion(unit: LoadedService, socketPath: string): string {
   return [
     '[Unit]',
     `Description=Health check of ${unit.name}`,
@@ -95,10 +118,7 @@ export function renderCompanion(unit: LoadedService, socketPath: string): string
     `StopPropagatedFrom=${unit.name}`,
     'CollectMode=inactive-or-failed',
     '[Service]',
-    ...inherited.map(({ name, value }) => `${name}=${expandNameSpecifiers(unit, value)}`),
-    // The defaults of these depend on the unit's name.
-    ...['User', 'Group', 'Slice'].flatMap((key) => (unit.properties[key] ? `${key}=${unit.properties[key]}` : [])),
-    ...directories.map(({ key, item }) => `${key}=${escapePercent(JSON.stringify(item))}`),
+    ...inheritedSettings(unit, 'health'),
     'ExecStart=-/bin/sh',
     ...['Input', 'Output'].map((stream) => `Standard${stream}=file:${escapePercent(socketPath)}`),
     'StandardError=inherit',
@@ -114,7 +134,11 @@ const variableOf = (assignment: unknown): string | undefined => String(assignmen
  *
  * @throws SystemdError `systemd/refused`
  */
-export function requireSameSettings(unit: LoadedService, companion: LoadedService): void {
+export function requireSameSettings(
+  unit: LoadedService,
+  companion: LoadedService,
+  purpose: CompanionPurpose = 'health',
+): void {
   const added = directorySettings(unit)
   // The order of systemd's sets is arbitrary, and a drop-in for all services applies to the companion twice.
   const normalize = (key: string, value: unknown): string => {
@@ -129,11 +153,9 @@ export function requireSameSettings(unit: LoadedService, companion: LoadedServic
       isInherited(unit, key) && normalize(key, unit.properties[key]) !== normalize(key, companion.properties[key]),
   )
   if (different === undefined) return
-  throw refusal(
-    `it would not have the unit's ${different}=`,
-    'run "systemctl daemon-reload", or use an http or tcp check',
-  )
+  const hint = `run "systemctl daemon-reload", or ${purposes[purpose].remedy}`
+  throw companionRefusal(purpose, `it would not have the unit's ${different}=`, hint)
 }
 
-const refusal = (why: string, hint: string): SystemdError =>
-  new SystemdError('systemd/refused', `HealthCheck=exec is refused: ${why}`, { hint })
+export const companionRefusal = (purpose: CompanionPurpose, why: string, hint: string, cause?: unknown): SystemdError =>
+  new SystemdError('systemd/refused', `${purposes[purpose].subject} is refused: ${why}`, { hint, cause })

@@ -12,6 +12,7 @@ import { systemClock } from '@cluster/prelude/system'
 import {
   type JobKind,
   type JournalEntry,
+  type OpenUnitSession,
   type ProbingUnitManager,
   SystemdError,
   type UnitRuntimeState,
@@ -60,6 +61,9 @@ export type DbusUnitManagerOptions = {
   readonly callTimeoutMs?: number | undefined
 }
 
+/** A unit manager that can also run commands with the settings of its units. */
+export type DbusUnitManager = ProbingUnitManager & { readonly openSession: OpenUnitSession }
+
 /**
  * Connects to systemd and opens the unit directory. If the connection is lost later, the manager reconnects in the
  * background, and calls fail with `systemd/unavailable` in the meantime.
@@ -73,7 +77,7 @@ export async function openDbusUnitManager({
   clock = systemClock,
   stopTimeoutMs = 100_000,
   callTimeoutMs = 25_000,
-}: DbusUnitManagerOptions = {}): Promise<ProbingUnitManager> {
+}: DbusUnitManagerOptions = {}): Promise<DbusUnitManager> {
   const directory = await openUnitDirectory(unitsDirectory, log)
   const isConfined = (name: string): boolean => hasConfiningFile(name, [unitsDirectory, ...systemd.folders()])
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock, isConfined)
@@ -241,6 +245,17 @@ export async function openDbusUnitManager({
       const entries: JournalEntry[] = []
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
       return lastLogLines(entries)
+    },
+    async openSession(request, signal) {
+      const { unit, mode } = request
+      const state = (await list()).get(unit)
+      // This keeps sessions out of the machine's own services.
+      if (state?.loadState !== 'loaded' || !unit.endsWith('.service'))
+        throw new SystemdError('systemd/refused', `${unit} is not a service that is loaded on its machine`)
+      if (mode === 'exec' && !['active', 'reloading', 'activating'].includes(state.activeState))
+        throw new SystemdError('systemd/refused', `${unit} does not run`, { hint: '"fleetctl run" works without it' })
+      const { openSession } = await import('./sessions.ts')
+      return await openSession(request, resolve(unitsDirectory, '..', 'sessions'), systemd, signal)
     },
     probeExec: createExecProber(resolve(unitsDirectory, '..', 'checks'), systemd),
     changes: (signal) => hub.listen(signal),

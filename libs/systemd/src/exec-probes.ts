@@ -8,16 +8,14 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readdirSync, rmSync, symlinkSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { type HealthProber, SystemdError } from '@cluster/unit-manager'
-import { describeExecProbe, describeExecTimeout, readServiceOptions } from '@cluster/unit-manager/internal'
+import { describeExecProbe, describeExecTimeout } from '@cluster/unit-manager/internal'
 import { noSuchUnitErrorName } from './bus-errors.ts'
-import { companionName, type LoadedService, renderCompanion, requireSameSettings } from './companion-unit.ts'
-import { unitObjectPath } from './object-path.ts'
-import { dbusArrayItems, propertiesInterface, systemdBusName, variantValue } from './systemd-bus.ts'
+import { companionName, renderCompanion, requireSameSettings } from './companion-unit.ts'
+import { linkPath, readService } from './loaded-service.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
 type Companion = { readonly name: string; readonly socket: Socket }
@@ -91,7 +89,7 @@ async function startCompanion(unit: string, folder: string, systemd: SystemdClie
   const id = randomBytes(4).toString('hex')
   const name = companionName(unit, id)
   const path = join(folder, id)
-  const service = await readService(unit, systemd)
+  const service = await readService(unit, systemd, 'health')
   const text = renderCompanion(service, path)
   // If systemd cannot be reached, the next process removes the files.
   const remove = () => removeCompanion(name, folder, systemd).catch(() => undefined)
@@ -107,7 +105,7 @@ async function startCompanion(unit: string, folder: string, systemd: SystemdClie
     writeFileAtomicSync(join(folder, name), text, { mode: 0o644 })
     // systemd reads a new unit on first use. `LinkUnitFiles` would make it ask for a daemon-reload.
     symlinkSync(join(folder, name), linkPath(name, systemd))
-    requireSameSettings(service, await readService(name, systemd))
+    requireSameSettings(service, await readService(name, systemd, 'health'))
     await systemd.call({ what: `start of ${name}`, member: 'StartUnit', signature: 'ss', body: [name, 'fail'] })
     while (socket === undefined) await once(server, 'connection', { signal: limit.signal })
     socket.on('close', () => void remove())
@@ -128,36 +126,4 @@ async function removeCompanion(name: string, folder: string, systemd: SystemdCli
   const stop = { member: 'StopUnit', signature: 'ss', body: [name, 'replace'], ignoredErrors: [noSuchUnitErrorName] }
   await systemd.call({ what: `stop of ${name}`, ...stop })
   for (const path of [linkPath(name, systemd), join(folder, name)]) rmSync(path, { force: true })
-}
-
-/** A path in the manager's directory of runtime units, which is beside that of its transient units. */
-function linkPath(name: string, systemd: SystemdClient): string {
-  const folders = systemd.folders()
-  const runtime = folders.find(
-    (path) => /\/(?:system|user)$/.test(path) && folders.includes(join(path, '../transient')),
-  )
-  if (runtime === undefined) throw new SystemdError('systemd/refused', 'systemd has no directory for runtime units')
-  return join(runtime, name)
-}
-
-async function readService(name: string, systemd: SystemdClient): Promise<LoadedService> {
-  const [variants] =
-    (await systemd.connection().call({
-      what: `settings of ${name}`,
-      destination: systemdBusName,
-      path: unitObjectPath(name),
-      interface: propertiesInterface,
-      member: 'GetAll',
-      signature: 's',
-      body: [''],
-    })) ?? []
-  const properties = Object.fromEntries(Object.entries(variants ?? {}).map(([key, one]) => [key, variantValue(one)]))
-  const paths = [properties['FragmentPath'], ...dbusArrayItems(properties['DropInPaths'])]
-  const texts = await Promise.all(paths.map((path) => readFile(String(path), 'utf8'))).catch((cause: unknown) => {
-    throw new SystemdError('systemd/refused', `HealthCheck=exec is refused: a file of ${name} cannot be read`, {
-      hint: 'if it was removed, run "systemctl daemon-reload"',
-      cause,
-    })
-  })
-  return { name, properties, options: texts.flatMap(readServiceOptions) }
 }

@@ -5,6 +5,6 @@
  *
  * @packageDocumentation
  */
-export { type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
+export { type DbusUnitManager, type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
 export { type JournalQuery, readJournal } from './journal.ts'

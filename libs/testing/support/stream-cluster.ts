@@ -1,8 +1,9 @@
 /** A test cluster whose machines have stream connections to the first one, and journals in memory. */
 import type { FleetOptions } from '@cluster/fleet'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createMessageSocketPair, type HttpRequest } from '@cluster/http/internal/portable'
 import { createChannel } from '@cluster/prelude/internal'
-import type { JournalEntry } from '@cluster/unit-manager'
+import type { JournalEntry, UnitSession, UnitSessionRequest } from '@cluster/unit-manager'
 import { createTestCluster } from '../src/cluster.ts'
 import { testMachineId } from '../src/machine.ts'
 import { createApiRequest } from './api-cluster.ts'
@@ -38,6 +39,38 @@ function createJournal() {
   return { scanLog, readLog, write, followers }
 }
 
+/**
+ * Fake commands. Each reports its signals and sizes on stderr. `cat` copies its input to stdout and exits with 3, and any
+ * other never reads. A signal ends it with 130.
+ */
+function createSessions() {
+  const running = new Set<UnitSessionRequest>()
+  const openSession: StreamPorts['openSession'] = async (request, signal) => {
+    const output = createChannel<{ stream: 'stdout' | 'stderr'; bytes: Uint8Array }>()
+    const report = (text: string) => output.send({ stream: 'stderr', bytes: new TextEncoder().encode(`${text}\n`) })
+    const isCat = request.command[0] === 'cat'
+    let exit = (_code: number): void => undefined
+    const exitCode = new Promise<number>((resolve) => {
+      exit = resolve
+    }).finally(() => {
+      running.delete(request)
+      output.close()
+    })
+    running.add(request)
+    signal.addEventListener('abort', () => exit(143))
+    const session: UnitSession = {
+      output,
+      exitCode,
+      write: (bytes) => (isCat ? output.send({ stream: 'stdout', bytes }) : new Promise(() => undefined)),
+      endInput: () => isCat && exit(3),
+      resize: ({ rows, columns }) => void report(`${rows}x${columns}`),
+      kill: (name) => void report(name).then(() => exit(130)),
+    }
+    return session
+  }
+  return { openSession, running }
+}
+
 /** A request to a member's port for joins, with a verified certificate of this role. */
 export const requestWithCertificate = (
   path: string,
@@ -62,6 +95,7 @@ type StreamClusterOptions = {
 /** Three machines. The first is the member, and serves the cluster's client. */
 export async function createStreamCluster({ unlinked, audit }: StreamClusterOptions = {}) {
   const journals = [createJournal(), createJournal(), createJournal()] as const
+  const sessions = [createSessions(), createSessions(), createSessions()] as const
   const sockets = new Set<{ readonly index: number; readonly close: () => void }>()
   /** Opens a WebSocket to the member, with the certificate of a machine. */
   const connectAs = async (index: number, path: string) => {
@@ -78,13 +112,21 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
   const machines = journals.map(({ scanLog, readLog }, index) => {
     const memberDialer = { listMembers: async () => [''], connect: (path: string) => connectAs(index, path) }
     const isLinked = index !== 0 && index !== unlinked
-    return { ports: { readLog, audit, streamPorts: { scanLog }, memberDialer: isLinked ? memberDialer : undefined } }
+    return {
+      ports: {
+        readLog,
+        audit,
+        streamPorts: { scanLog, openSession: (sessions[index] ?? sessions[0]).openSession },
+        memberDialer: isLinked ? memberDialer : undefined,
+      },
+    }
   })
   const cluster = await createTestCluster({ machines })
   await cluster.clock.advance(2000)
   return {
     ...cluster,
     journals,
+    sessions,
     connectAs,
     /** Writes a line to the journal of a machine, by default at the present time. */
     say: (index: 0 | 1 | 2, unit: string, message: string, more: Partial<JournalEntry> = {}): void =>
@@ -92,6 +134,24 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
     /** Breaks all connections of a machine to the member. */
     disconnect(index: number): void {
       for (const socket of sockets) if (socket.index === index) socket.close()
+    },
+    /** A client of the member whose connections can be broken. With a token, it calls from the network. */
+    remoteClient(token?: string) {
+      const connections: AbortController[] = []
+      const transport = createInProcessTransport((request) => {
+        const connection = new AbortController()
+        connections.push(connection)
+        request.signal.addEventListener('abort', () => connection.abort())
+        const peer = { kind: 'tcp', address: '10.0.0.9', port: 1, isSecure: true } as const
+        const headers = [...request.headers, ['Authorization', `Bearer ${token}`] as const]
+        const remote = token === undefined ? {} : { peer, headers }
+        return cluster
+          .machine(0)
+          .fleet()
+          .api({ ...request, ...remote, signal: connection.signal })
+      })
+      const disconnect = (): void => connections.at(-1)?.abort()
+      return { client: createFleetClient('remote', transport, { clock: cluster.clock }), disconnect }
     },
     /** Starts a unit on a machine. */
     async startOn(index: number, unit: string): Promise<void> {

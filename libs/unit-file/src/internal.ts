@@ -69,14 +69,20 @@ export { expandSpecifiers } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
-export { splitWords } from './syntax/words.ts'
+export { relaxedEscapeWordSyntax, splitWords, wordsUntilError } from './syntax/words.ts'
 export { findDropIns } from './systemd/drop-ins.ts'
 export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { selectDropIns } from './systemd/select-drop-ins.ts'
 export { systemSearchPath } from './systemd/unit-search-path.ts'
 export { type CalendarField, type CalendarSpec, parseCalendar } from './values/calendar.ts'
-export { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from './values/container-run.ts'
+export {
+  type ContainerRunCommand,
+  containerRunOptionValue,
+  countArgsBeforeImage,
+  findContainerRunCommands,
+  isContainerClient,
+} from './values/container-run.ts'
 export {
   type Environment,
   expandCommandArguments,

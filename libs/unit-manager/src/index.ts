@@ -26,3 +26,4 @@ export type {
   UnitPorts,
   UnitRuntimeState,
 } from './unit-manager.ts'
+export type { OpenUnitSession, TerminalSize, UnitSession, UnitSessionRequest } from './unit-session.ts'

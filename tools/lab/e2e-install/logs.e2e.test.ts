@@ -20,7 +20,7 @@ const follow = (name: string) =>
   guideLab.sh(laptop, `fleetctl logs -f -n all --json ${name} </dev/null >followed 2>errors & echo $! >pid`)
 const readers = async () =>
   (await guideLab.sh(agent, 'grep -lx journalctl /proc/[0-9]*/comm 2>/dev/null | wc -l; true').catch(() => '0')).trim()
-const numbered = (json: string) => json.match(/(?<="MESSAGE":")tick [^"]+/g)?.sort() ?? []
+const numbered = (json: string): string[] => json.match(/(?<="MESSAGE":")tick [^"]+/g)?.sort() ?? []
 
 it('a followed log of an application misses and repeats no line during an update and restarts of fleetd', async () => {
   const { sh } = guideLab

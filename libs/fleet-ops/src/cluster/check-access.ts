@@ -8,6 +8,7 @@ import type { OpsContext } from '../context.ts'
 const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
   read: ['read', 'list', 'status', 'journal', 'cat', 'why'],
   run: ['run', 'start', 'stop', 'restart', 'load', 'unload'],
+  exec: ['exec'],
   submit: ['submit', 'destroy', 'replace'],
   manage: ['manage', 'cordon', 'uncordon', 'drain', 'grant', 'revoke'],
 }
@@ -65,6 +66,6 @@ async function followsTemplate({ fleet, signal }: OpsContext, unit: string): Pro
 function accessOf(verb: string, what: string | undefined): FleetAccess | undefined {
   if (verbs.read.includes(verb)) return { action: 'read' }
   if (verbs.manage.includes(verb)) return { action: 'manage', machine: what }
-  const action = verbs.run.includes(verb) ? 'run' : verbs.submit.includes(verb) ? 'submit' : undefined
+  const action = (['run', 'exec', 'submit'] as const).find((each) => verbs[each].includes(verb))
   return action === undefined || what === undefined ? undefined : { action, unit: withDefaultServiceSuffix(what) }
 }

@@ -20,6 +20,7 @@ import type { RouteHandler } from './context.ts'
 import { listCredentials, revokeCredential } from './credentials.ts'
 import { getDiscoveryDocument } from './discovery.ts'
 import { listEvents } from './event-log.ts'
+import { exec } from './exec.ts'
 import { importWhatIf } from './import-what-if.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
@@ -94,6 +95,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   listNames,
   readLog,
   streamLogs,
+  exec,
   watch: watchCluster,
   listEvents,
   // Loaded on demand, because only a worker thread needs the predictor.

@@ -25,11 +25,12 @@ export type CustomReply<Value> = {
   readonly value: Value
   readonly status?: number
   readonly headers?: HttpHeaders
+  readonly onWebSocket?: HttpResponse['onWebSocket']
 }
 
 export const customReply = <Value>(
   value: Value,
-  head: Pick<CustomReply<Value>, 'status' | 'headers'>,
+  head: Pick<CustomReply<Value>, 'status' | 'headers' | 'onWebSocket'>,
 ): CustomReply<Value> => ({ kind: 'custom-reply', value, ...head })
 
 const hasKind = <Reply extends { readonly kind: string }>(value: unknown, kind: Reply['kind']): value is Reply =>
@@ -47,7 +48,8 @@ export const errorResponse = ({ status, message, headers }: ErrorReply): HttpRes
 export async function encodeRouteResponse({ reply }: Route, result: unknown): Promise<HttpResponse> {
   if (hasKind<ErrorReply>(result, 'error-reply')) return errorResponse(result)
   const custom = hasKind<CustomReply<unknown>>(result, 'custom-reply') ? result : customReply(result, {})
-  const { value, headers = [], status = value === undefined ? 204 : 200 } = custom
+  const { value, headers = [], status = value === undefined ? 204 : 200, onWebSocket } = custom
+  if (onWebSocket !== undefined) return { status: 101, onWebSocket }
   if (reply === undefined || value === undefined) {
     return { status, headers: status === 204 ? headers : [['Content-Length', '0'], ...headers] }
   }

@@ -55,6 +55,7 @@ const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess |
   read: () => ({ action: 'read' }),
   'own-session': () => ({ action: 'read' }),
   run: (unit) => ({ action: 'run', unit }),
+  exec: (unit) => ({ action: 'exec', unit }),
   'run-some': () => ({ action: 'run', unit: undefined }),
   'submit-some': () => ({ action: 'submit', unit: undefined }),
   manage: () => ({ action: 'manage' }),
@@ -161,7 +162,7 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
   }
   const roles = caller.kind === 'user' ? caller.roles : []
   // Only a role such as `operator:shop/` needs the owner of the unit in the path, which costs a read.
-  const needsOwner = entry.route.right === 'run' && roles.some((role) => role.endsWith('/'))
+  const needsOwner = ['run', 'exec'].includes(entry.route.right) && roles.some((role) => role.endsWith('/'))
   const application =
     needsOwner && checkUnitName(name).ok
       ? await options.registry.applications.readOwner(name, request.signal)

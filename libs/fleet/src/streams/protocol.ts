@@ -25,6 +25,12 @@ const logSelection = {
 export const streamRequestSchema = v.variant('kind', [
   v.object({ kind: v.literal('read-log'), ...logSelection, untilMs: time, lines: v.optional(v.number()) }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
+  v.object({
+    kind: v.literal('session'),
+    unit: v.string(),
+    command: v.array(v.string()),
+    mode: v.picklist(['exec', 'task']),
+  }),
 ])
 
 export type StreamRequest = v.InferOutput<typeof streamRequestSchema>

@@ -2,6 +2,7 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
+import type { OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
@@ -9,14 +10,17 @@ import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
 import { type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
+import { serveSession } from './serve-session.ts'
 
 /** What a machine with systemd offers on streams. */
 export type StreamPorts = {
   readonly scanLog: ScanLog
+  readonly openSession: OpenUnitSession
 }
 
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
+const sessionsMax = 32
 
 /** Returns the function that serves one stream, until the member closes it. */
 export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSets, 'masker'>, clock: Clock) {
@@ -28,6 +32,7 @@ export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSe
   }
   const logs = { scanLog: ports.scanLog, masker, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
+  const asSession = createLimit(sessionsMax, 'sessions')
 
   async function serve(socket: MessageSocket): Promise<void> {
     const request = parseStoredJson(streamRequestSchema, String(await socket.receive()), Number.POSITIVE_INFINITY)
@@ -36,6 +41,7 @@ export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSe
     await match(request.value)
       .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
+      .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .exhaustive()
   }
 

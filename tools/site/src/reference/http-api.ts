@@ -38,6 +38,7 @@ const permissions: Readonly<Record<RoutePermission, string>> = {
   read: '`read`',
   'own-session': 'any role',
   run: '`run` for the unit',
+  exec: '`exec` for the unit',
   'run-some': '`run` for each affected unit',
   'submit-some': '`submit` for each affected unit',
   manage: '`manage`',

@@ -1,0 +1,156 @@
+/** The companion unit in which a session runs, and its command line, also for a container. Pure. */
+import {
+  containerRunOptionValue,
+  countArgsBeforeImage,
+  findContainerRunCommands,
+  isContainerClient,
+} from '@cluster/unit-file/internal'
+import type { UnitSessionRequest } from '@cluster/unit-manager'
+import { companionRefusal, escapePercent, inheritedSettings, type LoadedService } from './companion-unit.ts'
+import { dbusArrayItems } from './systemd-bus.ts'
+
+/** The terminal of a session, or the sockets of its input, output and errors. */
+export type SessionFiles = { readonly tty: string } | { readonly sockets: readonly string[] }
+
+/** A variable that marks the processes of a session in a container. They are not in the companion's cgroup. */
+export const containerMark = (id: string): string => `FLEET_SESSION=${id}`
+
+/** A word of `Exec…=` in which systemd still expands variables. No byte of it can end the word or the line. */
+const quote = (word: string): string =>
+  `"${escapePercent(word).replace(/[^\w%$@./:=,+{} -]/gu, (char) => Buffer.from(char).toString('hex').replace(/../g, '\\x$&'))}"`
+
+/** Protects a word from the expansion of variables. */
+const literal = (word: string): string => word.replaceAll('$', () => '$$')
+
+/** Runs a program by the unit's `PATH`, which systemd would not use. */
+const viaShell = ({ terminal }: UnitSessionRequest): readonly string[] => {
+  const script = terminal ? 'export TERM="$1"; shift; exec "$@"' : 'exec "$@"'
+  return ['/bin/sh', '-c', literal(script), 'fleetctl', ...(terminal ? [literal(terminal.name)] : [])]
+}
+
+/** A `docker run` or `podman run` in `ExecStart=`. */
+type ContainerStart = {
+  readonly run: ReturnType<typeof findContainerRunCommands>[number]
+  /** The client with its global options, and the words after `run`. The latter are absent within a script. */
+  readonly client: readonly string[]
+  readonly args: readonly string[] | undefined
+  /** `+` or `!` if the client runs with more rights than the unit. */
+  readonly prefix: string
+}
+
+/** Added by `withContainerDns`. It stands for options. */
+const dnsWord = '$FLEET_DNS'
+
+function findContainerStart({ properties }: LoadedService): ContainerStart | undefined {
+  for (const command of dbusArrayItems(properties['ExecStartEx']).toReversed()) {
+    const [, given, flags] = dbusArrayItems(command)
+    const has = (flag: string): boolean => dbusArrayItems(flags).includes(flag)
+    const argv = dbusArrayItems(given).map((word) => (has('no-env-expand') ? literal(String(word)) : String(word)))
+    const line = argv.map((word) => JSON.stringify(word.replaceAll(` ${dnsWord}`, '')))
+    const run = findContainerRunCommands(line.filter((word) => word !== `"${dnsWord}"`).join(' ')).at(-1)
+    if (run === undefined) continue
+    const prefix = has('privileged') ? '+' : has('no-setuid') ? '!' : ''
+    if (!isContainerClient(argv[0] ?? '')) return { run, client: [run.client], args: undefined, prefix }
+    const at = argv.indexOf('run')
+    return { run, client: argv.slice(0, at), args: argv.slice(at + 1), prefix }
+  }
+  return undefined
+}
+
+/** Whether the session's command runs in a container. */
+export const runsContainer = (unit: LoadedService): boolean => findContainerStart(unit) !== undefined
+
+function execInContainer(
+  { run, client, prefix }: ContainerStart,
+  options: readonly string[],
+  command: readonly string[],
+) {
+  const name = containerRunOptionValue(run, 'name')
+  if (name !== undefined) return [...client, 'exec', ...options, name, ...command]
+  const label = run.options.find((word) => word.startsWith('--label=fleet.unit='))?.slice(2)
+  // A privileged shell would find the client by a `PATH` that the service may control.
+  if (label === undefined || prefix !== '')
+    throw companionRefusal('session', 'the container of the unit cannot be found', 'give it a --name')
+  const script = `client=$1 label=$2; shift 2; exec "$client" exec ${options.join(' ')} "$("$client" ps -q --filter "$label" | head -n 1)" "$@"`
+  return ['/bin/sh', '-c', literal(script), 'fleetctl', run.client, label, ...command]
+}
+
+/** The options of `run` that only one container can have, or that tie it to the service. */
+const serviceOption =
+  /^(?:--?(?:name|publish(?:-all)?|detach|interactive|tty|rm|replace|restart|sdnotify|cidfile|(?:conmon-)?pidfile|ip6?|mac-address|net(?:work)?-alias|health-[\w-]+|log-(?:driver|opt))(?:=|$)|--label=fleet\.unit=|-p(?![a-z])|-[ditP]+$)/
+
+/** The options and the image of the unit's container, for a second one. */
+function taskArguments({ args, prefix }: ContainerStart): readonly string[] {
+  const rest = [...(args ?? [])]
+  const kept: string[] = []
+  for (let word = rest[0]; word === dnsWord || word?.startsWith('-'); word = rest[0]) {
+    const option = rest.splice(0, countArgsBeforeImage([word, 'value']) || 1)
+    if (!serviceOption.test(word)) kept.push(...option)
+  }
+  const [image] = rest
+  // A variable without braces may hold any options.
+  if (image !== undefined && !/^\$[^{]/.test(image) && prefix === '') return [...kept, image]
+  const why = 'ExecStart= is not a plain "docker run" or "podman run", so its container cannot be copied'
+  throw companionRefusal('session', why, 'use "fleetctl exec"')
+}
+
+function commandLines(unit: LoadedService, request: UnitSessionRequest, id: string) {
+  const { command: given, mode, terminal } = request
+  const command = given.map(literal)
+  const start = findContainerStart(unit)
+  const line = (key: string, words: readonly string[]): string => `${key}${words.map(quote).join(' ')}`
+  if (start === undefined) return [line('ExecStart=', [...viaShell(request), ...command])]
+  const options = [
+    '-i',
+    ...(terminal ? ['-t', '-e', `TERM=${terminal.name.replace(/[^\w.+-]/g, '')}`] : []),
+    '-e',
+    containerMark(id),
+  ]
+  if (mode === 'exec') return [line(`ExecStart=${start.prefix}`, execInContainer(start, options, command))]
+  const name = `fleet-task-${id}`
+  return [
+    line('ExecStart=', [
+      ...start.client,
+      'run',
+      '--rm',
+      '--name',
+      name,
+      ...options,
+      ...taskArguments(start),
+      ...command,
+    ]),
+    // podman's `--rm` is the work of a process in this cgroup, which may be ended before it is done.
+    line('ExecStopPost=-', ['/bin/sh', '-c', literal('"$@" >/dev/null 2>&1'), 'sh', ...start.client, 'rm', '-f', name]),
+  ]
+}
+
+/**
+ * The text of the companion. It is a oneshot, so its start job lasts as long as the command. It stays loaded after a
+ * failure, with the exit code.
+ *
+ * @throws SystemdError `systemd/refused`
+ */
+export function renderSessionUnit(
+  unit: LoadedService,
+  request: UnitSessionRequest,
+  id: string,
+  files: SessionFiles,
+): string {
+  const { mode } = request
+  const streams = ['Input', 'Output', 'Error']
+  return [
+    '[Unit]',
+    `Description=fleetctl ${mode === 'exec' ? 'exec' : 'run'} ${unit.name}`,
+    ...(mode === 'exec' ? [`JoinsNamespaceOf=${unit.name}`, `StopPropagatedFrom=${unit.name}`] : []),
+    '[Service]',
+    // A unit that does not run has no runtime directory.
+    ...inheritedSettings(unit, 'session').map((line) => line.replace(/^BindPaths="(?=\/run\/[^"\s:]+"$)/, '$&-')),
+    'Type=oneshot',
+    ...commandLines(unit, request, id),
+    ...('tty' in files
+      ? ['StandardInput=tty-force', 'StandardOutput=tty', 'StandardError=tty', `TTYPath=${files.tty}`]
+      : files.sockets.map((path, at) => `Standard${streams[at]}=file:${escapePercent(path)}`)),
+    'SendSIGHUP=yes',
+    'TimeoutStopSec=5\n',
+  ].join('\n')
+}
