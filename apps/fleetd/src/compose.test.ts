@@ -26,13 +26,12 @@ const defaults: FleetdConfig = {
 
 /** Starts fleetd without systemd, ends the start at `createFleet`, and returns the options of that call. */
 async function fleetOptions(config: Partial<FleetdConfig>) {
-  using _units = vi
-    .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
-    .mockResolvedValue({
-      ...createFakeSystemd().open(),
-      probeExec: () => expect.unreachable(),
-      openSession: () => expect.unreachable(),
-    })
+  using _units = vi.spyOn(await import('@cluster/systemd'), 'openDbusUnitManager').mockResolvedValue({
+    ...createFakeSystemd().open(),
+    probeExec: () => expect.unreachable(),
+    openSession: () => expect.unreachable(),
+    readUsage: () => expect.unreachable(),
+  })
   using create = vi.spyOn(await import('@cluster/fleet'), 'createFleet').mockRejectedValue(new Error('creating'))
   const closers: (() => unknown)[] = []
   const lifecycle: DaemonLifecycle = {

@@ -6,6 +6,7 @@ import { createFleetOps } from '@cluster/fleet-ops'
 import { createTestCluster, testMachineId } from '@cluster/testing'
 import { sleepServiceText, storeMember } from '@cluster/testing/support/api-cluster'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { createStreamCluster } from '@cluster/testing/support/stream-cluster'
 import { describe, expect, it, vi } from 'vitest'
 import { createHealthMetrics } from './health-metrics.ts'
 
@@ -27,12 +28,32 @@ async function openCluster() {
     ...cluster,
     members,
     certificates,
+    cachedClient,
     processText: text,
     scrape: createHealthMetrics(cachedClient, cluster.clock),
   }
 }
 
 const nonZero = (text: string): readonly string[] => text.split('\n').filter((line) => /^fleet_.* (?!0$)/.test(line))
+
+it('has the usage of units and machines, beside what they have reserved', async () => {
+  await using cluster = await createStreamCluster()
+  await cluster.startOn(1, 'db.service', 'CPU=50%')
+  const unit = { name: 'db.service', cpuSeconds: 3, memoryBytes: 4, restarts: 5, wasOutOfMemory: true }
+  cluster.usages[1] = async () => ({ cpuSeconds: 1, memoryBytes: 2, units: [unit] })
+  const text = await createHealthMetrics(cluster.machine(0).fleet().cachedClient ?? cluster.client, cluster.clock)()
+  const lines = nonZero(text).filter((line) => line.includes(`machine="${testMachineId(1)}"`))
+  expect(lines.map((line) => line.replace(/,?machine="\w+"/, ''))).toEqual([
+    'fleet_unit_cpu_seconds_total{unit="db.service"} 3',
+    'fleet_unit_memory_bytes{unit="db.service"} 4',
+    'fleet_unit_reserved_cpu_cores{unit="db.service"} 0.5',
+    'fleet_unit_automatic_restarts_total{unit="db.service"} 5',
+    'fleet_unit_out_of_memory{unit="db.service"} 1',
+    'fleet_machine_cpu_seconds_total{} 1',
+    'fleet_machine_memory_bytes{} 2',
+    'fleet_machine_reserved_cpu_cores{} 0.5',
+  ])
+})
 
 it('has units, restarts, machines, the failure tolerance, certificate expiry and problems', async () => {
   await using cluster = await openCluster()
@@ -107,9 +128,13 @@ it('an agent has no client for the metrics of the whole cluster', async () => {
 it('serves every metric, state and kind that the alert rules and the guide name', async () => {
   await using cluster = await openCluster()
   await applyShop(cluster)
-  const text = await cluster.scrape()
-  const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
-  const names = [...rules.matchAll(/\bfleet_\w+/g), ...guide.matchAll(/(?<=^\| `)fleet_\w+/gm)].map(([name]) => name)
+  const amounts = { cpu: 1, memory: 1 }
+  const counters = { cpuSeconds: 1, memoryBytes: 1, reserved: amounts }
+  const units = [{ name: 'a.service', ...counters, restarts: 0, wasOutOfMemory: false }]
+  const listUsage = async () => [{ machineId: 'a', ...counters, capacity: amounts, units }]
+  const text = await createHealthMetrics({ ...cluster.cachedClient, listUsage }, cluster.clock)()
+  const guide = readFileSync(new URL('../../../docs/monitoring.md', import.meta.url), 'utf8')
+  const names = [...rules.matchAll(/\bfleet_\w+/g), ...guide.matchAll(/(?<=`)fleet_\w+/g)].map(([name]) => name)
   const series = [...rules.matchAll(/(fleet_\w+)\{\s*(state|kind)[=!~]+"(.*?)"/g)].flatMap(
     ([, name, label, values = '']) => values.split('|').map((value) => `${name}{${label}="${value}"}`),
   )
@@ -136,7 +161,7 @@ describe.skipIf(spawnSync('promtool', ['--version']).error !== undefined)('promt
   })
 
   it("accepts the guide's configuration", () => {
-    const config = readMarkedBlocks('operating.md').get('monitoring:prometheus')
+    const config = readMarkedBlocks('monitoring.md').get('monitoring:prometheus')
     expect(config).toContain('job_name')
     const script = 'cat | promtool check config --syntax-only /dev/stdin'
     expect(spawnSync('sh', ['-c', script], { input: config, encoding: 'utf8' })).toMatchObject({ status: 0 })

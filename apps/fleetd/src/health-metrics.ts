@@ -3,7 +3,7 @@
 import { createMetrics } from '@cluster/daemon'
 import type { FleetClient } from '@cluster/fleet-api'
 import { assessCluster, readClusterFacts } from '@cluster/fleet-ops'
-import { recordHealthMetrics } from '@cluster/fleet-ops/internal'
+import { recordHealthMetrics, recordUsageMetrics } from '@cluster/fleet-ops/internal'
 import { type Clock, describeError } from '@cluster/prelude'
 
 /** Scrapes within this time share one result, so that a client with read access cannot keep fleetd busy. */
@@ -15,12 +15,15 @@ const certificatesMaxAgeMs = 60_000
 export function createHealthMetrics(client: FleetClient, clock: Clock): () => Promise<string> {
   const fleet = { ...client, certificates: cached(() => client.certificates(), clock, certificatesMaxAgeMs) }
   const render = async (): Promise<string> => {
+    // Without the registry, the health metrics say so.
+    const usage = client.listUsage().catch(() => [])
     const facts = await readClusterFacts({ fleet, clock }).catch((error: unknown) => ({
       store: undefined,
       unanswered: [{ subject: 'the cluster', error: describeError(error).join('; ') }],
     }))
     const { meter, text } = await createMetrics()
     recordHealthMetrics(meter, assessCluster(facts), clock.nowMs())
+    recordUsageMetrics(meter, await usage)
     return await text()
   }
   return cached(render, clock, resultMaxAgeMs)

@@ -237,13 +237,12 @@ it('a member keeps five backups beside its store, and makes one for a new key', 
 describe("fleetd's client of an external store", () => {
   /** Starts fleetd without systemd, and ends the start where it would connect. Returns the client's options. */
   async function connectOptions({ defaults, wiring }: Machine, config: Partial<FleetdConfig>) {
-    using _units = vi
-      .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
-      .mockResolvedValue({
-        ...createFakeSystemd().open(),
-        probeExec: () => expect.unreachable(),
-        openSession: () => expect.unreachable(),
-      })
+    using _units = vi.spyOn(await import('@cluster/systemd'), 'openDbusUnitManager').mockResolvedValue({
+      ...createFakeSystemd().open(),
+      probeExec: () => expect.unreachable(),
+      openSession: () => expect.unreachable(),
+      readUsage: () => expect.unreachable(),
+    })
     using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd').mockImplementation(() => {
       throw new Error('connecting')
     })

@@ -81,5 +81,6 @@ export {
   unitStatusKinds,
   unitStatusOf,
 } from './unit-status.ts'
+export type { FleetUsage } from './usage-routes.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
 export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'

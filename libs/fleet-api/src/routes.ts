@@ -17,6 +17,7 @@ import { limitedArray, limitedString, metadataChangesMax, unitOptionsMax, unitTe
 import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { secretRoutes } from './secret-routes.ts'
+import { usageRoutes } from './usage-routes.ts'
 import { whatIfRoutes } from './what-if-routes.ts'
 import {
   booleanParameter,
@@ -305,6 +306,7 @@ export const routes = {
   ...dataRoutes,
   ...logRoutes,
   ...execRoutes,
+  ...usageRoutes,
   ...nameRoutes,
   ...secretRoutes,
   ...rebootRoutes,

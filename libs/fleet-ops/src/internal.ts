@@ -119,6 +119,7 @@ export { problemKinds } from './health/problem.ts'
 export { describeRemedy, remedySteps, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'
+export { recordUsageMetrics, type UsageRates, withCpuRates } from './health/usage.ts'
 export {
   findLogHost,
   formatJournalShort,

@@ -58,6 +58,7 @@ import { createStoreHealth } from './store-health.ts'
 import { createStreamHub } from './streams/hub.ts'
 import { keepLinks, type MemberDialer } from './streams/links.ts'
 import { createStreamServer, type StreamPorts } from './streams/serve-stream.ts'
+import { createUsageReader } from './streams/usage.ts'
 import { withTimeLimit } from './time-limit.ts'
 
 /** The identity of the machine that fleetd runs on, and what it publishes to the cluster. */
@@ -397,6 +398,7 @@ function createApis(
   const apiOptions: ApiContext = {
     ...optionsWith(observed),
     readView,
+    readUsage: context.streams && createUsageReader(context.streams, clock),
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,

@@ -104,6 +104,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/units/{name}/log', 'a.service'],
   ['PUT', '/fleet/v1/units/{name}/order', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/logs'],
+  ['GET', '/fleet/v1/usage'],
   ['GET', '/fleet/v1/units/{name}/exec', 'a.service'],
   ['GET', '/fleet/v1/events'],
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],

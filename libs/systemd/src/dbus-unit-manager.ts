@@ -12,6 +12,7 @@ import { systemClock } from '@cluster/prelude/system'
 import {
   type JobKind,
   type JournalEntry,
+  type MachineUsage,
   type OpenUnitSession,
   type ProbingUnitManager,
   SystemdError,
@@ -44,6 +45,7 @@ import { createSystemdClient } from './systemd-client.ts'
 import { advanceTimerStamp } from './timer-stamp.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
+import { readUsage } from './usage.ts'
 import { inactiveUnitState } from './watched-unit.ts'
 
 /** The options of `openDbusUnitManager`. All are optional. */
@@ -61,8 +63,12 @@ export type DbusUnitManagerOptions = {
   readonly callTimeoutMs?: number | undefined
 }
 
-/** A unit manager that can also run commands with the settings of its units. */
-export type DbusUnitManager = ProbingUnitManager & { readonly openSession: OpenUnitSession }
+/** A unit manager that can also run commands with the settings of its units, and tell what they use. */
+export type DbusUnitManager = ProbingUnitManager & {
+  readonly openSession: OpenUnitSession
+  /** @throws SystemdError `systemd/unavailable`, `systemd/timeout` */
+  readonly readUsage: () => Promise<MachineUsage>
+}
 
 /**
  * Connects to systemd and opens the unit directory. If the connection is lost later, the manager reconnects in the
@@ -246,6 +252,7 @@ export async function openDbusUnitManager({
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
       return lastLogLines(entries)
     },
+    readUsage: async () => readUsage(connection(), await list()),
     async openSession(request, signal) {
       const { unit, mode } = request
       const state = (await list()).get(unit)

@@ -3,7 +3,7 @@ import type { FleetOptions } from '@cluster/fleet'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createMessageSocketPair, type HttpRequest } from '@cluster/http/internal/portable'
 import { createChannel } from '@cluster/prelude/internal'
-import type { JournalEntry, UnitSession, UnitSessionRequest } from '@cluster/unit-manager'
+import type { JournalEntry, MachineUsage, UnitSession, UnitSessionRequest } from '@cluster/unit-manager'
 import { createTestCluster } from '../src/cluster.ts'
 import { testMachineId } from '../src/machine.ts'
 import { createApiRequest } from './api-cluster.ts'
@@ -96,6 +96,8 @@ type StreamClusterOptions = {
 export async function createStreamCluster({ unlinked, audit }: StreamClusterOptions = {}) {
   const journals = [createJournal(), createJournal(), createJournal()] as const
   const sessions = [createSessions(), createSessions(), createSessions()] as const
+  /** What each machine reports. A test replaces the entries. */
+  const usages: (() => Promise<MachineUsage>)[] = journals.map(() => async () => ({ units: [] }))
   const sockets = new Set<{ readonly index: number; readonly close: () => void }>()
   /** Opens a WebSocket to the member, with the certificate of a machine. */
   const connectAs = async (index: number, path: string) => {
@@ -116,7 +118,11 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
       ports: {
         readLog,
         audit,
-        streamPorts: { scanLog, openSession: (sessions[index] ?? sessions[0]).openSession },
+        streamPorts: {
+          scanLog,
+          readUsage: () => usages[index]?.() ?? Promise.reject(),
+          openSession: (sessions[index] ?? sessions[0]).openSession,
+        },
         memberDialer: isLinked ? memberDialer : undefined,
       },
     }
@@ -127,6 +133,7 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
     ...cluster,
     journals,
     sessions,
+    usages,
     connectAs,
     /** Writes a line to the journal of a machine, by default at the present time. */
     say: (index: 0 | 1 | 2, unit: string, message: string, more: Partial<JournalEntry> = {}): void =>
@@ -153,9 +160,9 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
       const disconnect = (): void => connections.at(-1)?.abort()
       return { client: createFleetClient('remote', transport, { clock: cluster.clock }), disconnect }
     },
-    /** Starts a unit on a machine. */
-    async startOn(index: number, unit: string): Promise<void> {
-      const text = `[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID=${testMachineId(index)}\n`
+    /** Starts a unit on a machine, with further lines of `[X-Fleet]`. */
+    async startOn(index: number, unit: string, settings = ''): Promise<void> {
+      const text = `[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID=${testMachineId(index)}\n${settings}`
       await cluster.wait(cluster.client.putUnit(unit, { text, targetState: 'launched' }))
       await cluster.clock.advance(5000)
     },

@@ -27,3 +27,4 @@ export type {
   UnitRuntimeState,
 } from './unit-manager.ts'
 export type { OpenUnitSession, TerminalSize, UnitSession, UnitSessionRequest } from './unit-session.ts'
+export type { MachineUsage, UnitUsage, UsageCounters } from './usage.ts'

@@ -30,6 +30,7 @@ User=999
 Network=none
 PodmanArgs=--stop-signal=SIGINT
 Environment=PATH=${bin}:/usr/bin:/bin PGHOST=/tmp PGDATABASE=postgres
+Volume=/var/tmp:/tmp
 Volume=./start:/start:ro
 Volume=./passwd:/etc/passwd:ro
 Volume=/usr:/usr:ro
@@ -59,7 +60,10 @@ beforeAll(async () => {
   )
   for (const [name, text] of Object.entries(files))
     await sh(laptop, `mkdir -p db; cat >db/${name} <<'END'\n${text}\nEND`)
-  await sh(laptop, 'printf hunter22 | fleetctl secret set db/word; fleetctl apply --yes db/')
+  await sh(
+    laptop,
+    'printf hunter22 | fleetctl secret set db/word; fleetctl apply --yes db/ || ! fleetctl logs -n 40 db/ >&2',
+  )
 }, 600_000)
 afterAll(() => guideLab?.[Symbol.asyncDispose]())
 

@@ -1,4 +1,4 @@
-/** Logs on packaged machines: two members, an agent, and a laptop that has logged in. */
+/** Logs and usage on packaged machines: two members, an agent, and a laptop that has logged in. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { until } from '../src/until.ts'
 import { type GuideLab, lastLine, openPackagedCluster } from './guide.ts'
@@ -102,6 +102,25 @@ it('a unit that floods its log, and a reader that never reads, leave the machine
   expect(await sh(laptop, 'fleetctl events --since 10m')).not.toMatch(/\blost\b/)
   await sh(laptop, 'systemctl stop reader')
   await until(readers, { what: 'the end of journalctl', is: (count) => count === '0' })
+})
+
+it('top and the metrics show what a unit on the agent uses', async () => {
+  const { sh } = guideLab
+  await write(
+    'busy.service',
+    `[Service]\nExecStart=/bin/sh -c 'while :; do seq 9999 >/dev/null; sleep 0.05; done'\n${onAgent}Memory=64M`,
+  )
+  await sh(laptop, 'fleetctl start busy.service')
+  const [unit] = JSON.parse(await sh(laptop, 'fleetctl top --json busy'))
+  expect(unit).toMatchObject({ unit: 'busy.service', reserved: { memory: 64 * 2 ** 20 }, restarts: 0 })
+  // Whether systemd has the counters depends on the cgroups of the lab's host.
+  const has = async (key: string) => /^\d+$/m.test(await sh(agent, `systemctl show --value -p ${key} busy`))
+  expect([unit.cpu !== null, unit.memory > 0]).toEqual([await has('CPUUsageNSec'), await has('MemoryCurrent')])
+  expect((await sh(laptop, 'fleetctl top --machines')).match(/^node\d\s+\d+%/gm)).toHaveLength(3)
+  const scrape = `http.get({ socketPath: '/run/fleet.sock', path: '/metrics' }, (reply) => reply.pipe(process.stdout))`
+  const metrics = await guideLab.lab.run('m1', ['/usr/lib/cluster/node/bin/node', '-e', scrape])
+  expect(metrics).toMatch(/^fleet_unit_reserved_memory_bytes\{unit="busy.service".* 67108864$/m)
+  await sh(laptop, 'fleetctl destroy --yes busy')
 })
 
 it('the certificate of an agent opens streams on the port for joins, and nothing else', async () => {

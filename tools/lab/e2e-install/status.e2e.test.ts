@@ -1,4 +1,4 @@
-/** The sections "Status" and "Monitoring" of docs/operating.md, on packaged machines. */
+/** The section "Status" of docs/operating.md, and docs/monitoring.md, on packaged machines. */
 import { spawnSync } from 'node:child_process'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
@@ -57,7 +57,7 @@ it('the remedy starts a global unit that was stopped on one machine', async () =
 })
 
 it('a viewer can scrape the metrics that the packaged alert rules use', async () => {
-  await cluster.type('m1', 'monitoring:token', operating)
+  await cluster.type('m1', 'monitoring:token', readMarkedBlocks('monitoring.md'))
   const metrics = await cluster.sh(
     'm1',
     `NODE_EXTRA_CA_CERTS=/var/lib/fleet/trust/ca.crt /usr/lib/cluster/node/bin/node -e '

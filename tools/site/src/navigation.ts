@@ -30,6 +30,7 @@ const guides: Outline = {
   ],
   Operations: [
     'operating',
+    'monitoring',
     'upgrading',
     'console',
     'reboots',

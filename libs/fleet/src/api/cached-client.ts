@@ -10,6 +10,7 @@ import { toFleetMachine } from './machines.ts'
 import { createApi } from './router.ts'
 import { allStates } from './states.ts'
 import { toFleetUnit } from './units.ts'
+import { usageOf } from './usage.ts'
 
 /** The lists skip pagination and JSON, which take most of the time in a large cluster. They are in no particular order. */
 export function createCachedClient(options: ApiContext, observed: Pick<ObservedCluster, 'view'>): FleetClient {
@@ -23,6 +24,7 @@ export function createCachedClient(options: ApiContext, observed: Pick<ObservedC
     listMachines: async () => [...(await readView()).machines.values()].map(toFleetMachine),
     listKnownMachines: async () => knownMachines(await readView()),
     listUnits: () => readView().then((view) => [...view.units.values()].map((unit) => toFleetUnit(view, unit, 'list'))),
+    listUsage: async () => (options.readUsage ? usageOf(await readView(), options.readUsage) : []),
     listStates: async ({ unit, machineId } = {}) =>
       allStates(await readView()).filter(
         (state) => state.name === (unit ?? state.name) && state.machineId === (machineId ?? state.machineId),

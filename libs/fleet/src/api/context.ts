@@ -19,6 +19,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
 import type { StreamHub } from '../streams/hub.ts'
+import type { ReadMachineUsage } from '../streams/usage.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { createEventTable } from './event-table.ts'
@@ -113,6 +114,7 @@ export type ApiContext = {
   readonly logs?: RemoteLogs | undefined
   /** Absent when the API runs without a daemon. */
   readonly streams?: StreamHub | undefined
+  readonly readUsage?: ReadMachineUsage | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined
   /** Lists the machines' certificates. Absent if they have none. */

@@ -42,6 +42,7 @@ import { listHomes, listSteps, requestStep } from './steps.ts'
 import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
 import { cancelTransfer, startTransfer } from './transfers.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
+import { listUsage } from './usage.ts'
 import { watchCluster } from './watch.ts'
 import { explainPlacement } from './why.ts'
 
@@ -96,6 +97,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   readLog,
   streamLogs,
   exec,
+  listUsage,
   watch: watchCluster,
   listEvents,
   // Loaded on demand, because only a worker thread needs the predictor.

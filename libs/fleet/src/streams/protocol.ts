@@ -24,6 +24,7 @@ const logSelection = {
 
 export const streamRequestSchema = v.variant('kind', [
   v.object({ kind: v.literal('read-log'), ...logSelection, untilMs: time, lines: v.optional(v.number()) }),
+  v.object({ kind: v.literal('usage') }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({
     kind: v.literal('session'),

@@ -2,7 +2,7 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
-import type { OpenUnitSession } from '@cluster/unit-manager'
+import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
@@ -11,11 +11,13 @@ import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
 import { type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
+import { encodeUsage } from './usage.ts'
 
 /** What a machine with systemd offers on streams. */
 export type StreamPorts = {
   readonly scanLog: ScanLog
   readonly openSession: OpenUnitSession
+  readonly readUsage: () => Promise<MachineUsage>
 }
 
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
@@ -42,6 +44,7 @@ export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSe
       .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
+      .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))
       .exhaustive()
   }
 

@@ -133,7 +133,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
   'the oracle reads it': ['list-apps', 'list-units', 'list-unit-files', 'names list', 'engine', 'data list'],
   'it neither changes nor predicts anything': [
     ...['history', 'journal', 'events', 'list-timers', 'list-machines', 'cat', 'secret list', 'secret grants'],
-    ...['store status', 'doctor', 'completion', 'version', 'verify'],
+    ...['store status', 'top', 'doctor', 'completion', 'version', 'verify'],
   ],
   'it acts on the files, the systemd or the sockets of the local computer, which is not simulated': [
     ...[
