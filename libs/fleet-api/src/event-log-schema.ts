@@ -14,7 +14,10 @@ const recordedEvent = wireObject({
   text: withOpenApiDescription('One sentence, with the reason at the time', v.string()),
   machineId: withWireName('machineID', optionalString, 'Where it happened'),
   isOnManyMachines: withWireName('manyMachines', v.optional(v.literal(true)), 'The repeats are of several machines'),
-  lastLine: withOpenApiDescription("The last line of the unit's log", optionalString),
+  lastLine: withOpenApiDescription(
+    "The last line of the unit's log, or the error before a stack trace",
+    optionalString,
+  ),
   count: withOpenApiDescription('How often it happened; absent for once', v.optional(v.number())),
   lastAtMs: withOpenApiDescription('With count: when it last happened', v.optional(v.number())),
 })

@@ -9,6 +9,7 @@ export {
   haltedRemedy,
   isFailingLater,
   renderApplicationOutcome,
+  renderRevisionFailure,
   renderUpdateFailure,
 } from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'

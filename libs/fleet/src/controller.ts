@@ -8,6 +8,7 @@ import type { FleetEvents } from './events.ts'
 import type { NameMirror } from './name-mirror.ts'
 import type { Registry } from './registry/registry.ts'
 import type { RemoteLogs } from './remote-logs.ts'
+import type { StreamHub } from './streams/hub.ts'
 
 /** One loop of fleetd, with its hooks. */
 export type Controller = {
@@ -104,6 +105,7 @@ export type DaemonContext = {
   readonly names: NameMirror
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined
+  readonly streams?: StreamHub | undefined
   /** Log lines and metrics. */
   readonly events: FleetEvents
   readonly clock: Clock

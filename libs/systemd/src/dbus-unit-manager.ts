@@ -25,6 +25,7 @@ import {
   lastLogLines,
   pullMissingImage,
   requireManageableName,
+  searchedLinesMax,
   unitNameTakenError,
   unitReloadError,
 } from '@cluster/unit-manager/internal'
@@ -249,7 +250,7 @@ export async function openDbusUnitManager({
     },
     lastLines: async (name, invocationId) => {
       const entries: JournalEntry[] = []
-      for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
+      for await (const entry of readJournal({ unit: name, invocationId, lines: searchedLinesMax })) entries.push(entry)
       return lastLogLines(entries)
     },
     readUsage: async () => readUsage(connection(), await list()),

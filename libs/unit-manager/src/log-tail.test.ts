@@ -1,12 +1,34 @@
 import { expect, it } from 'vitest'
-import { lastLogLines, toPublishedLine } from './log-tail.ts'
+import { lastLogLines, mainLogLine, selectPublishedLines, toPublishedLine } from './log-tail.ts'
 
 const linesOf = (...messages: readonly string[]) =>
-  lastLogLines(messages.map((message) => ({ message }))).map((line) => toPublishedLine(line, String))
+  selectPublishedLines(
+    lastLogLines(messages.map((message) => ({ message }))).map((line) => toPublishedLine(line, String)),
+  )
 
 it('keeps the last three non-empty lines', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])
   expect(linesOf()).toEqual([])
+})
+
+it.each([
+  [
+    "Error [ERR_MODULE_NOT_FOUND]: Cannot find package 'left-pad'",
+    "  at new NodeError (node:internal/errors:405:5)\n  at link (node:internal/job:76:36) {\n  code: 'ERR_MODULE_NOT_FOUND'\n}\n\nNode.js v20.20.2",
+  ],
+  [
+    'Caused by: java.net.BindException: Address already in use',
+    '\tat a.Net.bind0(Native Method)\n\tat a.Error.b(E.java:1)\n\t... 9 more',
+  ],
+  ['panic: no password', 'goroutine 1 [running]:\nmain.fatal(0x1)\n\t/src/error.go:9 +0x25\nexit status 2'],
+])('keeps the error in front of a stack trace: %s', (error, trace) => {
+  const lines = linesOf('Error: an earlier one', error, trace)
+  expect([lines, mainLogLine(lines)]).toEqual([[error, '…', trace.split('\n').at(-1)?.trim()], error])
+})
+
+it('keeps the last lines if they have the error', () => {
+  const lines = linesOf('error: early', 'one', 'FATAL: wrong password', 'two', 'three')
+  expect([lines, mainLogLine(lines)]).toEqual([['FATAL: wrong password', 'two', 'three'], 'three'])
 })
 
 it('strips escape sequences and control characters', () => {

@@ -1,7 +1,9 @@
 /** The tail of a unit's log, kept short because it is published to the cluster. */
 import type { JournalEntry } from './journal-entry.ts'
 
-const linesMax = 3
+/** How far back the error is looked for. A stack trace is seldom longer. */
+export const searchedLinesMax = 100
+const publishedLinesMax = 3
 const lineLengthMax = 200
 
 /** The last non-empty lines, oldest first. They are not shortened, so that a secret in them can still be masked. */
@@ -9,7 +11,28 @@ export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]):
   return entries
     .flatMap(({ message }) => message.split('\n'))
     .filter((line) => plainText(line) !== '')
-    .slice(-linesMax)
+    .slice(-searchedLinesMax)
+}
+
+/** Stands for the lines that are left out between the error and the last line. */
+export const logGap = '…'
+
+const errorWords = /\b(?:\w*(?:error|exception)|fatal|panic(?:ked)?|emerg|failed|cannot|denied|refused)\b/i
+/** The frames of a stack trace in Node, Java, Python, Ruby and Go. Their names often have one of those words. */
+const stackFrame = /^(?:at |File "|raise |from \S+:\d|\S+\(.*\)$|\S+\.go:\d)/
+
+/** The last line that reads like an error message. The lines must be masked, or the choice would tell of a secret. */
+const findErrorLine = (lines: readonly string[]): string | undefined =>
+  lines.findLast((line) => errorWords.test(line) && !stackFrame.test(line))
+
+/** The one line that says most about a failure: the error before a gap, or else the last. */
+export const mainLogLine = (log: readonly string[] = []): string | undefined =>
+  log[1] === logGap ? log[0] : log.at(-1)
+
+/** The three lines to publish: the last ones, unless the error is before them. Then it, `logGap`, and the last line. */
+export function selectPublishedLines(lines: readonly string[]): readonly string[] {
+  const [last, error] = [lines.slice(-publishedLinesMax), findErrorLine(lines)]
+  return error === undefined || last.includes(error) ? last : [error, logGap, ...last.slice(-1)]
 }
 
 // ANSI escape sequences, then all remaining control characters.

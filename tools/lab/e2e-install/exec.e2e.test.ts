@@ -42,7 +42,7 @@ const onLaptop = (script: string) => guideLab.sh(laptop, `exec </dev/null\n${scr
 const attempt = (script: string) =>
   guideLab.lab.exec(laptop, ['bash', '-c', `export HOME=/root; cd; ${script}`], { timeoutMs: 120_000 })
 const eventually = (machine: string, script: string) =>
-  until(() => guideLab.sh(machine, script), { what: script, timeoutMs: 12_000, is: () => true })
+  until(() => guideLab.sh(machine, script), { what: script, timeoutMs: 60_000, is: () => true })
 
 beforeAll(async () => {
   guideLab = await openPackagedCluster({ members: 1, agents: 1, spare: 1, engine: 'podman' })

@@ -26,6 +26,7 @@ const guides: Outline = {
     'traffic',
     'resources',
     'at-most-one',
+    'deployment-failed',
     'debugging',
   ],
   Operations: [

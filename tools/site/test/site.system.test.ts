@@ -118,6 +118,9 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
   it('the search finds each kind of reference, and opens its page', async () => {
     const page = await openFrontPage()
     for (const [query, path, text] of [
+      ['logs', 'debugging.html#logs-and-debugging', 'Find out what a unit does'],
+      ['deployment failed', 'deployment-failed.html#a-deployment-failed', 'Find the cause'],
+      ['monitoring', 'monitoring.html#monitoring-and-alerts', 'Set up Prometheus'],
       ['agent_ttl', 'reference/fleetd.html#agent_ttl', 'FLEET_AGENT_TTL'],
       ['fleetctl rollback', 'reference/fleetctl.html#rollback', 'fleetctl rollback'],
       ['MaxSurge', 'reference/x-fleet.html#maxsurge', 'Works only with fleetctl apply'],

@@ -5,7 +5,7 @@ import {
   formatUtcMinute,
   joinTruncated,
   readKnownMachinesOrNone,
-  renderUpdateFailure,
+  renderRevisionFailure,
   requireApplicationName,
 } from '@cluster/fleet-ops/internal'
 import { applicationCompletionArgs, askAbout } from '../applications/application-command.ts'
@@ -50,7 +50,7 @@ export const command = defineFleetCommand({
     if (flags.output === 'json') printJson(io, entry)
     else {
       const heading = `${name}: revision ${entry.number}, ${entry.cause.message} by ${entry.user} at ${formatUtcMinute(entry.atMs)}: ${outcomeOf(entry)}`
-      const lines = [heading, ...renderUpdateFailure(entry.failure).map((line) => `  ${line}`)]
+      const lines = [heading, ...renderRevisionFailure(entry).map((line) => `  ${line}`)]
       io.stdout.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
       const style = { ...detectTextStyle(context, 'stdout'), linesMax: Infinity }
       io.stdout.write(await renderSourceChanges(context, entry.sources, new Map(), style))

@@ -1,6 +1,6 @@
 /** Masks secrets at the three ports through which the output of units enters fleetd, so that none of it reaches the store. */
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
-import { toPublishedLine } from '@cluster/unit-manager/internal'
+import { selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ReadLog } from '../remote-logs.ts'
 import type { SecretSets } from './secret-sets.ts'
 
@@ -10,7 +10,7 @@ type Masking = Pick<SecretSets, 'masker'>
 export const withMaskedLines = (units: UnitManager, { masker }: Masking): Pick<UnitManager, 'lastLines'> => ({
   async lastLines(unit, invocationId) {
     const [lines, mask] = [await units.lastLines(unit, invocationId), await masker(unit)]
-    return lines.map((line) => toPublishedLine(line, mask))
+    return selectPublishedLines(lines.map((line) => toPublishedLine(line, mask)))
   },
 })
 

@@ -1,6 +1,8 @@
 /** Recognizes docker and podman errors in a unit's log tail. The exit status alone does not tell them apart. */
+
 import { parseUnitFile } from '@cluster/unit-file'
 import { findContainerRunCommands } from '@cluster/unit-file/internal'
+import { logGap } from '../log-tail.ts'
 import type { UnitExit } from '../unit-manager.ts'
 import { readUnitLines, renderLine } from './unit-lines.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
@@ -69,7 +71,8 @@ export function explainContainerError(
   log: readonly string[],
   exit?: UnitExit,
 ): UnitFailureReason {
-  const clientErrors = log.filter((line) => clientErrorPrefix.test(line))
+  // An error before the gap is not the last word of the client, so it has not ended the run.
+  const clientErrors = log.slice(log.indexOf(logGap) + 1).filter((line) => clientErrorPrefix.test(line))
   const [, cause, hint] = causes.find(([words]) => words.test(clientErrors.join('\n'))) ?? []
   const lines = readUnitLines(unit, text)
   const start = lines.find('ExecStart')

@@ -1,5 +1,7 @@
 /** Derives events from two values of an application's key. Pure. */
+
 import type { Application } from '@cluster/rollout'
+import { mainLogLine } from '@cluster/unit-manager/internal'
 import type { DerivedEvent } from './observation.ts'
 
 /** The new revisions, the new state with the failure that has caused it, and the end of an application. */
@@ -25,5 +27,5 @@ export function deriveApplicationEvents(
     revision: last?.number ?? 0,
     failure: failure && { unit: failure.unit, reason: failure.reason },
   }
-  return [...events, { fact, machineId: failure?.machine, lastLine: failure?.log?.at(-1) }]
+  return [...events, { fact, machineId: failure?.machine, lastLine: mainLogLine(failure?.log) }]
 }

@@ -2,6 +2,7 @@
 
 import { isUnitRunning, type UnitFailureReason, unitStatusOf } from '@cluster/fleet-api/browser'
 import { hasEnded } from '@cluster/unit-manager'
+import { mainLogLine } from '@cluster/unit-manager/internal'
 import type { UnitState } from '../../registry/codec.ts'
 import type { DerivedEvent } from './observation.ts'
 
@@ -51,7 +52,7 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     const isInherited = report.hasEnded === true && invocation === undefined && job === undefined
     if (isShuttingDown && reason.kind === 'stopped') events.push({ fact: { kind: 'stopped', isShutdown: true } })
     else if (!isInherited && !(isReset && reason.kind === 'refused'))
-      events.push({ fact: { kind, reason: brief(reason) }, lastLine: reason.log?.at(-1) })
+      events.push({ fact: { kind, reason: brief(reason) }, lastLine: mainLogLine(reason.log) })
     reported = { invocation, text: reason.text }
   } else if (reason === undefined && isDown && !isReported && job?.result !== 'running') {
     // After a power cut, a unit is inactive until its next start. That says nothing about how its run has ended.

@@ -2,9 +2,11 @@
  * Adds a unit's last log lines to the failure of an update. An agent publishes them only for a process that has ended, and
  * a spare that never gets ready is gone by the time an operator looks.
  */
+import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { UpdateFailure, Write } from '@cluster/rollout'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
+import { readRecentLines } from '../../streams/recent-lines.ts'
 import { withTimeLimit } from '../../time-limit.ts'
 import type { LeaderContext } from '../context.ts'
 
@@ -27,17 +29,18 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 }
 
 async function complete(
-  { logs, clock, signal }: LeaderContext,
+  { logs, streams, registry, clock, signal }: LeaderContext,
   { states }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report
-  if (logs === undefined || machine === undefined || failure.log !== undefined) return failure
+  if (logs === undefined || streams === undefined || machine === undefined || failure.log !== undefined) return failure
   // Without a run, the log has only the lines of earlier texts.
   if (report?.invocation === undefined || report.fetch) return failure
+  const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
-    logs.read(machine, { unit, lines }, 'the leader', AbortSignal.any([limit, signal]))
+    readRecentLines(reader, machine, { unit, lines, follow: false }, AbortSignal.any([limit, signal]))
   const found = await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)
   return found?.length ? { ...failure, log: found.map(({ message }) => sanitizeLine(message.slice(0, 300))) } : failure
 }

@@ -1,0 +1,54 @@
+/** Reads a bounded number of lines of one unit on one machine, for a reply that is not a stream. */
+import type { FleetLogLine } from '@cluster/fleet-api'
+import { FleetError } from '../errors.ts'
+import { followWaitMs, type LogQuery, messageLengthMax } from '../remote-logs.ts'
+import { epsilonMs, followLines, type LogReader, readPastLines } from './machine-log.ts'
+
+/**
+ * Reads the last lines. With `follow`, it waits up to 20 s for one if there is none.
+ *
+ * @throws FleetError `fleet/stream`, `fleet/no-log`
+ */
+export async function readRecentLines(
+  reader: LogReader,
+  machine: string,
+  { unit, lines, afterMs, follow }: LogQuery & { readonly follow: boolean },
+  signal: AbortSignal,
+): Promise<readonly FleetLogLine[]> {
+  const { logs, streams, user } = reader
+  if (!streams.reaches(machine))
+    return await (follow ? logs.follow : logs.read)(machine, { unit, lines, afterMs }, user, signal)
+  const release = streams.admitReader(user)
+  if (release === undefined) throw new FleetError('fleet/stream', `user ${user} reads too many logs at once`)
+  const ended = new AbortController()
+  for (const cause of [signal, streams.closed])
+    cause.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
+  void reader.clock.sleep(followWaitMs, ended.signal).then(() => ended.abort())
+  const query = { units: [unit], sinceMs: afterMs === undefined ? undefined : afterMs + epsilonMs }
+  const found: FleetLogLine[] = []
+  const collect = (batch: readonly FleetLogLine[]): void => {
+    for (const line of batch.slice(0, lines - found.length))
+      found.push({ ...line, message: line.message.slice(0, messageLengthMax) })
+  }
+  try {
+    const { batches, endMs } = await readPastLines(reader, machine, { ...query, lines }, ended.signal)
+    for await (const batch of batches) collect(batch)
+    if (found.length > 0 || !follow) return found
+    const news = followLines(reader, machine, { ...query, sinceMs: endMs + epsilonMs }, ended.signal)
+    // The client goes on after the time of the last line, so it must get all lines that have this time: read them again.
+    const hasNews = await news[Symbol.asyncIterator]()
+      .next()
+      .then(
+        ({ done }) => !done,
+        () => false,
+      )
+    if (!hasNews) return []
+    await reader.clock.sleep(1, ended.signal)
+    for await (const batch of (await readPastLines(reader, machine, { ...query, lines }, ended.signal)).batches)
+      collect(batch)
+    return found
+  } finally {
+    ended.abort()
+    release()
+  }
+}
