@@ -52,6 +52,8 @@ it('has the usage of units and machines, beside what they have reserved', async 
     'fleet_machine_cpu_seconds_total{} 1',
     'fleet_machine_memory_bytes{} 2',
     'fleet_machine_reserved_cpu_cores{} 0.5',
+    'fleet_machine_capacity_cpu_cores{} 4',
+    'fleet_machine_capacity_memory_bytes{} 17179869184',
   ])
 })
 

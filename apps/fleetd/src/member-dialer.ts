@@ -1,5 +1,8 @@
 /** Opens this machine's stream connections to the members. This file is loaded only when `trust_dir` is set. */
+import { stat } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
+import { linkPath } from '@cluster/fleet/internal'
+import { systemClock } from '@cluster/prelude/system'
 import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { siblingUrl } from '@cluster/trust/internal/ports'
@@ -14,12 +17,23 @@ export async function openMemberDialer(
   { trustDir }: FleetdConfig,
   { listPeers, upstream }: Store,
   { machine, sourceAddress }: { readonly machine: string; readonly sourceAddress: string | undefined },
-  { onClose }: LifecycleAndLoggers,
+  { onClose, signal: stopping }: LifecycleAndLoggers,
 ): Promise<FleetOptions['memberDialer']> {
   const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(trustDir)
   const tls = { ...(await readReloadableTlsFiles({ certFile, keyFile, caFile, crlFile })), sourceAddress }
   const client = createHttpClient({ tls })
   onClose('streams', async () => client[Symbol.asyncDispose]())
+  const changedAtMs = async () => (await stat(certFile)).mtimeMs
+  let presentedMs = await changedAtMs()
+  /** A member ends a link when its certificate expires, unless it has seen the renewed one on any connection. */
+  async function presentRenewedCertificate(urls: readonly string[]): Promise<void> {
+    const before = presentedMs
+    presentedMs = await changedAtMs()
+    if (presentedMs === before) return
+    // The client looks at its files once a second.
+    await systemClock.sleep(1000, stopping)
+    await Promise.all(urls.map(async (url) => (await client.fetch({ url: url + linkPath, signal: stopping })).discard()))
+  }
   return {
     async listMembers() {
       const others = (await listPeers?.())?.filter(({ name }) => name !== machine)
@@ -27,7 +41,9 @@ export async function openMemberDialer(
         others?.flatMap(({ peerUrls }) => peerUrls.slice(0, 1).map((url) => siblingUrl(url, 'peer', 'join'))) ??
         upstream.endpoints().map((url) => siblingUrl(url, 'client', 'join'))
       // Without TLS, anybody could pose as a member.
-      return urls.filter((url) => url.startsWith('https://'))
+      const secure = urls.filter((url) => url.startsWith('https://'))
+      presentRenewedCertificate(secure).catch(() => undefined)
+      return secure
     },
     async connect(url, signal) {
       const { socket, status, discard } = await client.fetch({ url, isWebSocket: true, signal })

@@ -241,7 +241,7 @@ async function serveJoinPort(
   if (url === '') return undefined
   const { isSecure, ...listen } = parseListener('join_listen', url, config)
   if (isSecure !== true) throw badConfigError('join_listen does not begin with https://', 'write https://ADDRESS:2381')
-  const tls = await loadListenerTlsOptions(config, { clientAuth: 'optional' })
+  const tls = await loadListenerTlsOptions(config, { clientAuth: 'if-valid' })
   const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })

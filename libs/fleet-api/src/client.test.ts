@@ -49,6 +49,8 @@ describe('the client', () => {
         putUnit: () => client.putUnit('n', {}),
         changeMetadata: () => client.changeMetadata([]),
         cordon: () => client.cordon({ machineId: 'n', drain: true }),
+        exec: () => client.exec('n', { command: ['sh'], onOutput: () => undefined }),
+        streamLogs: () => client.streamLogs({ unit: 'n' })[Symbol.asyncIterator]().next(),
         watch: () => client.watch()[Symbol.asyncIterator]().next(),
       }
       const args = route.path.includes('{name}') ? ['n'] : []

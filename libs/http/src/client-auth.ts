@@ -75,9 +75,10 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
   const admit = (socket: TLSSocket): 'authenticated' | 'anonymous' | 'refused' => {
     if (!requestCert) return 'anonymous'
     const chain = peerCertificateChain(socket)
-    if (chain.length === 0 && clientAuth === 'optional') return 'anonymous'
+    if (chain.length === 0 && clientAuth !== 'required') return 'anonymous'
     const verdict = authorize(socket, chain)
     if (verdict.kind === 'refused') {
+      if (clientAuth === 'if-valid') return 'anonymous'
       refuse(socket, verdict.refusal)
       return 'refused'
     }

@@ -47,8 +47,11 @@ export const tls12CipherSuites: readonly string[] = [
 
 /** TLS options of a listener. Client certificates are requested only if `ca` is given. */
 export type ServerTls = TlsCredentials & {
-  /** Whether clients must present a certificate. With `optional`, one that is presented must be valid. Default: `required`. */
-  readonly clientAuth?: 'none' | 'optional' | 'required' | undefined
+  /**
+   * Whether clients must present a certificate. With `optional`, one that is presented must be valid; with `if-valid`, an
+   * invalid one counts as none. Default: `required`.
+   */
+  readonly clientAuth?: 'none' | 'if-valid' | 'optional' | 'required' | undefined
   /**
    * Which valid certificates are authorized. `peers`: those that are also valid for a server (profiles `peer` and `member`).
    * `machines`: those, and the profile `agent`. Default: `any`.

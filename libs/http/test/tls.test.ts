@@ -67,6 +67,14 @@ describe('a listener with TLS', () => {
     })
   })
 
+  it('with "if-valid" serves a client with a foreign certificate as one without', async () => {
+    const say: Parameters<typeof serve>[0] = ({ peer }) => textResponse(200, `${'certificate' in peer}`)
+    const listener = await serve(say, { listen, tls: { ...server, ca: visitor.cert, clientAuth: 'if-valid' } })
+    toStop.push(() => listener.close(0))
+    const answers = [visitor, server, {}].map((own) => ask(listener.url, { tls: { ...own, ca: server.cert } }))
+    expect(await Promise.all(answers)).toEqual(['true\n', 'false\n', 'false\n'])
+  })
+
   it.each(unusualChains)('and its client accept each other with %s', async (_, make) => {
     const tls = make()
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls })

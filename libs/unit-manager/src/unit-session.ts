@@ -22,6 +22,7 @@ export type UnitSession = {
   readonly write: (bytes: Uint8Array) => Promise<void>
   /** Ends the input, after what has been written. */
   readonly endInput: () => void
+  /** Sets the size of the terminal, if the command has one. */
   readonly resize: (size: TerminalSize) => void
   /** Sends a signal to the command and its children. */
   readonly kill: (signal: 'SIGINT' | 'SIGTERM') => void

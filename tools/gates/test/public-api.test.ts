@@ -47,8 +47,8 @@ describe('installing a library', () => {
     ['@cluster/scheduler', 5],
     ['@cluster/kv', 2],
     ['@cluster/raft', 2],
-    ['@cluster/http', 3],
-    ['@cluster/fleet-api', 7],
+    ['@cluster/http', 4],
+    ['@cluster/fleet-api', 8],
   ])('%s brings at most %i packages', (name, packagesMax) => {
     const names = [...installedWith(name)]
     expect(names.length, names.join(', ')).toBeLessThanOrEqual(packagesMax)

@@ -23,6 +23,9 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/fleet-api/src/route-caller.ts': 1,
   'libs/unit-manager/src/diagnose/container-errors.ts': 10,
   'libs/unit-manager/src/diagnose/diagnose.ts': 8,
+  // The lines of units' logs.
+  'libs/fleet-ops/src/logs/journal-formats.ts': 1,
+  'libs/fleet/src/streams/log-lines.ts': 1,
   // restic 0.14, which has no exit codes for its failures, and `volume inspect`.
   'libs/systemd/src/backup/failure.ts': 13,
   'libs/systemd/src/backup/places.ts': 1,

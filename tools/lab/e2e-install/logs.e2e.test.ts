@@ -107,7 +107,7 @@ it('a unit that floods its log, and a reader that never reads, leave the machine
 it('a revision that was rolled back names the missing module, and its printed command gives the whole log', async () => {
   const { sh } = guideLab
   const unit = (script: string) =>
-    `[Service]\nExecStart=/usr/lib/cluster/node/bin/node --input-type=module -e "${script}"\n[X-Fleet]\nReplicas=1\nMaxUnavailable=0\nMinReadySec=3`
+    `[Service]\nExecStart=/usr/lib/cluster/node/bin/node --input-type=module -e "${script}"\n[X-Fleet]\nReplicas=1\nMaxSurge=1\nMinReadySec=3`
   await write('greeter/greeter@.service', unit('setInterval(() => {}, 1000)'))
   await sh(laptop, 'fleetctl apply --yes greeter/')
   await write('greeter/greeter@.service', unit("import 'left-pad'"))

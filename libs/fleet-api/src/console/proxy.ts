@@ -49,8 +49,8 @@ const filePath = new RegExp(`^${consolePath}([\\w-][\\w.-]*(/|$))*$`)
 /** A POST that changes nothing. */
 const rebalancePlanPath = `${apiPath}rebalance/plan`
 
-/** A backup and its key contain the key of the CA, with which a reader could obtain all rights. */
-const backupPath = new RegExp(`^${apiPath}backup(/|$)`)
+/** A backup and its key contain the key of the CA, with which a reader could obtain all rights. So could a command. */
+const privilegedPath = new RegExp(`^${apiPath}(?:backup(?:/|$)|units/.*/exec$)`)
 
 /** Longer than the timeout of any route that the console uses. */
 const timeoutMs = 120_000
@@ -103,7 +103,7 @@ async function callApi(
   const method = methods.find((one) => one === request.method)
   if (method === undefined) return errorResponse(405, `the API has no method ${request.method}`)
   const isRead = method === 'GET' || (method === 'POST' && request.path === rebalancePlanPath)
-  if (isReadOnly && (!isRead || backupPath.test(decodeURIComponent(request.path))))
+  if (isReadOnly && (!isRead || privilegedPath.test(decodeURIComponent(request.path))))
     return errorResponse(403, 'this console is read-only: start "fleetctl console" without --read-only')
   const body = method === 'GET' ? '' : await readText(request.body)
   if (body !== '' && !hasJsonType(request)) return notJson()

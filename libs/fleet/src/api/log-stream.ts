@@ -1,6 +1,7 @@
 /** `GET logs`, an extension of fleet's API: the merged logs of units as server-sent events. */
 import { logMachinesMax, type RouteInput, type Routes } from '@cluster/fleet-api/internal'
 import { createChannel } from '@cluster/prelude/internal'
+import { allowManyListeners } from '@cluster/prelude/system'
 import { followLogs, type LogPlaces, overlapMs, type SendLogEvent, sendPastLogs } from '../streams/merge-logs.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { findCurrentPlaces, findPlaces, singleUnitOf } from './log-places.ts'
@@ -37,6 +38,7 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
 
   const ended = new AbortController()
   const { signal } = ended
+  allowManyListeners(signal)
   const output = createChannel<string>()
   const end = (): void => ended.abort()
   signal.addEventListener('abort', release)

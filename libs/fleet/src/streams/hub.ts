@@ -33,7 +33,8 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
   const awaited = new Map<string, (socket: MessageSocket) => void>()
   const readers = new Map<string, number>()
   const closing = new AbortController()
-  allowManyListeners(closing.signal)
+  const closed: AbortSignal = closing.signal
+  allowManyListeners(closed)
 
   function acceptLink(machine: string, link: MessageSocket): void {
     // The earlier link may be that of a machine that has lost its power.
@@ -43,7 +44,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
     link.closed.addEventListener('abort', () => links.get(machine) === link && links.delete(machine))
     // A machine sends nothing on its link.
     void link.receive().then(link.close)
-    if (closing.signal.aborted) link.close()
+    if (closed.aborted) link.close()
   }
 
   /** The certificate alone says which machine calls, so no machine can take the link or a stream of another. */
@@ -108,7 +109,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
       return () => change(-1)
     },
     /** Fires at shutdown. */
-    closed: closing.signal,
+    closed,
     /** Closes the links, so that they do not delay a shutdown. */
     close(): void {
       closing.abort()

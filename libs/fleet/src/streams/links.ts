@@ -2,11 +2,12 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
 import { msUntilWholeSecond } from '@cluster/prelude/internal'
+import { allowManyListeners } from '@cluster/prelude/system'
 import { linkPath, streamIdPattern } from './protocol.ts'
 
 /** The way from this machine to the members of a cluster that has its own CA. */
 export type MemberDialer = {
-  /** The URLs of the other members' ports for joins. It is called often, and does not use the network. */
+  /** The URLs of the other members' ports for joins. It is called every few seconds, and waits for no other machine. */
   readonly listMembers: () => Promise<readonly string[]>
   /** Opens a WebSocket with this machine's certificate, after it has checked the member's against the current CRL. */
   readonly connect: (url: string, signal: AbortSignal) => Promise<MessageSocket>
@@ -45,6 +46,7 @@ export async function keepLinks(options: LinkOptions, signal: AbortSignal): Prom
 /** The signal also ends the member's streams, so one that has been revoked keeps none. */
 async function keepLink({ dialer, serve, clock, random, log }: LinkOptions, url: string, signal: AbortSignal) {
   const sockets = new Set<MessageSocket>()
+  allowManyListeners(signal)
   signal.addEventListener('abort', () => {
     for (const socket of sockets) socket.close()
   })

@@ -3,6 +3,7 @@ import type { MergedLogLine } from '@cluster/fleet-api'
 import { createRepeatFilter, type ServerLogEvent } from '@cluster/fleet-api/internal'
 import { describeError } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
+import { allowManyListeners } from '@cluster/prelude/system'
 import { epsilonMs, followLines, type LogReader, readPastLines } from './machine-log.ts'
 import type { RequestOf } from './protocol.ts'
 
@@ -102,6 +103,7 @@ export function followLogs(
     while (!signal.aborted) {
       const attempt = new AbortController()
       source.attempt = attempt
+      allowManyListeners(attempt.signal)
       signal.addEventListener('abort', () => attempt.abort(), { signal: attempt.signal })
       repeats.reopen()
       try {

@@ -61,7 +61,7 @@ export const hostBugs: readonly PlantedBug[] = [
     about: 'A check starts although its settings differ.',
     promise: ['docs/security.md', '[^check-refused]'],
     file: 'libs/systemd/src/exec-probes.ts',
-    find: 'requireSameSettings(service, await readService(name, systemd))',
+    find: "requireSameSettings(service, await readService(name, systemd, 'health'))",
     replace: 'requireSameSettings(service, service)',
     test: ['libs/systemd/src/exec-probes.test.ts', 'also none of an earlier process'],
   },

@@ -43,7 +43,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     about: 'a listener admits a client without a certificate',
     promise: ['README.md', 'mutual TLS'],
     file: 'libs/http/src/client-auth.ts',
-    find: "chain.length === 0 && clientAuth === 'optional'",
+    find: "chain.length === 0 && clientAuth !== 'required'",
     replace: 'chain.length === 0',
     test: ['libs/http/test/tls.test.ts', 'identifies clients by their certificate'],
   },
