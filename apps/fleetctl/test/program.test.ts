@@ -200,6 +200,7 @@ it('journal --follow ends when its pipe is closed, even while the log is quiet',
     const unit = { name: 'web.service', desiredState: 'launched', currentState: 'launched', machineID: id }
     if (pathname.endsWith('/machines')) response.end(JSON.stringify({ machines: [{ id, primaryIP: '10.77.0.11' }] }))
     else if (pathname.endsWith('/state')) response.end(JSON.stringify({ states: [{ ...unit, machineID: id }] }))
+    else if (pathname.endsWith('/logs')) response.writeHead(404).end()
     else response.end(JSON.stringify(unit))
   })
   // Stands in for the ssh of this computer.

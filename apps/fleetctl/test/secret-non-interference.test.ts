@@ -22,6 +22,8 @@ const bodies: Readonly<Record<string, unknown>> = {
   findMissingBlobs: { blobs: [] },
 } satisfies Partial<Record<RouteName, unknown>>
 
+const queries: Readonly<Record<string, string>> = { streamLogs: 'unit=db.service', exec: 'command=["sh"]' }
+
 /** All that a cluster shows, after its units have printed the password and the guesses in every way. */
 async function observe(password: string): Promise<Readonly<Record<string, string>>> {
   const printed = [guesses, `base64 ${btoa(password)}`, `${'<'.repeat(90)}${password}${'>'.repeat(150)}`]
@@ -70,7 +72,7 @@ async function observe(password: string): Promise<Readonly<Record<string, string
     for (const target of new Set(names.map((name) => path.replace('{name}', name)))) {
       const request = createApiRequest(
         isGet ? 'GET' : method,
-        `${target}?details=true`,
+        `${target}?${queries[route] ?? 'details=true'}`,
         isGet ? undefined : (bodies[route] ?? {}),
       )
       const end = new AbortController()
@@ -90,7 +92,7 @@ async function observe(password: string): Promise<Readonly<Record<string, string
 
 it('no read route, log or key in the store depends on the value or the length of a secret, but its ciphertext', async () => {
   const [one, other] = [await observe(short), await observe(long)]
-  for (const where of ['units/db.service/log', 'state/db.service', 'state/web.service', 'events', 'watch'])
+  for (const where of ['units/db.service/log', 'logs', 'state/db.service', 'state/web.service', 'events', 'watch'])
     expect(one[`/fleet/v1/${where}`], where).toContain('[secret]')
   expect(one['/fleet/v1/units/blog.service/log']).toContain(short)
   expect(other).toEqual(one)

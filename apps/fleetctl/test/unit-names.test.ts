@@ -78,6 +78,7 @@ const withOwnTest = ['cat', 'list-timers', 'what-if remove', 'destroy --yes', 's
 const lines = [...Object.keys({ ...printing, ...changing }), ...needingOneUnit, ...needingApplication, ...withOwnTest]
 
 const withoutNames = {
+  'units, but needs stream connections: see exec.test.ts and top.test.ts': ['exec', 'run', 'top'],
   'files and units of this computer': 'apply diff lint adopt verify',
   machines: 'list-machines cordon uncordon drain reboot machine store',
   'users and logins': 'auth login logout context token',
@@ -200,7 +201,10 @@ it.each(lines.filter((line) => line !== 'console'))(
 )
 
 it.each(['journal', 'journal --follow'])('%s starts each line of several units with its unit', async (command) => {
-  const { stdout } = await fleetctlIn(await shared(), `${command} --output cat shop/`.split(' '), {
+  const world = await shared()
+  // A stream never sleeps on fleetctl's clock, so this test could not interrupt it.
+  world.api.lacksLogStream = command.endsWith('--follow')
+  const { stdout } = await fleetctlIn(world, `${command} --output cat shop/`.split(' '), {
     interruptAfterMs: 5000,
   })
   expect(new Set(stdout.trimEnd().split('\n'))).toEqual(new Set(all.map((unit) => `${unit} | hello`)))

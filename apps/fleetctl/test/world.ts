@@ -73,7 +73,14 @@ export const readOnlyEmptyWorld = readOnlyWorld(createWorld)
 /** A computer whose fleetctl uses `client`: by default, that of the first machine that runs. */
 export function worldAround(cluster: TestCluster, client = cluster.client): World {
   // fleetd sleeps while it waits for the log of another machine.
-  const api = spyOnClient({ ...client, readLog: (...args) => cluster.wait(client.readLog(...args)) })
+  const api = spyOnClient({
+    ...client,
+    readLog: (...args) => cluster.wait(client.readLog(...args)),
+    streamLogs(...args) {
+      const events = client.streamLogs(...args)[Symbol.asyncIterator]()
+      return { [Symbol.asyncIterator]: () => ({ next: () => cluster.wait(events.next()) }) }
+    },
+  })
   const openFleet: World['openFleet'] = async ({ settings }) => {
     parseEndpoint(settings.endpoint)
     return api.client

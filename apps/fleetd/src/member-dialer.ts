@@ -2,8 +2,8 @@
 import { stat } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
 import { linkPath } from '@cluster/fleet/internal'
-import { systemClock } from '@cluster/prelude/system'
 import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
+import { systemClock } from '@cluster/prelude/system'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import type { FleetdConfig } from './config.ts'
@@ -32,7 +32,9 @@ export async function openMemberDialer(
     if (presentedMs === before) return
     // The client looks at its files once a second.
     await systemClock.sleep(1000, stopping)
-    await Promise.all(urls.map(async (url) => (await client.fetch({ url: url + linkPath, signal: stopping })).discard()))
+    await Promise.all(
+      urls.map(async (url) => (await client.fetch({ url: url + linkPath, signal: stopping })).discard()),
+    )
   }
   return {
     async listMembers() {

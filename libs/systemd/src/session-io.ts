@@ -52,7 +52,9 @@ export async function openSessionSockets(path: string): Promise<SessionIo> {
     createServer({ allowHalfOpen: true }, (socket) => {
       connections.push(socket.on('error', ignore))
       listener(socket)
-    }).on('error', ignore).listen(sockets[descriptor]),
+    })
+      .on('error', ignore)
+      .listen(sockets[descriptor]),
   )
   const close = (): void => {
     for (const server of servers) server.close()

@@ -105,9 +105,10 @@ export async function createTestCluster({
   const observe = (): string =>
     JSON.stringify(machines.map((one) => [one.isRunning() && one.fleet().isServing(), one.systemd.upNames()]))
   const client = createFleetClient('the test cluster', transport, { clock })
-  // Load the code for what-if and for watches now: virtual time does not wait for an import. This sends no request.
+  // Load the code for what-if, watches and logs now: virtual time does not wait for an import. This sends no request.
   await importWhatIf()
   await client.watch({ signal: AbortSignal.abort() })[Symbol.asyncIterator]().next()
+  await client.streamLogs({}, AbortSignal.abort())[Symbol.asyncIterator]().next()
 
   return {
     clock,
