@@ -217,7 +217,7 @@ module.exports = {
       name: 'few-open-sockets',
       comment:
         'supervisor: its process is asked over a Unix socket and reads pipes; fleetctl: fd-forward is a socket; ' +
-        'port-allocator binds ports to test them; exec-probes reads the results of its companion units; ' +
+        'port-allocator binds ports to test them; exec-probes and session-io talk to their companion units; ' +
         'host-network matches subnets',
       severity: 'error',
       from: allBut(
@@ -228,6 +228,7 @@ module.exports = {
         'libs/daemon/src/host-network',
         'libs/unit-manager/src/port-allocator',
         'libs/systemd/src/exec-probes',
+        'libs/systemd/src/session-io',
         'apps/fleetctl/src/machines/forward',
         'tools/[^/]+',
       ),

@@ -78,7 +78,7 @@ const withOwnTest = ['cat', 'list-timers', 'what-if remove', 'destroy --yes', 's
 const lines = [...Object.keys({ ...printing, ...changing }), ...needingOneUnit, ...needingApplication, ...withOwnTest]
 
 const withoutNames = {
-  'units, but needs stream connections: see exec.test.ts and top.test.ts': ['exec', 'run', 'top'],
+  'units, but needs stream connections: see exec.test.ts and top.test.ts': 'exec run top',
   'files and units of this computer': 'apply diff lint adopt verify',
   machines: 'list-machines cordon uncordon drain reboot machine store',
   'users and logins': 'auth login logout context token',

@@ -7,7 +7,6 @@ import {
 } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
-import { nodeCrypto } from '../api/node-crypto.ts'
 import { FleetError } from '../errors.ts'
 import { withTimeLimit } from '../time-limit.ts'
 import { linkPath, type StreamRequest } from './protocol.ts'
@@ -65,7 +64,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
     }
     const link = links.get(machine)
     if (link === undefined) return undefined
-    const id = nodeCrypto().randomBytes(16).toString('hex')
+    const id = crypto.randomUUID().replaceAll('-', '')
     const key = `${machine} ${linkPath}/${id}`
     const opened = new Promise<MessageSocket>((resolve) =>
       awaited.set(key, (socket) => {

@@ -2,14 +2,16 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
-import type { SecretSets } from '../agent/secret-sets.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'
 
 /** Reads this machine's journal in batches. It stops when the signal fires. */
 export type ScanLog = (scan: JournalScan, signal: AbortSignal) => AsyncIterable<readonly JournalEntry[]>
 
-type LogContext = Pick<SecretSets, 'masker'> & {
+/** `masker` resolves to the function that masks the secrets in a unit's output. */
+export type Masking = { readonly masker: (unit: string) => Promise<(text: string) => string> }
+
+type LogContext = Masking & {
   readonly scanLog: ScanLog
   readonly clock: Clock
   readonly nextTurn: (signal: AbortSignal) => Promise<void>

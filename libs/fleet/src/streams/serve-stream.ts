@@ -4,12 +4,11 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
-import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
-import { type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
+import { type Masking, type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
 import { encodeUsage } from './usage.ts'
 
@@ -25,7 +24,7 @@ const logStreamsMax = 48
 const sessionsMax = 32
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, { masker }: Pick<SecretSets, 'masker'>, clock: Clock) {
+export function createStreamServer(ports: StreamPorts, { masker }: Masking, clock: Clock) {
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
   const nextTurn = async (signal: AbortSignal): Promise<void> => {
