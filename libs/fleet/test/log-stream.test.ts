@@ -129,6 +129,18 @@ it.each([{}, { unlinked: 2 }])(
   },
 )
 
+it('a held request for the log of one unit is answered on a stream, with the next line or after 20 s', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  const ask = (afterMs: number) => world.client.readLog('a.service', { afterMs, follow: true })
+  const reply = ask(0)
+  await expect.poll(() => world.journals[1].followers.size).toBe(1)
+  await world.clock.advance(1)
+  world.say(1, 'a.service', 'new')
+  expect((await world.wait(reply)).lines).toMatchObject([{ message: 'new' }])
+  expect((await world.wait(ask(world.clock.nowMs()))).lines).toEqual([])
+})
+
 it('following ends when its one unit is destroyed', async () => {
   await using world = await createStreamCluster()
   await world.startOn(1, 'a.service')

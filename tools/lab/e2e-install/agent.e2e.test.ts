@@ -73,14 +73,14 @@ it('flanneld on an agent keeps its own lease, and leaves one of another machine 
   expect([await ownerOf(first), await ownerOf(second)]).toEqual(['predecessor', agent])
 })
 
-it('a held request for a log is answered with the next line', async () => {
+it('a followed log of an agent gets the next line', async () => {
   const { sh } = cluster
   const machineId = await sh('m2', 'echo first >/run/say; cat /etc/machine-id')
   const unit = `[Service]\nExecStart=/usr/bin/tail -F /run/say\n[X-Fleet]\nMachineID=${machineId}`
   await sh('m1', `cat >say.service <<'END'\n${unit}END\nfleetctl start say.service`)
-  await sh('m1', 'systemd-run -p StandardOutput=file:/root/read fleetctl --debug journal -f --output cat say')
+  await sh('m1', 'systemd-run -p StandardOutput=file:/root/read fleetctl journal -f --output cat say')
   const read = () => sh('m1', 'cat read')
-  await until(read, { what: 'a held request', is: (text) => /^first$[\s\S]*follow=true/m.test(text) })
+  await until(read, { what: 'the first line', is: (text) => /^first$/m.test(text) })
 
   await sh('m2', 'echo second >>/run/say')
   const text = await until(read, { what: 'the new line', timeoutMs: 30_000, is: (text) => /^second$/m.test(text) })
