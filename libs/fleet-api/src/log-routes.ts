@@ -75,7 +75,8 @@ const mergedLogLine = v.object({
 export const logEvent = v.variant('kind', [
   v.object({ kind: v.literal('lines'), lines: v.array(mergedLogLine) }),
   v.object({ kind: v.literal('position'), machineId: v.string(), resumeMs: v.number() }),
-  v.object({ kind: v.literal('gap'), machineId: v.string(), message: v.string() }),
+  // `isFormer`: the units have left that machine, and are on others now.
+  v.object({ kind: v.literal('gap'), machineId: v.string(), message: v.string(), isFormer: v.optional(v.boolean()) }),
   v.object({ kind: v.literal('synced'), nowMs: v.number() }),
   v.object({ kind: v.literal('destroyed') }),
 ])

@@ -160,6 +160,38 @@ it('a machine that is down is reported as a gap, and the others are read', async
   expect([messages(), gaps()]).toEqual([['here'], ['it is not up']])
 })
 
+it('the gap of a machine that a unit has left is marked', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(2, 'a.service')
+  await world.settle()
+  await world.wait(world.client.deleteUnit('a.service'))
+  await world.settle()
+  await world.startOn(1, 'a.service')
+  await world.powerOff(2)
+  await world.settle()
+  expect((await read(world, { unit: 'a.service' })).events).toContainEqual(expect.objectContaining({ isFormer: true }))
+})
+
+it('a reader that has gone counts until its machine has answered', async () => {
+  await using world = await createStreamCluster({ unlinked: 2 })
+  await world.startOn(2, 'a.service')
+  const link = await world.connectAs(2, '/streams')
+  for (let count = 0; count < 12; count += 1) {
+    const { stop } = open(world.client, { unit: 'a.service' })
+    await link.receive()
+    stop.abort()
+  }
+  await expect(read(world, { unit: 'a.service' })).rejects.toMatchObject({ answer: { status: 429 } })
+})
+
+it('reads of the last lines wait for each other', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'a.service')
+  world.say(1, 'a.service', 'one')
+  const logs = await world.wait(Promise.all(Array.from({ length: 20 }, () => world.client.readLog('a.service'))))
+  expect(logs.flatMap(({ lines }) => lines)).toHaveLength(20)
+})
+
 it('a followed log ends when its user is revoked', async () => {
   await using world = await createStreamCluster()
   await world.startOn(1, 'a.service')
@@ -223,6 +255,29 @@ describe('a stolen agent', () => {
       expect((await streams(request)).status).toBe(403)
     await world.connectAs(2, path)
     await expect(world.connectAs(2, path)).rejects.toThrow('404')
+  })
+
+  it("is not asked for the log of another machine's unit, although it has reported a state of it", async () => {
+    await using world = await createStreamCluster()
+    await world.startOn(1, 'db.service')
+    const [own, thief] = [world.machine(1).id, world.machine(2).id]
+    const state = await world.store.get(`/_coreos.com/fleet/states/db.service/${own}`)
+    await world.store.put(`/_coreos.com/fleet/states/db.service/${thief}`, state?.value.replaceAll(own, thief) ?? '')
+    await world.settle()
+    world.say(1, 'db.service', 'real')
+    world.say(2, 'db.service', 'forged')
+    expect((await read(world, { unit: 'db.service' })).messages()).toEqual(['real'])
+  })
+
+  it.each(['message', 'program'])('cannot send a %s of any length', async (field) => {
+    await using world = await createStreamCluster({ unlinked: 2 })
+    const { stream, path } = await steal(world)
+    const socket = await world.connectAs(2, path)
+    await socket.receive()
+    await socket.send(JSON.stringify({ kind: 'start', endMs: 1, count: 0 }))
+    const line = { timeMs: 1, unit: 'a.service', message: '', [field]: 'x'.repeat(50_000) }
+    await socket.send(JSON.stringify({ kind: 'lines', lines: [line] }))
+    await expect.poll(stream.gaps).toEqual(['its fleetd has sent an invalid message'])
   })
 
   it('cannot speak for another machine or unit, or send a costly batch', async () => {

@@ -7,6 +7,7 @@ import { createSecureContext, type SecureContextOptions, type TLSSocket, type TL
 import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { everySecond, reverifyIntervalMs } from './every-second.ts'
+import { handshakeLimits } from './limits.ts'
 import { cachePeerCertificate } from './peer.ts'
 import { peerCertificateChain } from './peer-chain.ts'
 import { formatRemoteAddress, type RefusedConnectionLog } from './refusal-log.ts'
@@ -84,6 +85,11 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     }
     const { certificate } = verdict
     const { fingerprint, subject } = certificate
+    const name = identityOf(certificate)
+    const holder: Client = holders.get(name) ?? { shown: new Map(), sockets: new Set() }
+    // A port that serves strangers limits their connections, so a stolen certificate must not lift that limit.
+    if (clientAuth === 'if-valid' && holder.sockets.size >= handshakeLimits.connectionsPerCertificateMax)
+      return 'anonymous'
     const commonName = commonNameOf(subject) ?? ''
     const addresses = certificate.extensions.subjectAltName.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
     cachePeerCertificate(socket, {
@@ -92,8 +98,6 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
       role: readCertificateRole(certificate),
       addresses,
     })
-    const name = identityOf(certificate)
-    const holder: Client = holders.get(name) ?? { shown: new Map(), sockets: new Set() }
     holders.set(name, holder)
     holder.shown.set(fingerprint, { chain, endsMs: certificate.notAfter.getTime() })
     holder.sockets.add(socket)

@@ -64,6 +64,8 @@ export const webSocketLimits = {
 
 /** The most bytes that each side may send in a TLS handshake. The usual size is 1 to 6 KiB. */
 export const handshakeLimits = {
+  /** With `clientAuth: 'if-valid'`, further connections of one client count as having no certificate. */
+  connectionsPerCertificateMax: 128,
   clientBytesMax: 16 * 1024,
   /** A server also sends the names of all CAs that it trusts. */
   serverBytesMax: 32 * 1024,

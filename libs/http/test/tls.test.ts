@@ -67,6 +67,22 @@ describe('a listener with TLS', () => {
     })
   })
 
+  it('with "if-valid" honours a certificate on 128 connections at once', async () => {
+    const held: (() => void)[] = []
+    const say: Parameters<typeof serve>[0] = async ({ peer }) => {
+      if ('certificate' in peer && held.length < 128) await new Promise<void>((release) => held.push(release))
+      return textResponse(200, `${'certificate' in peer}`)
+    }
+    const listener = await serve(say, { listen, tls: { ...server, ca: visitor.cert, clientAuth: 'if-valid' } })
+    toStop.push(() => listener.close(0))
+    const askAsVisitor = () => ask(listener.url, { tls: { ...visitor, ca: server.cert } })
+    const first = Array.from({ length: 128 }, askAsVisitor)
+    await expect.poll(() => held.length).toBe(128)
+    expect(await askAsVisitor()).toBe('false\n')
+    for (const release of held) release()
+    await Promise.all(first)
+  })
+
   it('with "if-valid" serves a client with a foreign certificate as one without', async () => {
     const say: Parameters<typeof serve>[0] = ({ peer }) => textResponse(200, `${'certificate' in peer}`)
     const listener = await serve(say, { listen, tls: { ...server, ca: visitor.cert, clientAuth: 'if-valid' } })

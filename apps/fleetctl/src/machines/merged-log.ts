@@ -11,7 +11,7 @@ type Layout = {
   readonly isPrefixed: boolean
 }
 
-/** Returns the exit code: failure if lines of a machine are missing. @throws FleetApiError */
+/** Returns the exit code: failure if lines are missing of a machine that the units have not left. @throws FleetApiError */
 export async function printMergedLog(context: FleetContext, query: LogStreamQuery, { render, isPrefixed }: Layout) {
   const { io, fleet, signal } = context
   let machines = await readKnownMachines(context)
@@ -33,7 +33,7 @@ export async function printMergedLog(context: FleetContext, query: LogStreamQuer
       io.stdout.write(text)
       await io.stdout.drained?.()
     } else if (event.kind === 'gap') {
-      hasGap = true
+      hasGap ||= event.isFormer !== true
       printStderr(context, `Lines of ${machineLabel(event.machineId, machines)} are missing: ${event.message}`)
     } else if (event.kind === 'destroyed') printStderr(context, `${query.unit}: destroyed`)
     else if (event.kind === 'disconnected' && isConnected)

@@ -1,5 +1,5 @@
 /** Finds the machines that have the logs of a unit, a template, a pattern or an application. */
-import type { LogStreamQuery } from '@cluster/fleet-api'
+import type { EventFact, LogStreamQuery } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { checkUnitName, matchGlob, parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
@@ -9,6 +9,8 @@ import type { ApiContext } from './context.ts'
 
 type Places = Map<string, Set<string>>
 type Selection = Pick<LogStreamQuery, 'unit' | 'application' | 'machineId'>
+
+const placementKinds: readonly EventFact['kind'][] = ['placed', 'moved', 'unloaded', 'destroyed']
 
 /** The unit that a query names, unless it may stand for several. */
 export const singleUnitOf = ({ unit }: Selection): string | undefined =>
@@ -67,7 +69,12 @@ export async function findPlaces(context: ApiContext, query: Selection, signal: 
         : [await registry.eventLog.read({ subjectKind: 'unit', subject: single }, signal)]
   const addPast = (log: (typeof logs)[number]): void => {
     if (log?.subjectKind !== 'unit' || !selects(query, log.subject, log.application)) return
-    const machines = log.events.flatMap(({ machineId }) => machineId ?? [])
+    // The events of runs come from states, which any agent can report. They count only for a unit that was never placed.
+    const placements = log.events.filter(({ fact, machineId }) => machineId && placementKinds.includes(fact.kind))
+    const isPlaced = placements.length > 0 || view?.units.get(log.subject)?.machine !== undefined
+    const machines = (isPlaced ? placements : log.events).flatMap(({ fact, machineId }) =>
+      fact.kind === 'moved' ? [fact.from, fact.to] : (machineId ?? []),
+    )
     if (machines.length > 0) addPlaces(all, query, log.subject, machines)
   }
   await runYielding(forEachYielding(logs, 64, addPast), signal)

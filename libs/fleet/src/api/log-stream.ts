@@ -33,22 +33,26 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
   const refusalFor = (machine: string) => guard({ action: 'read', logOf: machine })
   const [refusal, ...others] = machines.map(refusalFor)
   if (refusal !== undefined && !others.includes(undefined)) return refusal
-  const release = streams.admitReader(user)
-  if (release === undefined) return errorReply(429, `user ${user} reads too many logs at once: end some`)
+  const admitted = streams.admitReader(user)
+  if (admitted === undefined) return errorReply(429, `user ${user} reads too many logs at once: end some`)
 
   const ended = new AbortController()
   const { signal } = ended
   allowManyListeners(signal)
   const output = createChannel<string>()
   const end = (): void => ended.abort()
-  signal.addEventListener('abort', release)
+  signal.addEventListener('abort', admitted.release)
   signal.addEventListener('abort', output.close)
   for (const cause of [call.signal, streams.closed]) {
     if (cause.aborted) end()
     cause.addEventListener('abort', end, { signal })
   }
-  const send: SendLogEvent = (event) => output.send(`data: ${JSON.stringify(event)}\n\n`)
-  const reader = { ...context, logs, streams, user, nextTurn }
+  const send: SendLogEvent = (event) => {
+    const isFormer =
+      event.kind === 'gap' && current.size > 0 && all.has(event.machineId) && !current.has(event.machineId)
+    return output.send(`data: ${JSON.stringify(isFormer ? { ...event, isFormer } : event)}\n\n`)
+  }
+  const reader = { ...context, logs, streams: { ...streams, open: admitted.open }, user, nextTurn }
 
   const seen = new Set<string>()
   /** Leaves out the machines that the caller may not read or that are too many, and says so once for each. */

@@ -79,34 +79,48 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
     return socket
   }
 
+  /**
+   * Opens a stream and sends the request. The stream is closed when the signal fires.
+   *
+   * @throws FleetError `fleet/stream`
+   */
+  async function open(machine: string, request: StreamRequest, signal: AbortSignal): Promise<MessageSocket> {
+    signal.throwIfAborted()
+    const socket = await connect(machine)
+    if (socket === undefined) throw new FleetError('fleet/stream', 'its fleetd does not answer')
+    if (signal.aborted) socket.close()
+    signal.addEventListener('abort', socket.close, { signal: socket.closed })
+    await socket.send(JSON.stringify(request))
+    return socket
+  }
+
+  function admitReader(user: string): { readonly open: typeof open; readonly release: () => void } | undefined {
+    const change = (by: number): void => {
+      const count = (readers.get(user) ?? 0) + by
+      if (count === 0) readers.delete(user)
+      else readers.set(user, count)
+    }
+    if ((readers.get(user) ?? 0) >= readersPerUserMax) return undefined
+    change(1)
+    const opening = new Set<Promise<unknown>>()
+    return {
+      open: (...request) => {
+        const opened = open(...request).finally(() => opening.delete(opened))
+        opening.add(opened)
+        return opened
+      },
+      // A machine dials although the reader has gone, so that still counts.
+      release: () => void Promise.allSettled(opening).then(() => change(-1)),
+    }
+  }
+
   return {
     handler,
     /** Whether `open` can try this machine. One of the previous release, or without a certificate, has no link. */
     reaches: (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine)),
-    /**
-     * Opens a stream and sends the request. The stream is closed when the signal fires.
-     *
-     * @throws FleetError `fleet/stream`
-     */
-    async open(machine: string, request: StreamRequest, signal: AbortSignal): Promise<MessageSocket> {
-      const socket = await connect(machine)
-      if (socket === undefined) throw new FleetError('fleet/stream', 'its fleetd does not answer')
-      if (signal.aborted) socket.close()
-      signal.addEventListener('abort', socket.close, { signal: socket.closed })
-      await socket.send(JSON.stringify(request))
-      return socket
-    },
-    /** Counts a request of the user until the result is called; `undefined` if the user has too many. */
-    admitReader(user: string): (() => void) | undefined {
-      const change = (by: number): void => {
-        const count = (readers.get(user) ?? 0) + by
-        if (count === 0) readers.delete(user)
-        else readers.set(user, count)
-      }
-      if ((readers.get(user) ?? 0) >= readersPerUserMax) return undefined
-      change(1)
-      return () => change(-1)
-    },
+    open,
+    /** Counts a request of the user, which uses this `open`, until `release`; `undefined` if the user has too many. */
+    admitReader,
     /** Fires at shutdown. */
     closed,
     /** Closes the links, so that they do not delay a shutdown. */

@@ -9,7 +9,12 @@ export type UnitLine = FleetLogLine & { readonly unit: string }
  * A batch ends with the line that makes it reach `length` characters. JSON takes up to six bytes for a character, so a
  * batch stays below the limit of a WebSocket's message. journald splits lines at `messageLengthMax` too.
  */
-export const batchLimits = { linesMax: 500, length: 24 * 1024, messageLengthMax: 48 * 1024 } as const
+export const batchLimits = {
+  linesMax: 500,
+  length: 24 * 1024,
+  messageLengthMax: 48 * 1024,
+  programLengthMax: 256,
+} as const
 
 /** The last time that `Date` can show has 16 digits, and a query accepts 15. */
 const timeSchema = v.pipe(v.number(), v.minValue(0), v.maxValue(1e14))
@@ -17,8 +22,8 @@ const timeSchema = v.pipe(v.number(), v.minValue(0), v.maxValue(1e14))
 const lineSchema = v.object({
   timeMs: timeSchema,
   unit: v.string(),
-  message: v.string(),
-  program: v.optional(v.string()),
+  message: v.pipe(v.string(), v.maxLength(batchLimits.messageLengthMax)),
+  program: v.optional(v.pipe(v.string(), v.maxLength(batchLimits.programLengthMax))),
   pid: v.optional(v.pipe(v.number(), v.finite())),
   priority: v.optional(v.pipe(v.number(), v.finite())),
 })

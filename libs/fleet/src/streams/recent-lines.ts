@@ -4,31 +4,38 @@ import { FleetError } from '../errors.ts'
 import { followWaitMs, type LogQuery, messageLengthMax } from '../remote-logs.ts'
 import { epsilonMs, followLines, type LogReader, readPastLines } from './machine-log.ts'
 
+const admitRetryMs = 100
+
 /**
  * Reads the last lines. With `follow`, it waits up to 20 s for one if there is none.
  *
  * @throws FleetError `fleet/stream`, `fleet/no-log`
  */
 export async function readRecentLines(
-  reader: LogReader,
+  given: LogReader,
   machine: string,
   { unit, lines, afterMs, follow }: LogQuery & { readonly follow: boolean },
   signal: AbortSignal,
 ): Promise<readonly FleetLogLine[]> {
-  const { logs, streams, user } = reader
+  const { logs, streams, user, clock } = given
   if (!streams.reaches(machine))
     return await (follow ? logs.follow : logs.read)(machine, { unit, lines, afterMs }, user, signal)
-  const release = streams.admitReader(user)
-  if (release === undefined) throw new FleetError('fleet/stream', `user ${user} reads too many logs at once`)
   const ended = new AbortController()
   for (const cause of [signal, streams.closed])
     cause.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
-  void reader.clock.sleep(followWaitMs, ended.signal).then(() => ended.abort())
+  void clock.sleep(followWaitMs, ended.signal).then(() => ended.abort())
+  let admitted = streams.admitReader(user)
+  // Such reads are short, so one that finds the user's others in progress waits for them.
+  for (; admitted === undefined && !ended.signal.aborted; admitted = streams.admitReader(user))
+    await clock.sleep(admitRetryMs, ended.signal)
+  if (admitted === undefined) throw new FleetError('fleet/stream', `user ${user} reads too many logs at once`)
+  const reader = { ...given, streams: { ...streams, open: admitted.open } }
   const query = { units: [unit], sinceMs: afterMs === undefined ? undefined : afterMs + epsilonMs }
   const found: FleetLogLine[] = []
   const collect = (batch: readonly FleetLogLine[]): void => {
+    // The clone lets go of the whole message, which a slice would keep in memory.
     for (const line of batch.slice(0, lines - found.length))
-      found.push({ ...line, message: line.message.slice(0, messageLengthMax) })
+      found.push({ ...line, message: structuredClone(line.message.slice(0, messageLengthMax)) })
   }
   try {
     const { batches, endMs } = await readPastLines(reader, machine, { ...query, lines }, ended.signal)
@@ -49,6 +56,6 @@ export async function readRecentLines(
     return found
   } finally {
     ended.abort()
-    release()
+    admitted.release()
   }
 }

@@ -74,7 +74,14 @@ async function* selectLines(
       masks.set(writer, mask)
       // Masking comes first: a search of the plain text would reveal a secret, one character at a time.
       const shown = mask(message).slice(0, batchLimits.messageLengthMax)
-      lines.push({ timeMs, unit, message: shown, program: program && mask(program).slice(0, 256), pid, priority })
+      lines.push({
+        timeMs,
+        unit,
+        message: shown,
+        program: program && mask(program).slice(0, batchLimits.programLengthMax),
+        pid,
+        priority,
+      })
     }
     yield lines.filter(isWanted)
   }
