@@ -184,6 +184,16 @@ describe('a token', () => {
     await expect(client.range({ key: bytes('a') })).rejects.toMatchObject({ code: 'grpc/unauthenticated' })
   })
 
+  it('stays extended by its last use when other users change', async () => {
+    const { clock, local, logIn } = await open()
+    const client = await logIn('u')
+    clock.nowMs += 299_000
+    await client.range({ key: bytes('a') })
+    await local.userAdd({ name: 'other', password: 'secret' })
+    clock.nowMs += 299_000
+    await expect(client.range({ key: bytes('a') })).resolves.toMatchObject({ count: 0 })
+  })
+
   it('ends when authentication is disabled and enabled again', async () => {
     const { local, logIn } = await open()
     const client = await logIn('u')

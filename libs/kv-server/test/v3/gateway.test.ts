@@ -14,6 +14,9 @@ async function start() {
   const handlers = [
     unaryHandler(etcdMethods.leaseGrant, ({ id }) => ({ id })),
     unaryHandler(etcdMethods.range, () => ({ kvs: Array(5).fill({ value: Buffer.alloc(150_000) }), count: 5 })),
+    streamHandler(etcdMethods.leaseKeepAlive, async (stream) => {
+      for await (const { id } of stream.requests) stream.send({ id })
+    }),
     streamHandler(etcdMethods.watch, async (stream) => {
       if (stream.metadata('hasleader') === 'true') throw etcdError('noLeader')
       stream.signal.addEventListener('abort', () => Object.assign(watch, { isOver: true }))
@@ -34,6 +37,11 @@ async function start() {
 it('keeps all digits of an ID that is sent as a number', async () => {
   const response = await (await start()).post('lease/grant', '{"note":"\\\\\\"}","ID":9223372036854775807}')
   expect(await response.json()).toEqual({ ID: '9223372036854775807' })
+})
+
+it('answers each renewal in the body of a keep-alive stream', async () => {
+  const response = await (await start()).post('lease/keepalive', '{"ID":1}\n{"ID":2}')
+  expect(await response.text()).toBe('{"result":{"ID":"1"}}\n{"result":{"ID":"2"}}\n')
 })
 
 it('answers the pipelined requests of a connection in separate turns of the event loop', async () => {
