@@ -323,7 +323,7 @@ describe('the proxy', () => {
     const { api } = await (await openProxy(fleetd.url, { isReadOnly: true })).signIn()
     const paths = Object.values<Route>(routes)
       .filter(({ method, right }) => ['GET', 'ANY'].includes(method) && !['none', 'read'].includes(right))
-      .map(({ path }) => path.replace('/fleet/v1/', ''))
+      .map(({ path }) => path.replace('/fleet/v1/', '').replace('{name}', 'a'))
     for (const path of [...paths, '%62ackup', 'backup%2Fkey'])
       expect([path, (await api(path)).status]).toEqual([path, 403])
     expect(fleetd.requests).toEqual([])
