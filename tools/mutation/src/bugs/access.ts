@@ -640,8 +640,8 @@ export const accessBugs: readonly PlantedBug[] = [
     about: 'A read-only console forwards the request for the key of backups.',
     promise: ['docs/security.md', '[^console-read-only]'],
     file: 'libs/fleet-api/src/console/proxy.ts',
-    find: 'privilegedPath.test(decodeURIComponent(request.path))',
-    replace: 'privilegedPath.test(request.path)',
+    find: 'backup(?:/|$)',
+    replace: 'backup$',
     test: ['libs/fleet-api/test/console.test.ts', 'with read-only refuses each GET'],
   },
   {
