@@ -13,6 +13,7 @@ import { benchHostile } from './hostile/hostile.ts'
 import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
 import { benchSteady } from './kv/steady.ts'
 import { benchKv3, kv3BenchCases } from './kv3/kv3.ts'
+import { benchLogs } from './logs/logs.ts'
 import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
 import { peersBenchCases } from './peers/measure.ts'
 import { benchPeers, isSystemName } from './peers/peers.ts'
@@ -74,6 +75,8 @@ rollout    the time that a step of an update adds, the writes for a global unit,
   --rounds N, --machines N, --seconds N   as above; "checks" takes at least 10 s
 data       how long move --with-data stops a unit with 1 GiB, beside restic alone; needs root and 6 GiB of disk
   --only PART     ${dataBenchCases.join(', ')}
+  --rounds N      as above
+logs       how soon fleetctl logs -f shows a line, and its rate beside journalctl; needs root
   --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
@@ -194,6 +197,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'data: the pause of a move, and restic alone',
     parts: dataBenchCases,
     run: (only, { rounds }, context) => benchData({ parts: chosen(dataBenchCases, only), rounds }, context),
+  },
+  logs: {
+    title: 'logs: fleetctl logs and journalctl',
+    parts: [],
+    run: (_, { rounds }, context) => benchLogs({ rounds }, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',
