@@ -99,8 +99,8 @@ const addedMemberSchema = v.pipe(v.string(), v.parseJson(), v.object({ peerURLs:
  */
 export function readRestoredEtcdMember(directory: string): RestoredEtcdMember | undefined {
   const [walFolder, path] = [join(directory, 'member/wal'), join(directory, 'member/snap/db')]
-  const files = filesIn(walFolder, '.wal')
-  if (files.length !== 1 || files.some(isLocked) || !existsSync(path)) return undefined
+  const files = existsSync(path) ? filesIn(walFolder, '.wal') : []
+  if (files.length !== 1 || files.some(isLocked)) return undefined
   const { index } = newestSnapshot(join(directory, 'member/snap'))
   const { entries, metadata } = readLog(walFolder, 0, ({ type, term, data }) => {
     const change = type === 1 && term === 1 ? readProtoMessage(data) : undefined

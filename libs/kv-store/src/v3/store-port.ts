@@ -90,6 +90,7 @@ export type PinnedHistory = {
   leases(): readonly Lease[]
   /** As `MvccStore.versions`. */
   versions(): Iterable<EncodedKeyValue>
+  /** Lets `reclaim` free what was compacted since. */
   close(): void
 }
 

@@ -84,7 +84,10 @@ export const leaseBugs: readonly PlantedBug[] = [
   {
     name: 'restored-leases-never-expire',
     about: 'The leases in a snapshot are not tracked.',
-    promise: ['docs/decisions/046-renewals-in-memory.md', 'After all members were down, a lease that is renewed in memory lasts one more TTL'],
+    promise: [
+      'docs/decisions/046-renewals-in-memory.md',
+      'After all members were down, a lease that is renewed in memory lasts one more TTL',
+    ],
     file: 'libs/kv-server/src/replica/store-machine.ts',
     find: 'leases.noteRestored()',
     replace: '',
