@@ -16,7 +16,10 @@ const withoutOpenApiTexts: Plugin = {
   transform: {
     filter: { id: /fleet-api\/src\/[\w-]*(?:schema|routes)\.ts$/ },
     handler: (code) =>
-      code.replace(/(withOpenApiDescription\(\s*|\bsummary: )(?:'[^'\\\n]*'|"[^"\\\n]*")(?=,)/g, "$1''"),
+      code
+        .replace(/(withOpenApiDescription\(\s*|\bsummary: )(?:'[^'\\\n]*'|"[^"\\\n]*")(?=,)/g, "$1''")
+        // The description of a parameter or a field is the last argument. Messages for clients begin in lower case.
+        .replace(/([,(]\s*)(['"])(?:[A-Z][a-z]* |true: )(?:(?!\2)[^\\\n])*\2(?=,?\s*\))/g, "$1''"),
   },
 }
 

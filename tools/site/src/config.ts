@@ -44,7 +44,11 @@ export const configure = ({ title, base, outDir, navigation }: SiteFacts): UserC
             fuzzy: 0.1,
             // This function is sent to the browser as text, so it can use nothing around it.
             boostDocument: (id: string) =>
-              /\/(typescript|decisions|formats|compatibility)\/|changelog/.test(id) ? 0.4 : 1,
+              /\/(typescript|decisions|formats|compatibility)\/|changelog/.test(id)
+                ? 0.4
+                : /\/(debugging|deployment-failed|monitoring)\.html#(logs-and|a-deployment|monitoring-and)/.test(id)
+                  ? 5
+                  : 1,
           },
         },
       },

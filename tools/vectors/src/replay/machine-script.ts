@@ -29,7 +29,11 @@ export async function playOnMachines(
       const outcome = step['file'] === undefined ? await runCommand(lab, step) : lookAtFile(lab, textIn(step, 'file'))
       const seen = Object.entries(outcome).flatMap(([field, value]) =>
         typeof value === 'string'
-          ? differences(comparable(textIn(recorded, field), step), comparable(inTemplates(value), step), field)
+          ? differences(
+              comparable(textIn(recorded, field), step),
+              groupByMachine(comparable(inTemplates(value), step)),
+              field,
+            )
           : differences(recorded[field], value, field),
       )
       return unlistedDifferences(seen, deviations[`${script['name']} ${index + 1}`])
@@ -46,6 +50,16 @@ export async function playOnMachines(
   }
   return found
 }
+
+/** The logs of several machines are merged by time, which differs from run to run. Each machine's lines keep their order. */
+const groupByMachine = (text: string): string =>
+  text.replace(/(?:^\{\{ts\}\} node\d .*\n)+/gm, (run) => {
+    const machineOf = (line: string): number => Number(/ node(\d) /.exec(line)?.[1])
+    return run
+      .split(/(?<=\n)/)
+      .sort((one, other) => machineOf(one) - machineOf(other))
+      .join('')
+  })
 
 const wordsOf = ({ argv }: RecordedCase): readonly string[] => (Array.isArray(argv) ? argv.map(String) : [])
 const follows = (step: RecordedCase): boolean => wordsOf(step).some((word) => /^--?f(ollow)?$/.test(word))

@@ -71,7 +71,8 @@ export const etcdV3GatewayDeviations: readonly Deviation[] = [
     'since 3.5, the response of Alarm has a header',
     [2, 3, 5].map((step) => ({ at: `step ${step} body.header`, expected: undefined, actual: 'a header' })),
   ),
-  gatewayDeviation('gw-plain', 'the v2 API is always served', [
+  gatewayDeviation('gw-plain', 'the v2 API is served by default; since 3.5, /health has a reason', [
+    { at: 'step 2 body.reason', expected: undefined, actual: '' },
     { at: 'step 4 status', expected: 404, actual: 200 },
     { at: 'step 4 body', expected: '404 page not found\n', actual: { action: 'get', node: { dir: true } } },
   ]),

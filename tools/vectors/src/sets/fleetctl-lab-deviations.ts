@@ -65,7 +65,7 @@ export const fleetctlLabDeviations = indexDeviationsByStep({
     },
     'status-journal 27': {
       stdout: [1, 2, 3].map((machine) => `{{ts}} node${machine} systemd[{{pid}}]: Started g.service - g.\n`).join(''),
-      stderr: [1, 2, 3].map((machine) => `g.service on ${cell(machine)}:\n`).join(''),
+      stderr: '',
       exit: 0,
     },
   },
