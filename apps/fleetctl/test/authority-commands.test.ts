@@ -1,7 +1,8 @@
 /** What `token`, `machine revoke`, `machine replace` and `backup` ask of the CA. */
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { FleetApiError } from '@cluster/fleet-api'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type FleetctlOptions, fleetctlWith } from './run-fleetctl.ts'
@@ -24,7 +25,7 @@ async function changesBy(line: string, options: FleetctlOptions = {}, exit = 0):
   const world = worldAround(cluster, {
     ...cluster.client,
     authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates }),
-    backup: async () => 'encrypted',
+    backup: () => Readable.from([Buffer.from('encr'), Buffer.from('ypted')]),
     listJoinTokens: async () =>
       [leaked, other].map((id) => ({ id, role: 'agent', expiresAt: notAfter, usesMax: 10, machines: [second] })),
     async createJoinToken(request) {
@@ -78,6 +79,24 @@ it('backup writes a file that only its owner can read', async () => {
   await changesBy(`backup ${file}`)
   expect(readFileSync(file, 'utf8')).toBe('encrypted')
   expect(statSync(file).mode & 0o777).toBe(0o600)
+})
+
+it('a backup that breaks off fails with its reason, and leaves the earlier file', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'fleetctl-backup-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  writeFileSync(join(folder, 'file'), 'earlier')
+  const { cluster } = await readOnlyEmptyWorld()
+  async function* backup() {
+    yield Buffer.from('encr')
+    throw new FleetApiError('fleet-api/unreachable', 'fleetd is gone')
+  }
+  const world = worldAround(cluster, { ...cluster.client, backup })
+  for (const target of [join(folder, 'file'), '-'])
+    expect(await fleetctlIn(world, ['backup', target])).toMatchObject({
+      exit: 1,
+      stderr: expect.stringMatching(/^Error with "backup": fleetd is gone/),
+    })
+  expect([readdirSync(folder), readFileSync(join(folder, 'file'), 'utf8')]).toEqual([['file'], 'earlier'])
 })
 
 it('auth password reads the password without echo', async () =>

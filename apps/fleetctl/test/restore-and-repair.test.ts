@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { jsonResponse, readText, readTlsFiles, serve } from '@cluster/http'
 import { openStore } from '@cluster/kv-server'
 import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
@@ -143,7 +144,7 @@ async function startCluster() {
 
   /** Makes a backup, and returns the command that restores it at 127.0.0.9. */
   async function backUp(): Promise<string> {
-    writeFileSync(join(m1.home, 'backup'), await createBackup())
+    writeFileSync(join(m1.home, 'backup'), await buffer(await createBackup()))
     writeFileSync(join(m1.home, 'key'), (await authority.keyring()).backupKey)
     return `cluster restore --yes --port ${port} --key-file ${m1.home}/key ${m1.home}/backup 127.0.0.9`
   }

@@ -1,7 +1,7 @@
 /** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
 import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
 
-type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch' | 'streamLogs'>
+type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch' | 'streamLogs' | 'backup'>
 
 export type ClientSpy = {
   readonly client: FleetClient & AsyncDisposable
@@ -37,7 +37,7 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
 }
 
 export function spyOnClient(real: FleetClient): ClientSpy {
-  const { endpoint: _, transport: __, watch, streamLogs, ...methods } = real
+  const { endpoint: _, transport: __, watch, streamLogs, backup, ...methods } = real
   const original = originalMethods(real)
   const wrap =
     (name: keyof Methods) =>
@@ -62,6 +62,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
     client: {
       ...real,
       ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
+      backup: (signal) => (spy.isOriginal ? unsupported() : backup(signal)),
       watch: (options) => (spy.isOriginal ? unsupported() : watch(options)),
       streamLogs: (...args) => (spy.isOriginal || spy.lacksLogStream ? unsupported() : streamLogs(...args)),
       [Symbol.asyncDispose]: async () => undefined,

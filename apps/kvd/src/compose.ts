@@ -20,7 +20,7 @@ import {
 import { proposalTimeoutMsFor } from '@cluster/kv-server/internal'
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import { ensureAutoTlsCertificate } from './auto-tls.ts'
-import { isSameAddress, type KvdConfig } from './config.ts'
+import { type KvdConfig, sharesPort } from './config.ts'
 import { readRootPasswordReset } from './root-password.ts'
 
 export type KvdDependencies = {
@@ -144,13 +144,12 @@ const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): reado
 function clientListeners(config: KvdConfig, tls: ServerTls | undefined): ServerOptions['listen'] {
   const { listenClientUrls, listenClientHttpUrls: httpUrls, localSocket: path } = config
   const urls = listenClientUrls.filter((url) => url !== `unix://${path}`)
-  const hasTwin = (url: string): boolean => urls.some((other) => other !== url && isSameAddress(url, other))
   const others = urls
-    .filter((url) => url.startsWith('https:') || !hasTwin(url))
+    .filter((url) => url.startsWith('https:') || !sharesPort(url, urls))
     .map((url) => ({
       address: addressOf(url),
       tls: url.startsWith('https:') ? tls : undefined,
-      acceptsPlain: hasTwin(url),
+      acceptsPlain: sharesPort(url, urls),
       only: httpUrls.length === 0 ? undefined : httpUrls.includes(url) ? ('http' as const) : ('grpc' as const),
     }))
   // The socket opens first, so that a local program that waits for the store finds it before a port.

@@ -90,8 +90,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (isClientCertRequired && trustedCaFile === undefined) return err('-client-cert-auth needs -trusted-ca-file')
   const crlFile = unlessEmpty(values.clientCrlFile)
   if (crlFile !== undefined && !isClientCertRequired) return err('-client-crl-file needs -client-cert-auth')
-  const hasTwin = (url: string): boolean => listenClientUrls.some((other) => other !== url && isSameAddress(url, other))
-  const mixed = listenClientUrls.find(hasTwin)
+  const mixed = listenClientUrls.find((url) => sharesPort(url, listenClientUrls))
   if (
     mixed !== undefined &&
     isClientCertRequired &&
@@ -164,7 +163,12 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
       peerTls.certFile ? 'cert-file' : values.peerAutoTls ? 'auto-tls' : undefined,
     ),
     ...listenClientUrls
-      .filter((url) => url.startsWith('http:') && !hasTwin(url) && (certFile !== undefined || keyFile !== undefined))
+      .filter(
+        (url) =>
+          url.startsWith('http:') &&
+          !sharesPort(url, listenClientUrls) &&
+          (certFile !== undefined || keyFile !== undefined),
+      )
       .map(
         (url) => `The scheme of client url ${url} is HTTP while key/cert files are presented. Ignored key/cert files.`,
       ),
@@ -239,8 +243,12 @@ const isBesideOtherStore = (urls: readonly string[], localSocket: string): boole
   !urls.some((url) => /:(2379|4001)$/.test(url) || url === `unix://${localSocket}`)
 
 /** Whether two URLs differ at most in http and https. */
-export const isSameAddress = (one: string, other: string): boolean =>
+const isSameAddress = (one: string, other: string): boolean =>
   one.replace(/^https:/, 'http:') === other.replace(/^https:/, 'http:')
+
+/** Whether another of the URLs has the same address under the other scheme, so that one port serves http and https. */
+export const sharesPort = (url: string, urls: readonly string[]): boolean =>
+  urls.some((other) => other !== url && isSameAddress(url, other))
 
 const isPlainHttp = (url: string): boolean => url.startsWith('http:')
 

@@ -106,6 +106,7 @@ export const adminRoutes = {
     summary: 'An encrypted backup of the store and the CA, as an armored age file',
     timeoutMs: backupTimeoutMs,
     reply: 'text/plain',
+    isStream: true,
   }),
   saveBackup: route('POST', '/fleet/v1/backup', 'manage', {
     summary: 'Write a backup on the member that answers, as it does each night',

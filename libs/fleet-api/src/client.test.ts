@@ -44,6 +44,7 @@ describe('the client', () => {
       const { client, sent } = clientOf({})
       const route: Route = name === 'getState' ? routes.listStates : routes[name]
       const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
+        backup: () => client.backup()[Symbol.asyncIterator]().next(),
         getState: () => client.getState('n'),
         findMissingBlobs: () => client.findMissingBlobs([]),
         putUnit: () => client.putUnit('n', {}),

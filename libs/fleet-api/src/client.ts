@@ -46,6 +46,8 @@ type RouteMethods = {
 }
 
 type CustomMethods = {
+  /** Streams an encrypted backup of the store and the CA. It is complete only if the iteration ends without an error. */
+  readonly backup: (signal?: AbortSignal) => AsyncIterable<Uint8Array>
   /** One unit, or `undefined` if there is none of that name. */
   readonly getUnit: (name: string, signal?: AbortSignal) => Promise<FleetUnit | undefined>
   /**
@@ -117,6 +119,9 @@ export function createFleetClient(
     ...methods,
     endpoint,
     transport,
+    async *backup(signal) {
+      yield* (await caller.send(routes.backup, { signal })).stream ?? []
+    },
     async getUnit(name, signal) {
       const unit = await methods.getUnit(name, signal)
       return unit === 'no-such-unit' ? undefined : unit

@@ -104,7 +104,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
     body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
     timeoutMs: route.timeoutMs,
     isIdempotent: route.isIdempotent ?? (route.method === 'GET' || route.method === 'ANY'),
-    isStream: route.reply === 'text/event-stream',
+    isStream: route.isStream ?? route.reply === 'text/event-stream',
     isWebSocket: route.isWebSocket,
     signal,
   }

@@ -41,6 +41,8 @@ export type Route = {
   readonly reply?: Schema | `${string}/${string}`
   /** The request opens a WebSocket, and success is status 101. */
   readonly isWebSocket?: true
+  /** The reply may be too large for memory, so the client reads it as a stream. Event streams always are. */
+  readonly isStream?: true
   /** The reply is one page of a list. The client reads all pages and returns the items. */
   readonly isPaged?: true
   /**

@@ -9,7 +9,7 @@ export type FleetRequest = {
   readonly headers?: Readonly<Record<string, string>> | undefined
   /** JSON text. */
   readonly body?: string | undefined
-  /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */
+  /** The reply is a stream: with status 200, the transport returns `stream` and leaves `body` empty. */
   readonly isStream?: boolean | undefined
   /** Asks for a WebSocket: with status 101, the transport returns `socket`. A browser's transport cannot. */
   readonly isWebSocket?: boolean | undefined

@@ -1,4 +1,6 @@
 /** The routes of the cluster's CA: what they write to the audit log, and how a revocation changes the store's members. */
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import type { AuditEntry, AuthorityPort } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createTestCluster, testMachineId } from '@cluster/testing'
@@ -20,7 +22,7 @@ async function openMember(others: readonly Partial<FleetStoreMember>[] = [], ove
     checkKey: async () => undefined,
     renewAll: async () => undefined,
     beginRotation: async () => 'fingerprint',
-    createBackup: async () => secret,
+    createBackup: async () => Readable.from([Buffer.from(secret)]),
     saveBackup: async () => 'path',
     backupKey: async () => secret,
     replaceBackupKey: async () => secret,
@@ -44,7 +46,8 @@ it('the audit log has every use of the CA, and no secret', async () => {
   await client.createJoinToken({ role: 'member', minutes: 5, uses: 2 })
   await client.cancelJoinToken('0123abcd')
   await client.revokeMachine(testMachineId(5), { keep: 'identity' })
-  for (const call of [client.renewCertificates, client.rotateAuthority, client.backup, client.backupKey]) await call()
+  const backUp = async () => expect(await text(client.backup())).toBe(secret)
+  for (const call of [client.renewCertificates, client.rotateAuthority, backUp, client.backupKey]) await call()
   expect(audited.map(({ method, path, change = '' }) => `${method} ${path.slice(10)} ${change}`.trim())).toEqual([
     'POST tokens token 0123abcd for members, 5 minutes, 2 uses',
     'DELETE tokens/0123abcd',

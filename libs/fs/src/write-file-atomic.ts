@@ -1,7 +1,7 @@
 /** Replaces a file by writing a temporary file in the same directory and renaming it. */
 import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { link, open, rename, rm } from 'node:fs/promises'
+import { link, open, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
 export type FileOwner = { readonly uid: number; readonly gid: number }
@@ -30,18 +30,18 @@ export const isAtomicWriteTempName = (name: string): boolean => /^\.[0-9a-f]+\.w
  * Writes a file so that readers see the old content or the new one, never a part. A symbolic link at `path` is
  * replaced, not followed.
  *
- * @throws the system's error; the file is then unchanged
+ * @throws the system's error, or that of `data`; the file is then unchanged
  */
 export async function writeFileAtomic(
   path: string,
-  data: string | Uint8Array,
+  data: string | Uint8Array | AsyncIterable<Uint8Array>,
   { mode, fsync = false, exclusive = false, owner }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = temporaryPathFor(path)
   const file = await open(temporary, 'wx', 0o600)
   try {
     try {
-      await file.writeFile(data)
+      await writeFile(file, data)
       // By descriptor, because the directory's owner can swap the file. Before chmod, because it clears the setuid bit.
       if (owner !== undefined) await file.chown(owner.uid, owner.gid)
       await file.chmod(mode)

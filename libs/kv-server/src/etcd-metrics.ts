@@ -62,7 +62,11 @@ export function countLeaderChanges(meter: Meter): (leaderId: string | undefined)
 }
 
 /** Returns a function that updates the metrics of the member's state. Call it every second, and before a scrape. */
-export function createStateMetrics(meter: Meter, replica: Replica, hasDebuggingGauges = false): () => void {
+export function createStateMetrics(
+  meter: Meter,
+  replica: Replica,
+  { hasDebuggingGauges = false }: { readonly hasDebuggingGauges?: boolean | undefined },
+): () => void {
   const { store, quotaBytes } = replica.v3
   const gauges: readonly (readonly [name: string, help: string, read: () => number | boolean])[] = [
     [...hasLeaderGauge, () => replica.status.leaderId !== undefined],
@@ -115,8 +119,6 @@ export function createStateMetrics(meter: Meter, replica: Replica, hasDebuggingG
   meter
     .gauge('etcd_cluster_version', 'Its major and minor version', ['cluster_version'])
     .set(1, { cluster_version: etcdVersion.replace(/\.\d+$/, '') })
-  // A proposal that fails creates its series, and `rate` misses the first value of a new series.
-  meter.counter('etcd_server_proposals_failed_total', '', ['reason']).add({ reason: 'timeout' }, 0)
   const updatePeers = createPeerMetrics(meter, replica)
   return () => {
     for (const [gauge, read] of declared) gauge.set(Number(read()))

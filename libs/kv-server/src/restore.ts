@@ -37,11 +37,11 @@ export type RestoredMember = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 
 /** Writes what `dump` of an open store has given. See {@link writeStoreDirectory}. */
 export async function restoreStoreDirectory(
   directory: string,
-  { index, term, parts }: StoreDump,
+  { index, term, parts }: Omit<StoreDump, 'parts'> & { readonly parts: StoreDump['parts'] | AsyncIterable<Uint8Array> },
   nowMs: number,
 ): Promise<void> {
   const restorer = createStoresRestorer()
-  for (const part of parts) restorer.add(part)
+  for await (const part of parts) restorer.add(part)
   await writeStoreDirectory(directory, { ...restorer.finish(), index, term }, nowMs)
 }
 

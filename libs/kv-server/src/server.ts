@@ -398,7 +398,7 @@ function assembleHandler(
         exchange.respond(500, '', '')
       },
     )
-  const updateStateMetrics = createStateMetrics(meter, replica, options.hasDebuggingGauges)
+  const updateStateMetrics = createStateMetrics(meter, replica, options)
   const handler = createClientApiHandler({
     replica,
     authorizer,

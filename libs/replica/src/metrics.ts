@@ -17,6 +17,8 @@ export function createReplicaMetrics(meter: Meter, prefix: string) {
   const failures = meter.counter(`${prefix}_proposals_failed_total`, 'Proposals that were not applied in time', [
     'reason',
   ])
+  // Without a first value of 0, Prometheus' `rate` would miss the first failure.
+  failures.add({ reason: 'timeout' }, 0)
   const applied = meter.gauge(`${prefix}_applied_index`, 'The last applied entry of the log')
   const term = meter.gauge(`${prefix}_term`, 'The term of the last applied entry')
   const pending = meter.gauge(`${prefix}_pending_proposals`, 'Proposals that wait for the log')

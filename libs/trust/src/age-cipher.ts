@@ -3,20 +3,7 @@
  * the first call.
  * @packageDocumentation
  */
-
-const armorBegin = '-----BEGIN AGE ENCRYPTED FILE-----'
-
-/** Whether a text begins as an armored age file does. */
-export const isArmored = (text: string): boolean => text.startsWith(armorBegin)
-
-/** Armors an age file. The library's own armor takes seconds for a large one, without yielding. */
-export const armor = (file: Uint8Array): string =>
-  `${armorBegin}\n${Buffer.from(file)
-    .toString('base64')
-    .replace(/.{1,64}/g, '$&\n')}-----END AGE ENCRYPTED FILE-----\n`
-
-/** The age file in an armored text. */
-export const dearmor = (text: string): Uint8Array => Buffer.from(text.replace(/^-----.*$/gm, ''), 'base64')
+import { armor, dearmor } from './age-armor.ts'
 
 /** The `AgeCipher` of `@cluster/fleet`. It passes on none of the library's errors about keys, which may repeat them. */
 export const ageCipher = {

@@ -1,16 +1,17 @@
+import { text } from 'node:stream/consumers'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { createRevocationList } from '@cluster/pki'
 import { expect, it } from 'vitest'
 import { ageCipher } from './age-cipher.ts'
 import { decodeBackup, encodeBackup } from './backup.ts'
-import { hasValidMac } from './backup-mac.ts'
+import { createMacVerifier } from './backup-mac.ts'
 import { createKeyring } from './keyring.ts'
 
 /** A new cluster's key, and its backup as it is inside the encryption. */
 async function backUp() {
   const keyring = await createKeyring()
   const store = { index: 1, term: 1, version: 1, parts: [Buffer.from('a unit')] }
-  const file = await encodeBackup({
+  const chunks = encodeBackup({
     createdAtMs: 0,
     programVersion: '1',
     members: [],
@@ -18,13 +19,21 @@ async function backUp() {
     revocationLists: [await createRevocationList(keyring.signer, { revoked: [] })],
     store,
   })
+  const file = await text(chunks)
   return { key: keyring.backupKey, content: Buffer.from((await ageCipher.decrypt(file, [keyring.backupKey])) ?? []) }
 }
 
 const [own, forger] = [await backUp(), await backUp()]
 const recipient = (await ageCipher.recipientOf(own.key)) ?? ''
-const decode = async (content: Uint8Array, keys = own.key) =>
-  await decodeBackup(await ageCipher.encrypt(content, [recipient]), keys, 1)
+async function decode(content: Uint8Array, keys = own.key) {
+  const file = Buffer.from(await ageCipher.encrypt(content, [recipient]))
+  return await decodeBackup(() => [file], keys, 1)
+}
+function hasValidMac(content: Uint8Array, key: string): boolean {
+  const { update, isValid } = createMacVerifier(key)
+  for (let at = 0; at < content.length; at += 60) update(content.subarray(at, at + 60))
+  return isValid()
+}
 const edit = (content: Buffer, from: string, to: string) => gzipSync(gunzipSync(content).toString().replace(from, to))
 const inFormat = (version: number, content: Buffer) => edit(content, '"clusterBackup":2', `"clusterBackup":${version}`)
 

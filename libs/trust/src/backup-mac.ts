@@ -27,8 +27,19 @@ export async function* appendMac(compressed: AsyncIterable<Uint8Array>, identity
   yield renderTrailer(mac.digest('hex'))
 }
 
-/** Whether the content ends with the MAC of all its other bytes. */
-export function hasValidMac(content: Uint8Array, identity: string): boolean {
-  const expected = renderTrailer(createMac(identity).update(content.subarray(0, -trailerBytes)).digest('hex'))
-  return content.length >= trailerBytes && timingSafeEqual(content.subarray(-trailerBytes), expected)
+/** Takes a content in chunks. `isValid` then tells whether it ends with the MAC of all its other bytes. */
+export function createMacVerifier(identity: string): {
+  readonly update: (chunk: Uint8Array) => void
+  readonly isValid: () => boolean
+} {
+  const mac = createMac(identity)
+  let tail = Buffer.alloc(0)
+  return {
+    update(chunk) {
+      const bytes = Buffer.concat([tail, chunk])
+      mac.update(bytes.subarray(0, -trailerBytes))
+      tail = bytes.subarray(-trailerBytes)
+    },
+    isValid: () => tail.length === trailerBytes && timingSafeEqual(tail, renderTrailer(mac.digest('hex'))),
+  }
 }

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -23,7 +24,7 @@ async function startSchedule(keep: number, startMs = new Date(2030, 0, 10, 2, 50
         return name
       },
     },
-    create: async () => 'content',
+    create: async () => Readable.from([]),
     intervalMs: 86_400_000,
     keep,
     clock,

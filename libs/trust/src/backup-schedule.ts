@@ -10,7 +10,7 @@ export type BackupDirectory = {
   /** The names of the files in the directory. */
   readonly list: () => Promise<readonly string[]>
   /** Writes a file atomically and durably, and returns its path. */
-  readonly write: (name: string, text: string) => Promise<string>
+  readonly write: (name: string, content: AsyncIterable<Uint8Array>) => Promise<string>
   /** Deletes a file. */
   readonly remove: (name: string) => Promise<void>
 }
@@ -19,7 +19,7 @@ export type BackupScheduleOptions = TrustStore & {
   readonly machine: string
   readonly directory: BackupDirectory
   /** Makes the content of a backup file. */
-  readonly create: () => Promise<string>
+  readonly create: () => Promise<AsyncIterable<Uint8Array>>
   /** With a day, a backup is made at 03:00 local time. */
   readonly intervalMs: number
   /** How many files stay. 0 switches the schedule off. */

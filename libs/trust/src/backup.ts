@@ -2,16 +2,17 @@
  * A backup of a cluster: the store and the CA in one file. It is gzip inside age (https://age-encryption.org/v1), as
  * ASCII-armored text, so the `age` program opens it too. See docs/formats/authority.md.
  */
-import { Readable } from 'node:stream'
-import { buffer } from 'node:stream/consumers'
+import { createHash } from 'node:crypto'
+import { pipeline, Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { constants, createGzip, gunzip } from 'node:zlib'
+import { constants, createGunzip, createGzip, gunzip } from 'node:zlib'
 import { type RevocationList, readRevocationLists } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
+import { isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
-import { armor, dearmor, isArmored } from './age-cipher.ts'
-import { appendMac, hasValidMac } from './backup-mac.ts'
+import { armorStream, dearmorStream } from './age-armor.ts'
+import { appendMac, createMacVerifier } from './backup-mac.ts'
 import { caHistorySchema } from './ca-history.ts'
 import { TrustError } from './errors.ts'
 import { assembleKeyring, type Keyring, sealKeyring, secretsOf, secretsSchema } from './keyring.ts'
@@ -25,6 +26,9 @@ export type StoreContent = {
   readonly version: number
   readonly parts: Iterable<Uint8Array>
 }
+
+/** Reads a backup file from its start. It is called once to check the file, and again for each reading of the store. */
+export type BackupSource = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 /** The decrypted content of a backup, from `decodeBackup`. It holds the CA's private keys, so keep it secret. */
 export type ClusterBackup = {
@@ -43,10 +47,12 @@ export type ClusterBackup = {
   /** The fingerprints of the CAs that the cluster had had until then. Absent in the backups of earlier versions. */
   readonly caHistory?: readonly string[] | undefined
   readonly revocationLists: readonly RevocationList[]
-  readonly store: StoreContent
+  /** `parts` reads the file again, and throws `trust/bad-backup` if that has changed. */
+  readonly store: Omit<StoreContent, 'parts'> & { readonly parts: AsyncIterable<Uint8Array> }
 }
 
 const formatVersion = 2
+const chunkSize = 64 * 1024
 
 const versionSchema = v.object({ clusterBackup: v.number(), programVersion: v.string() })
 
@@ -63,8 +69,13 @@ const headerSchema = v.object({
   store: v.object({ index: v.number(), term: v.number(), version: v.number() }),
 })
 
-/** Authenticates and encrypts a backup with the key in its keyring. It yields to the event loop between the parts of the store. */
-export async function encodeBackup(backup: Omit<ClusterBackup, 'hasMac'>): Promise<string> {
+/**
+ * Authenticates and encrypts a backup with the key in its keyring. It reads the store only as fast as the result is read,
+ * and yields to the event loop between the parts.
+ */
+export async function* encodeBackup(
+  backup: Omit<ClusterBackup, 'hasMac' | 'store'> & { readonly store: StoreContent },
+): AsyncGenerator<Uint8Array> {
   const { keyring, revocationLists, members, caHistory = [], store, ...facts } = backup
   const { parts, ...position } = store
   async function* frames(): AsyncGenerator<Uint8Array> {
@@ -90,16 +101,33 @@ export async function encodeBackup(backup: Omit<ClusterBackup, 'hasMac'>): Promi
   const encrypter = new Encrypter()
   const identity = keyring.backupKey.replace(/\n.*/s, '')
   encrypter.addRecipient(await identityToRecipient(identity))
-  const compressed = Readable.from(frames()).compose(createGzip({ chunkSize: 64 * 1024 }))
-  // The cast is safe: Node's and the DOM's `ReadableStream` are one class with two declarations.
-  const plain = Readable.toWeb(Readable.from(appendMac(compressed, identity))) as ReadableStream<Uint8Array>
-  return armor(await buffer(await encrypter.encrypt(plain)))
+  const compressed = pipeline(Readable.from(frames(), { objectMode: false }), createGzip({ chunkSize }), ignore)
+  try {
+    yield* armorStream(await encrypter.encrypt(toWebStream(appendMac(compressed, identity))))
+  } finally {
+    // Closes the store's snapshot if the reader leaves early.
+    compressed.destroy()
+  }
+}
+
+/** An error of a pipeline also fails the iteration of its last stream. */
+const ignore = (): void => undefined
+
+function toWebStream(chunks: AsyncIterator<Uint8Array>): ReadableStream<Uint8Array> {
+  return new ReadableStream({
+    async pull(controller) {
+      const next = await chunks.next()
+      if (next.done === true) controller.close()
+      else controller.enqueue(next.value)
+    },
+  })
 }
 
 const badBackup = (message: string, hint: string): TrustError => new TrustError('trust/bad-backup', message, { hint })
 
 /**
- * Decrypts a backup and checks all of it. Nothing is parsed before its author is known to have one of the keys.
+ * Decrypts a backup and checks all of it, without keeping its store in memory. Nothing is parsed before its author is
+ * known to have one of the keys.
  *
  * @param keyText a file of `fleetctl backup key`, which may hold several keys and comments
  * @param storeVersionMax the newest encoding of the store that the caller can read
@@ -107,18 +135,19 @@ const badBackup = (message: string, hint: string): TrustError => new TrustError(
  * @throws `trust/bad-backup`, `trust/forged-backup`, `trust/old-backup-key`
  */
 export async function decodeBackup(
-  file: string,
+  source: BackupSource,
   keyText: string,
   storeVersionMax: number,
   options: { readonly allowsOldKey?: boolean } = {},
 ): Promise<ClusterBackup> {
   const keys = keyText.match(/AGE-SECRET-KEY-1[0-9A-Z]+/g) ?? ['']
-  const compressed = await decrypt(file, keys)
-  const hasMac = keys.some((key) => hasValidMac(compressed, key))
-  if (!hasMac && !(await hasKeyInHeader(compressed, keys))) throw forgedBackup()
-  const plain = await promisify(gunzip)(compressed).catch(() => Buffer.alloc(0))
-  const headerEnd = plain.indexOf('\n')
-  const headerText = plain.subarray(0, Math.max(0, headerEnd)).toString()
+  const { hasMac, digests } = await authenticate(decrypt(source, keys), keys)
+  const read = () => readFrames(requireUnchanged(decrypt(source, keys), digests))
+  let headerText = ''
+  for await (const frame of read()) {
+    headerText = frame.toString()
+    break
+  }
   const [version, header] = [parseRecord(versionSchema, headerText), parseRecord(headerSchema, headerText)]
   if (
     version !== undefined &&
@@ -137,9 +166,11 @@ export async function decodeBackup(
       'anyone who has the old key could have made this file. Take a newer backup or, if no such person could write to the place of this one, add --allow-old-key'
     throw new TrustError('trust/old-backup-key', 'the backup was made with a key that has been replaced', { hint })
   }
-  const parts: Uint8Array[] = []
-  for (let at = headerEnd + 1; at + 4 <= plain.length; at += 4 + plain.readUInt32BE(at))
-    parts.push(plain.subarray(at + 4, at + 4 + plain.readUInt32BE(at)))
+  async function* readParts(): AsyncGenerator<Uint8Array> {
+    const frames = read()
+    await frames.next()
+    yield* frames
+  }
   const { createdAtMs, programVersion, members, ca, caHistory, secrets, store } = header
   const [keyring, revocationLists] = [await assembleKeyring(ca, secrets), readRevocationLists(header.revocationLists)]
   return {
@@ -150,8 +181,66 @@ export async function decodeBackup(
     keyring,
     caHistory,
     revocationLists,
-    store: { ...store, parts },
+    store: { ...store, parts: { [Symbol.asyncIterator]: readParts } },
   }
+}
+
+const digestOf = (chunk: Uint8Array): string => createHash('sha256').update(chunk).digest('base64')
+
+/** Reads the content to its end, and returns the digest of each chunk. @throws `trust/forged-backup` */
+async function authenticate(compressed: AsyncIterable<Uint8Array>, keys: readonly string[]) {
+  const verifiers = keys.map(createMacVerifier)
+  const digests: string[] = []
+  let first: Uint8Array | undefined
+  for await (const chunk of compressed) {
+    first ??= chunk
+    digests.push(digestOf(chunk))
+    for (const { update } of verifiers) update(chunk)
+  }
+  const hasMac = verifiers.some(({ isValid }) => isValid())
+  if (!hasMac && !(await hasKeyInHeader(first ?? Buffer.alloc(0), keys))) throw forgedBackup()
+  return { hasMac, digests }
+}
+
+/** Passes on only chunks that were authenticated. age always cuts a content at the same places. */
+async function* requireUnchanged(compressed: AsyncIterable<Uint8Array>, digests: readonly string[]) {
+  const changed = () => badBackup('the backup has changed while it was read', 'restore from a copy of the file')
+  let count = 0
+  for await (const chunk of compressed) {
+    if (digestOf(chunk) !== digests[count++]) throw changed()
+    yield chunk
+  }
+  if (count < digests.length) throw changed()
+}
+
+/** Yields the header's line, and then each part of the store. */
+async function* readFrames(compressed: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  const inflated = pipeline(Readable.from(compressed, { objectMode: false }), createGunzip({ chunkSize }), ignore)
+  let chunks: Buffer[] = []
+  let [heldBytes, neededBytes, hasHeader] = [0, 0, false]
+  try {
+    for await (const chunk of inflated) {
+      chunks.push(chunk)
+      heldBytes += chunk.length
+      if (hasHeader ? heldBytes < neededBytes : !chunk.includes('\n')) continue
+      let rest = Buffer.concat(chunks)
+      if (!hasHeader) {
+        yield rest.subarray(0, rest.indexOf('\n'))
+        rest = rest.subarray(rest.indexOf('\n') + 1)
+        hasHeader = true
+      }
+      for (; ; rest = rest.subarray(neededBytes)) {
+        neededBytes = 4 + (rest.length < 4 ? 0 : rest.readUInt32BE())
+        if (rest.length < neededBytes) break
+        yield rest.subarray(4, neededBytes)
+      }
+      chunks = [rest]
+      heldBytes = rest.length
+    }
+  } catch (error) {
+    throw isClusterError(error) ? error : notBackup()
+  }
+  if (heldBytes > 0) throw notBackup()
 }
 
 /**
@@ -176,8 +265,7 @@ const notBackup = (): TrustError =>
     'name a file of "fleetctl backup", or one from /var/lib/fleet/backups',
   )
 
-async function decrypt(file: string, keys: readonly string[]): Promise<Uint8Array> {
-  if (!isArmored(file)) throw notBackup()
+async function* decrypt(source: BackupSource, keys: readonly string[]): AsyncGenerator<Uint8Array> {
   const keyHint = 'give the key that "fleetctl backup key" printed in the cluster that made the backup'
   const { Decrypter } = await import('./age.ts')
   const decrypter = new Decrypter()
@@ -187,9 +275,17 @@ async function decrypt(file: string, keys: readonly string[]): Promise<Uint8Arra
     // The library's message would repeat the key.
     throw badBackup('this is not a backup key: expected one whole line that begins with AGE-SECRET-KEY-1', keyHint)
   }
-  return await decrypter.decrypt(dearmor(file)).catch((error: unknown) => {
-    if (String(error).includes('no identity matched'))
+  const file = dearmorStream(source(), notBackup)
+  try {
+    yield* await decrypter.decrypt(toWebStream(file))
+  } catch (cause) {
+    if (isClusterError(cause)) throw cause
+    if ('syscall' in Object(cause))
+      throw new TrustError('trust/bad-backup', 'the backup cannot be read', { hint: 'take another copy', cause })
+    if (String(cause).includes('no identity matched'))
       throw badBackup('the backup was encrypted for another key', keyHint)
     throw badBackup('the backup is damaged or incomplete', 'copy the file again, or take an older one')
-  })
+  } finally {
+    await file.return(undefined)
+  }
 }

@@ -9,7 +9,7 @@ export { type AgentAuthorizerOptions, createAgentAuthorizer } from './agent-gate
 export type { TrustAuditEntry } from './audit.ts'
 // The CA, on every member.
 export type { ClusterMachines } from './authority-loop.ts'
-export { type ClusterBackup, decodeBackup, type StoreContent } from './backup.ts'
+export { type BackupSource, type ClusterBackup, decodeBackup, type StoreContent } from './backup.ts'
 export type { BackupDirectory } from './backup-schedule.ts'
 export {
   type Admission,

@@ -19,8 +19,8 @@ export type TrustMemberOptions = Omit<AuthorityLoopOptions, 'machineKey'> & {
 /** The CA and the backups on one member, from `openTrustMember`. */
 export type TrustMember = {
   readonly authority: ClusterAuthority
-  /** The content of a backup file, encrypted. */
-  readonly createBackup: () => Promise<string>
+  /** The content of a backup file, encrypted. It is made while it is read; read it once. */
+  readonly createBackup: () => Promise<AsyncIterable<Uint8Array>>
   /** Writes a backup beside the scheduled ones, and returns its path. */
   readonly saveBackup: () => Promise<string>
   /** Runs the CA's loop and the backup schedule until the signal fires. */
@@ -40,7 +40,7 @@ export async function openTrustMember(given: TrustMemberOptions, signal: AbortSi
   await finishRestore({ ...options, nowMs: clock.nowMs() }, signal)
   const authority = createClusterAuthority(options)
 
-  const createBackup = async (): Promise<string> => {
+  const createBackup = async (): Promise<AsyncIterable<Uint8Array>> => {
     const [keyring, revocationLists] = [await authority.keyring(), await authority.revocationLists()]
     const records = await tables.machines.list(signal)
     const others = [...records].flatMap(([id, { current }]) =>
@@ -50,7 +50,7 @@ export async function openTrustMember(given: TrustMemberOptions, signal: AbortSi
     )
     const members = [{ machine, hostName: given.hostName, address: records.get(machine)?.current?.address }, ...others]
     const facts = { createdAtMs: clock.nowMs(), programVersion, members, caHistory: await authority.caHistory() }
-    return await encodeBackup({ ...facts, keyring, revocationLists, store: await dumpStore() })
+    return encodeBackup({ ...facts, keyring, revocationLists, store: await dumpStore() })
   }
   const schedule = createBackupSchedule({ ...options, ...given.backups, create: createBackup })
   return {

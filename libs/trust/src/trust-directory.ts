@@ -23,7 +23,8 @@ import { createTrustManager, type TrustManager, type TrustManagerOptions } from 
 import { resolveTrustDirectoryPaths, type TrustDirectoryPaths } from './trust-paths.ts'
 import { copyPathOf, repairTrustDirectory, writeWithCopy } from './trust-repair.ts'
 
-const writeSecret = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o600, fsync: true })
+const writeSecret = (path: string, content: string | AsyncIterable<Uint8Array>) =>
+  writeFileAtomic(path, content, { mode: 0o600, fsync: true })
 
 const writePublic = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o644, fsync: true })
 
@@ -214,19 +215,27 @@ export async function openTrustManager(
 /** A backup leaves this much room, which the store's log needs if it is on the same file system. */
 const reserveBytes = 48 * 2 ** 20
 
+/** The size of a backup is not known in advance, so the free space is checked before each chunk. */
+async function* whileSpaceIsFree(directory: string, content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let writtenBytes = 0
+  for await (const chunk of content) {
+    const { bavail, bsize } = await statfs(directory)
+    if (bavail * bsize < chunk.length + reserveBytes) {
+      const freeMiB = Math.floor((bavail * bsize + writtenBytes) / 2 ** 20)
+      throw new TrustError('trust/backup-failed', `${directory} has only ${freeMiB} MiB free`)
+    }
+    writtenBytes += chunk.length
+    yield chunk
+  }
+}
+
 /** The `BackupDirectory` at `directory`, which is created at the first write and readable only by its owner. */
 export const createBackupDirectory = (directory: string): BackupDirectory => ({
   list: async () => (existsSync(directory) ? await readdir(directory) : []),
-  async write(name, text) {
+  async write(name, content) {
     await ensureDirectoryAsync(directory, 0o700)
     for (const left of (await readdir(directory)).filter(isAtomicWriteTempName)) await rm(join(directory, left))
-    const { bavail, bsize } = await statfs(directory)
-    if (bavail * bsize < text.length + reserveBytes)
-      throw new TrustError(
-        'trust/backup-failed',
-        `${directory} has only ${Math.floor((bavail * bsize) / 2 ** 20)} MiB free`,
-      )
-    await writeSecret(join(directory, name), text)
+    await writeSecret(join(directory, name), whileSpaceIsFree(directory, content))
     return join(directory, name)
   },
   remove: (name) => rm(join(directory, name), { force: true }),

@@ -1,11 +1,12 @@
 import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
 import { renderKey } from '@cluster/pki'
 import { createModelKv } from '@cluster/testing'
 import { decodeBackup } from '@cluster/trust'
 import { foundCluster } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
-import { createTestCluster, dayMs, type TestMachine, tokenOf, until } from './test-cluster.ts'
+import { backupText, createTestCluster, dayMs, sourceOf, type TestMachine, tokenOf, until } from './test-cluster.ts'
 
 const backupsOf = ({ directory }: TestMachine): readonly string[] =>
   existsSync(join(directory, 'backups'))
@@ -14,9 +15,9 @@ const backupsOf = ({ directory }: TestMachine): readonly string[] =>
 
 it('a backup has the store and the CA, and shows neither without its key', async () => {
   const first = await createTestCluster().found()
-  const [file, { backupKey, signer }] = [await first.member.createBackup(), await first.authority.keyring()]
-  const { store, keyring, members } = await decodeBackup(file, `# a comment\n${backupKey}\n`, 1)
-  expect([[...store.parts].map(String), store.index, members]).toEqual([
+  const [file, { backupKey, signer }] = [await backupText(first.member), await first.authority.keyring()]
+  const { store, keyring, members } = await decodeBackup(sourceOf(file), `# a comment\n${backupKey}\n`, 1)
+  expect([await Readable.from(store.parts).map(String).toArray(), store.index, members]).toEqual([
     ['first', 'second'],
     7,
     [{ machine: 'm1', hostName: 'host-m1', address: '10.0.0.1' }],
@@ -29,14 +30,14 @@ it('a backup has the store and the CA, and shows neither without its key', async
 
 it('a wrong key, a damaged file and a newer format each have their own message, which repeats no key', async () => {
   const first = await createTestCluster().found()
-  const [file, { backupKey }] = [await first.member.createBackup(), await first.authority.keyring()]
+  const [file, { backupKey }] = [await backupText(first.member), await first.authority.keyring()]
   const allKeys = await first.authority.replaceBackupKey()
-  await decodeBackup(file, allKeys, 1, { allowsOldKey: true })
+  await decodeBackup(sourceOf(file), allKeys, 1, { allowsOldKey: true })
   const [nextKey = ''] = allKeys.split('\n')
   const at = file.length - 100
   for (const [text, key, storeVersionMax, message] of [
     [file, nextKey, 1, 'the backup was encrypted for another key'],
-    [await first.member.createBackup(), backupKey, 1, 'the backup was encrypted for another key'],
+    [await backupText(first.member), backupKey, 1, 'the backup was encrypted for another key'],
     [file, backupKey.slice(0, -3), 1, /^this is not a backup key: [a-z ]+AGE-SECRET-KEY-1$/],
     [file, '', 1, 'this is not a backup key'],
     [file.slice(0, at), backupKey, 1, 'damaged or incomplete'],
@@ -44,7 +45,7 @@ it('a wrong key, a damaged file and a newer format each have their own message, 
     ['[Service]\n', backupKey, 1, 'not a backup of a cluster'],
     [file, backupKey, 0, 'made by version 1.0.0, in a newer format'],
   ] as const)
-    await expect(decodeBackup(text, key, storeVersionMax)).rejects.toThrow(message)
+    await expect(decodeBackup(sourceOf(text), key, storeVersionMax)).rejects.toThrow(message)
 })
 
 it('a member makes one backup each night and keeps the last five, also across a wrong clock', async () => {
@@ -94,7 +95,11 @@ it('a restore revokes the former members and their tokens, and keeps agents and 
   await first.authority.revoke('b', 'nothing')
   await old.settle(first)
   const token = await tokenOf(first)
-  const backup = await decodeBackup(await first.member.createBackup(), (await first.authority.keyring()).backupKey, 1)
+  const backup = await decodeBackup(
+    sourceOf(await backupText(first.member)),
+    (await first.authority.keyring()).backupKey,
+    1,
+  )
   const kv = createModelKv()
   for (const { key, value } of (await old.kv.range('/')).entries) await kv.put(key, value)
 
@@ -118,11 +123,13 @@ it('a restore revokes the former members and their tokens, and keeps agents and 
 
 it('each new backup key is followed by all earlier ones', async () => {
   const { authority, member } = await createTestCluster().found()
-  const oldest = await member.createBackup()
+  const oldest = await backupText(member)
   const second = await authority.replaceBackupKey()
   const third = await authority.replaceBackupKey()
   expect(third.split('\n').slice(1)).toEqual(second.split('\n'))
-  await expect(decodeBackup(oldest, third, 1, { allowsOldKey: true })).resolves.toMatchObject({ store: { index: 7 } })
+  await expect(decodeBackup(sourceOf(oldest), third, 1, { allowsOldKey: true })).resolves.toMatchObject({
+    store: { index: 7 },
+  })
 })
 
 it('a backup names every member with its address, and no agent', async () => {
@@ -130,7 +137,7 @@ it('a backup names every member with its address, and no agent', async () => {
   const { authority, member } = await cluster.found()
   for (const role of ['member', 'agent'] as const)
     await cluster.machine(role).join(member, (await tokenOf(member, { role })).secret)
-  const { members } = await decodeBackup(await member.createBackup(), (await authority.keyring()).backupKey, 1)
+  const { members } = await decodeBackup(sourceOf(await backupText(member)), (await authority.keyring()).backupKey, 1)
   expect(members.slice(1)).toEqual([{ machine: 'member', hostName: 'host-member', address: '10.0.0.2' }])
 })
 
@@ -156,7 +163,11 @@ it('a restored member knows the revocations before it starts, and revokes nothin
   const stolen = cluster.machine('a')
   await stolen.join(first.member, (await tokenOf(first)).secret)
   await first.authority.revoke('a', 'nothing')
-  const backup = await decodeBackup(await first.member.createBackup(), (await first.authority.keyring()).backupKey, 1)
+  const backup = await decodeBackup(
+    sourceOf(await backupText(first.member)),
+    (await first.authority.keyring()).backupKey,
+    1,
+  )
   await first.stop()
   await foundCluster(first.files, { machine: 'm1', address: '10.9.0.1', nowMs: cluster.time.nowMs }, backup)
   expect(await first.refusalsOf(stolen)).toEqual(['revoked'])

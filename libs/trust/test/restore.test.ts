@@ -4,12 +4,21 @@ import { createModelKv } from '@cluster/testing'
 import { decodeBackup, type TrustMember } from '@cluster/trust'
 import { foundCluster, isTokenForOtherCluster } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
-import { createTestCluster, dayMs, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'
+import {
+  backupText,
+  createTestCluster,
+  dayMs,
+  sourceOf,
+  type TestCluster,
+  type TestMachine,
+  tokenOf,
+  until,
+} from './test-cluster.ts'
 
 /** Makes a backup now. The returned function restores it on a new machine. */
 async function backUp(old: TestCluster, member: TrustMember) {
   const { entries } = await old.kv.range('/')
-  const backup = await decodeBackup(await member.createBackup(), (await member.authority.keyring()).backupKey, 1)
+  const backup = await decodeBackup(sourceOf(await backupText(member)), (await member.authority.keyring()).backupKey, 1)
   return async () => {
     const kv = createModelKv()
     for (const { key, value } of entries) await kv.put(key, value)

@@ -1,7 +1,9 @@
 /** Machines with real trust directories around one store in memory. Their loops run at once, and their date is the test's. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Kv } from '@cluster/kv'
 import { check, type MachineRole, readCertificate, readCertificates, readRevocationLists } from '@cluster/pki'
@@ -200,3 +202,8 @@ export async function tokenOf({ authority }: Pick<TrustMember, 'authority'>, opt
   })
   return { id, ...readJoinToken(text) }
 }
+
+/** The text of a new backup file. */
+export const backupText = async (member: TrustMember): Promise<string> => await text(await member.createBackup())
+
+export const sourceOf = (file: string) => () => [Buffer.from(file)]

@@ -3,6 +3,7 @@
 import { statSync } from 'node:fs'
 import { booleanFlag, confirm, confirmationFlags, exitCodes } from '@cluster/cli'
 import { writeFileAtomic } from '@cluster/fs'
+import { isClusterError } from '@cluster/prelude'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr, printUsage, refusal } from '../print/messages.ts'
 import { keyRotationPreview } from '../shared/exposed-secrets.ts'
@@ -39,11 +40,15 @@ export const command = defineFleetCommand({
     else if (flags.nightly) io.stdout.write(`${await fleet.saveBackup(signal)}\n`)
     else if (file === undefined || file === '-') {
       if (io.stdout.isTerminal) return printUsage(context, 'Name a file', 'backup cluster.backup')
-      io.stdout.write(await fleet.backup(signal))
+      for await (const chunk of fleet.backup(signal)) {
+        io.stdout.write(Buffer.from(chunk).toString())
+        await io.stdout.drained?.()
+      }
     } else if (statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
       return printUsage(context, `${file} is not a regular file`, 'backup cluster.backup')
     } else {
-      await writeFileAtomic(file, await fleet.backup(signal), { mode: 0o600, fsync: true }).catch((error) => {
+      await writeFileAtomic(file, fleet.backup(signal), { mode: 0o600, fsync: true }).catch((error) => {
+        if (isClusterError(error)) throw error
         const remedy = 'name a file in a folder of yours, on a disk with room'
         throw refusal(`${file} cannot be written (${error.code ?? error.message}); ${remedy}`)
       })

@@ -23,8 +23,8 @@ export type AuthorityPort = {
   readonly renewAll: () => Promise<void>
   /** Returns the fingerprint of the new CA. */
   readonly beginRotation: () => Promise<string>
-  /** The content of a backup file. */
-  readonly createBackup: () => Promise<string>
+  /** The content of a backup file, which is made while it is read. */
+  readonly createBackup: () => Promise<AsyncIterable<Uint8Array>>
   /** Returns the path of the file. */
   readonly saveBackup: () => Promise<string>
   /** The age identities that decrypt the cluster's backups, one on each line. */

@@ -1,6 +1,6 @@
 /** Gathers the facts that a plan asks for. Nothing here changes a file, uses up a token or starts a program. */
-import { existsSync, readdirSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+import { createReadStream, existsSync, readdirSync } from 'node:fs'
+import { access, constants, readFile, stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { findHostAddress, hasHostAddress } from '@cluster/daemon/system'
 import { isFleetApiError } from '@cluster/fleet-api'
@@ -13,7 +13,7 @@ import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemRandom } from '@cluster/prelude/system'
-import { checkJoinNetwork, decodeBackup, readJoinToken } from '@cluster/trust'
+import { type BackupSource, checkJoinNetwork, decodeBackup, readJoinToken } from '@cluster/trust'
 import {
   isTokenForOtherCluster,
   readCaFingerprints,
@@ -208,26 +208,35 @@ async function readHolderAt(url: string, caller?: Machine): Promise<string | nul
   return (presented && readCertificateRole(readCertificate(presented))?.holder) ?? null
 }
 
+const readOrRefuse = <Value>(path: string, read: (path: string) => Promise<Value>): Promise<Result<Value, Refusal>> =>
+  read(path).then(ok, (error: NodeJS.ErrnoException) =>
+    error.code === 'EACCES' ? Promise.reject(error) : err({ kind: 'unreadable-file', path, code: String(error.code) }),
+  )
+
+/** A backup is read more than once, so the content of a pipe is kept in memory. */
+async function openBackup(path: string): Promise<BackupSource> {
+  if ((await stat(path)).isFile()) {
+    await access(path, constants.R_OK)
+    return () => createReadStream(path)
+  }
+  const chunks: Buffer[] = await createReadStream(path).toArray()
+  return () => chunks
+}
+
 async function readBackup(
   { askSecret, clock }: Host,
   { paths }: Machine,
   { backupFile, keyFile, allowsOldKey = false }: RequestOf<'restore'>,
 ): Promise<Answers['backup']> {
-  const read = (path: string): Promise<Result<string, Refusal>> =>
-    readFile(path, 'utf8').then(ok, (error: NodeJS.ErrnoException) =>
-      error.code === 'EACCES'
-        ? Promise.reject(error)
-        : err({ kind: 'unreadable-file', path, code: String(error.code) }),
-    )
-  const text = await read(backupFile)
-  if (!text.ok) return text
+  const source = await readOrRefuse(backupFile, openBackup)
+  if (!source.ok) return source
   const decode = async (key: string): Promise<Answers['backup']> => {
-    const backup = await decodeBackup(text.value, key, dumpVersionMax, { allowsOldKey })
+    const backup = await decodeBackup(source.value, key, dumpVersionMax, { allowsOldKey })
     const [first, newest = first] = backup.keyring.authorities
     return ok({ ...backup, caAgeMs: clock.nowMs() - caCreatedAtMs(newest.certificate) })
   }
   if (keyFile !== undefined) {
-    const key = await read(keyFile)
+    const key = await readOrRefuse(keyFile, (path) => readFile(path, 'utf8'))
     return key.ok ? await decode(key.value) : key
   }
   // Damaged files may be the reason for the restore.
