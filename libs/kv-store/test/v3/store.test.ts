@@ -10,31 +10,15 @@ import {
   type Operation,
   prefixRange,
   type RangeRequest,
-  type TxnRequest,
   validateCommand,
 } from '../../src/v3.ts'
+import { all, at, del, put, storeAfter, txn } from './commands.ts'
 import { encode, finish, partsOf, reclaimAll, restore } from './support.ts'
 
-const at = { term: 1, timeMs: 0 }
-const all = prefixRange('')
-const put = (key: string, more = {}) => ({ kind: 'put', key, value: Uint8Array.of(1), ...more }) as const
-const del = (key: string, rangeEnd = '') => ({ kind: 'delete-range', key, rangeEnd }) as const
-const txn = (success: Operation[], failure: Operation[] = []): TxnRequest => ({
-  kind: 'txn',
-  compare: [],
-  success,
-  failure,
-})
 const gets = (length: number, range: Partial<RangeRequest> = { key: 'a' }): Operation[] =>
   Array(length).fill({ kind: 'range', ...range })
 const tooCostly = { kind: 'refused', code: 'too-many-operations' }
 const keyOf = (number: number): string => `k${String(number).padStart(6, '0')}`
-
-function storeAfter(...commands: MvccCommand[]): MvccStore {
-  const store = createMvccStore()
-  for (const command of commands) store.apply(command, at)
-  return store
-}
 
 function filled(count: number, value = new Uint8Array(100)): MvccStore {
   const store = createMvccStore()

@@ -11,7 +11,7 @@ import {
 export const render = (result: unknown): string =>
   JSON.stringify(result, (name, field) => {
     if (typeof field === 'bigint') return String(field)
-    if (field instanceof Uint8Array && name === 'value') return `${field.length} of ${field[0]}`
+    if (field instanceof Uint8Array && name === 'value') return `${field.length} of ${field.subarray(0, 4)}`
     const decoded = field instanceof Uint8Array ? decodeKeyValue(field) : field
     const isRecord = typeof decoded === 'object' && !Array.isArray(decoded)
     return isRecord
