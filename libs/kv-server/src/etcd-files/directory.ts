@@ -76,6 +76,8 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
     if (!replayV3Request(backend, v3Request))
       throw notStopped(`the last changes of users or roles in ${directory} may be only in its log`)
   }
+  if (backend.mvcc.alarms.some(({ type }) => type === 'corrupt'))
+    throw damaged(directory, 'etcd has raised its CORRUPT alarm')
   return joinEtcdStores({ store, index, term }, backend)
 }
 

@@ -25,9 +25,10 @@ const commandDecoders: Readonly<Record<number, (bytes: Buffer) => MvccCommand | 
   9: (bytes) => ({ kind: 'lease-revoke', id: leaseRevoke.request.decode(bytes).id }),
   10: (bytes) => {
     const request = alarm.request.decode(bytes)
-    if (request.action === 'GET' || request.alarm !== 'NOSPACE') return undefined
+    if (request.action === 'GET' || (request.alarm !== 'NOSPACE' && request.alarm !== 'CORRUPT')) return undefined
     const action = request.action === 'ACTIVATE' ? 'activate' : 'deactivate'
-    return { kind: 'alarm', action, alarm: { memberId: request.memberId.toString(16), type: 'no-space' } }
+    const type = request.alarm === 'NOSPACE' ? 'no-space' : 'corrupt'
+    return { kind: 'alarm', action, alarm: { memberId: request.memberId.toString(16), type } }
   },
 }
 /** Those that change users, roles or the auth flag. */
