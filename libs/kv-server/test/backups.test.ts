@@ -18,12 +18,13 @@ import {
   writeEtcdSnapshot,
 } from '../src/backups.ts'
 import { type BoltEntry, openBoltBuckets } from '../src/etcd-files/bolt-reader.ts'
-import { encodeBoltPages, measureBoltFile } from '../src/etcd-files/bolt-writer.ts'
+import { encodeBoltPages } from '../src/etcd-files/bolt-writer.ts'
 import { readTree } from '../src/etcd-files/own-buckets.ts'
 import { openInputFile } from '../src/input-file.ts'
 import { setCommand } from '../src/replica/commands.ts'
 import { snapshotParts } from '../src/replica/store-machine.ts'
 import { encodeSnapshotFile } from '../src/snapshot-file.ts'
+import { boltFile } from './etcd-files/etcd-bytes.ts'
 import { etcdFiles, etcdSnapshot, restoredFiles } from './etcd-fixture.ts'
 import { memoryFile } from './memory-file.ts'
 
@@ -215,11 +216,7 @@ it('a bbolt file keeps buckets of any size', () => {
         key: Buffer.concat([Buffer.of(at >> 8, at & 255), Buffer.alloc(keyBytes, at)]),
         value: Buffer.alloc(valueBytes, at),
       }))
-      const measuring = measureBoltFile({ meta: [], key: entries })
-      let step = measuring.next()
-      while (step.done !== true) step = measuring.next()
-      const pages = [...encodeBoltPages({ meta: [], key: entries })]
-      const file = Buffer.concat([step.value, ...pages])
+      const [file, pages] = [boltFile({ key: entries }), [...encodeBoltPages({ key: entries })]]
       const read = [...openBoltBuckets(memoryFile(file))('key')]
       const isSame = read.every(({ key, value }, at) => entries[at]?.key.equals(key) && entries[at].value.equals(value))
       const hasLoneChild = pages.some((page) => page.readUInt16LE(8) === 1 && page.readUInt16LE(10) < 2)
