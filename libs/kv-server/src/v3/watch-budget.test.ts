@@ -13,3 +13,11 @@ it('while watchers hold 256 MiB, a further connection gets only 64 KiB', () => {
   greedy[0]?.release(2 ** 20)
   expect(late.take(1)).toBe(true)
 })
+
+it('a connection may hold 32 MiB, and a refusal takes nothing', () => {
+  const [budgetOf, connection] = [createWatchBudget(), {}]
+  const take = (bytes: number): boolean => budgetOf(connection).take(bytes)
+  expect([32 * 2 ** 20 + 1, 32 * 2 ** 20 - 1, 1, 1].map(take)).toEqual([false, true, true, false])
+  budgetOf(connection).release(2)
+  expect([3, 2].map(take)).toEqual([false, true])
+})

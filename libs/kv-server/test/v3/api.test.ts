@@ -298,6 +298,39 @@ describe('auto-compaction', () => {
     expect([schedule.intervalMs, compactionsOf(schedule, 30)]).toEqual([intervalMs, expected])
   })
 
+  it.each([7, 1000, 3_599_999, 3_600_000, 5_000_000, 86_400_000])(
+    'with a retention of %i ms, compacts nothing younger, and at most one sample more',
+    (retentionMs) => {
+      const schedule = createCompactionSchedule({ mode: 'periodic', retentionMs }, 0)
+      const compactions = compactionsOf(schedule, 300)
+      expect(compactions.length).toBeGreaterThan(5)
+      for (const [sample = 0, to = 0] of compactions) {
+        const excessMs = (sample - to) * schedule.intervalMs - retentionMs
+        expect(excessMs).toSatisfy((ms) => ms > -1e-6 && ms < schedule.intervalMs - 1e-6)
+      }
+    },
+  )
+
+  it('keeps the schedule as a follower, starts from the revision that it finds, and stops on request', () => {
+    const { replica, store, put } = open()
+    const due = new Set<() => void>()
+    const after = (ms: number, task: () => void) => {
+      expect(ms).toBe(100)
+      due.add(task)
+      return () => void due.delete(task)
+    }
+    put('a')
+    const policy = { mode: 'periodic', retentionMs: 1000 } as const
+    const stop = startAutoCompaction(policy, replica, { after, nextTurn: setImmediate }, silentLogger)
+    for (let sample = 1; sample <= 10; sample += 1) {
+      replica.leaderId = sample < 10 ? 'other' : replica.status.memberId
+      put('a')
+      for (const task of [...due]) if (due.delete(task)) task()
+    }
+    stop()
+    expect([store.compactRevision, due.size]).toEqual([2, 0])
+  })
+
   it('runs again and again, but only while the member leads', () => {
     const { replica, store, put } = open()
     const due: (() => void)[] = []
@@ -336,8 +369,10 @@ describe('auto-compaction', () => {
     expect(replica.appliedIndex).toBe(appliedIndex + 1)
   })
 
-  it('keeps a number of revisions', () =>
-    expect(createCompactionSchedule({ mode: 'revision', retentionRevisions: 100 }, 1).sample(250)).toBe(150))
+  it('keeps a number of revisions, every five minutes', () => {
+    const { intervalMs, sample } = createCompactionSchedule({ mode: 'revision', retentionRevisions: 100 }, 1)
+    expect([intervalMs, sample(250)]).toEqual([300_000, 150])
+  })
 })
 
 it('does not tell a candidate whose lease has ended that it is the leader', async () => {

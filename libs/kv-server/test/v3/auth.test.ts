@@ -121,6 +121,14 @@ describe('a JSON Web Token', () => {
     await expect(local.authenticate({ name: 'u', password: 'secret' })).rejects.toThrow('verify-only key')
   })
 
+  it('of another member opens a stream', async () => {
+    const { clientOf } = await openWith(keys)
+    const token = await (await createJwtCodec(keys)).sign?.({ name: 'u', revision: 99, endMs: 5000 })
+    const stream = await clientOf(peer, token).watch()
+    stream.send({ createRequest: read })
+    expect((await stream[Symbol.asyncIterator]().next()).value).toMatchObject({ created: true, canceled: false })
+  })
+
   it("does not wait behind another client's forged tokens", async () => {
     const codec = await createJwtCodec(keys)
     const asked: string[] = []
@@ -219,6 +227,69 @@ it('cancels a watcher at the first event after its right is revoked', async () =
   await local.put({ key: bytes('a') })
   expect((await responses.next()).value).toMatchObject({ canceled: true, events: [] })
   expect(replica.v3.store.stats.watchers).toBe(0)
+})
+
+describe('an open Watch stream', () => {
+  async function openStream(client: EtcdApi) {
+    const stream = await client.watch()
+    const responses = stream[Symbol.asyncIterator]()
+    const next = async () => (await responses.next()).value
+    const create = (key: string, rangeEnd = '') => {
+      stream.send({ createRequest: { key: bytes(key), rangeEnd: bytes(rangeEnd) } })
+      return next()
+    }
+    return { next, create }
+  }
+
+  it('keeps its token beyond the TTL, but only if that was valid when the stream first showed it', async () => {
+    const { clock, logIn } = await open()
+    const [early, late] = [await openStream(await logIn('u')), await openStream(await logIn('root'))]
+    await early.create('a')
+    clock.nowMs += 400_000
+    expect(await early.create('b')).toMatchObject({ canceled: false })
+    for (const key of 'ab')
+      expect(await late.create(key)).toMatchObject({ cancelReason: expect.stringContaining('invalid auth token') })
+  })
+
+  it('loses only the watcher whose range is no longer covered, at each change of rights', async () => {
+    const { local, logIn } = await open()
+    const { next, create } = await openStream(await logIn('u'))
+    await create('a')
+    await create('a', 'c')
+    const outcomes = async () => {
+      await local.put({ key: bytes('a') })
+      return [await next(), await next()].map((one) => `${one.watchId} ${one.events.length} ${one.cancelReason}`).sort()
+    }
+    await local.roleGrantPermission({ name: 'r', perm: { key: bytes('a') } })
+    expect(await outcomes()).toEqual(['0 1 ', '1 1 '])
+    await local.roleRevokePermission({ role: 'r', key: bytes('a'), rangeEnd: bytes('c') })
+    expect(await outcomes()).toEqual([
+      '0 1 ',
+      '1 0 rpc error: code = PermissionDenied desc = etcdserver: permission denied',
+    ])
+  })
+
+  it('without a user is cancelled once authentication is enabled', async () => {
+    const { local, clientOf } = await open()
+    await local.authDisable({})
+    const { next, create } = await openStream(clientOf(peer))
+    await create('a')
+    await local.authEnable({})
+    await local.put({ key: bytes('a') })
+    expect(await next()).toMatchObject({ canceled: true, events: [] })
+  })
+})
+
+it('checks each renewal of a keep-alive stream against the keys that the lease has then', async () => {
+  const { local, logIn } = await open()
+  await local.leaseGrant({ id: 1n, ttl: 60 })
+  const stream = await (await logIn('u')).leaseKeepAlive()
+  const responses = stream[Symbol.asyncIterator]()
+  stream.send({ id: 1n })
+  await responses.next()
+  await local.put({ key: bytes('z'), lease: 1n })
+  stream.send({ id: 1n })
+  await expect(responses.next()).rejects.toMatchObject(denied)
 })
 
 it('gives no token for a wrong password', async () => {

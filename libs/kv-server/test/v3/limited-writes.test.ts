@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import type { StoreRequest } from '@cluster/auth'
 import { createEtcdApi, type EtcdApi } from '@cluster/etcd-api'
 import { createLocalChannel } from '@cluster/grpc'
+import type { HttpPeer, PeerCertificate } from '@cluster/http'
 import { silentLogger, silentMeter } from '@cluster/prelude'
 import { systemTimers } from '@cluster/replica/internal/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -12,6 +13,7 @@ import { createV3Api } from '../../src/v3/api.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { createV3StoreReader } from '../../src/v3/store-reader.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
+import { open as openApi, peerNamed } from './open-api.ts'
 
 // The numbers of docs/security.md. They are not imported, so that a change of a limit fails here.
 const emptyLeasesMax = 64
@@ -220,6 +222,14 @@ describe('a lease', () => {
     expect(store.stats.keys).toBe(0)
   })
 
+  it('is granted although the one that should make room for it has just ended', async () => {
+    const { ann, local, store, beforeNextCommand } = open()
+    for (let id = 1n; id <= emptyLeasesMax; id++) await ann.leaseGrant({ id, ttl: 10 })
+    beforeNextCommand(() => local.leaseRevoke({ id: 1n }))
+    await ann.leaseGrant({ ttl: 10 })
+    expect(store.leases.size).toBe(emptyLeasesMax)
+  })
+
   it("without keys makes room for the same client's newer ones", async () => {
     const { ann, bob, store } = open()
     await Promise.all([ann.leaseGrant({ id: 1n, ttl: 10 }), bob.leaseGrant({ id: 2n, ttl: 10 })])
@@ -230,8 +240,124 @@ describe('a lease', () => {
   })
 })
 
+describe('the owner of a lease', () => {
+  const from = (address: string, certificate?: Partial<PeerCertificate>): HttpPeer => ({
+    kind: 'tcp',
+    address,
+    port: address.length,
+    ...(certificate && { certificate: { commonName: '', fingerprint256: address, ...certificate } }),
+  })
+  const agent = (holder: string, commonName = 'c') => ({ role: { role: 'agent', holder }, commonName }) as const
+
+  it.each<[string, HttpPeer, HttpPeer, boolean]>([
+    ['an agent with a new certificate and address', from('a', agent('m')), from('bb', agent('m', 'd')), true],
+    ['another agent with the same common name', from('a', agent('m')), from('a', agent('n')), false],
+    [
+      'another role of the holder',
+      from('a', agent('m')),
+      from('a', { role: { role: 'operator', holder: 'm' } }),
+      false,
+    ],
+    ['a common name that spells a role', from('a', agent('m')), from('a', { commonName: 'agent m' }), false],
+    ['a common name from another address', from('a', { commonName: 'c' }), from('bb', { commonName: 'c' }), true],
+    ['another common name', from('a', { commonName: 'c' }), from('a', { commonName: 'd' }), false],
+    ['a common name that spells an address', from('a'), from('a', { commonName: 'a' }), false],
+    ['the same address without a name', from('a'), from('a', {}), true],
+    ['another address', from('a'), from('b'), false],
+  ])('is compared with %s', async (_, owner, other, isSame) => {
+    const { apiOf } = openApi({ gate: () => () => undefined })
+    const { id } = await apiOf(owner).leaseGrant({ ttl: 10 })
+    expect(
+      await apiOf(other)
+        .leaseRevoke({ id })
+        .then(Boolean, () => false),
+    ).toBe(isSame)
+  })
+
+  it('can use it at a member that has yet to apply the grant', async () => {
+    const { ann, replica } = open()
+    const { readIndex } = replica
+    replica.readIndex = (settle) => {
+      replica.readIndex = readIndex
+      void ann.leaseGrant({ id: 1n, ttl: 10 }).then(() => settle(undefined))
+    }
+    await ann.put({ key, lease: 1n })
+    await expect(ann.put({ key, lease: 2n })).rejects.toMatchObject({ code: 'grpc/not-found' })
+  })
+})
+
+it('a limited client gets the answers that any other client gets', async () => {
+  const [value, get] = [bytes('v'), { requestRange: { key } }]
+  const run = async (client: EtcdApi) => [
+    await client.leaseGrant({ id: 1n, ttl: 10 }),
+    await client.put({ key, value, lease: 1n }),
+    await client.put({ key, ignoreValue: true, ignoreLease: true, prevKv: true }),
+    await client.txn({ compare: [{ key, target: 'MOD', modRevision: 2 }], success: [put], failure: [get] }),
+    await client.txn({ compare: [{ key, target: 'VALUE', value }], success: [get, put, get] }),
+    await client.deleteRange({ key, prevKv: true }),
+    await client.deleteRange({ key }),
+    await client.leaseRevoke({ id: 1n }),
+  ]
+  expect(await run(open().ann)).toEqual(await run(open().local))
+})
+
+it("the gate reads v3's keys, and its value is stored in place of the client's, except by a refresh", async () => {
+  const { api, apiOf } = openApi({
+    gate: () => (request, reader) =>
+      request.kind === 'put' ? { value: `${reader.valueAt(request.key)}\xff` } : undefined,
+  })
+  const client = apiOf(peerNamed('ann'))
+  await api.put({ key, value: bytes('\x80') })
+  await client.put({ key })
+  await client.txn({ success: [{ requestRange: { key } }, put] })
+  await client.put({ key, ignoreValue: true })
+  expect((await api.range({ key })).kvs).toMatchObject([{ version: 4, value: bytes('\x80\xff\xff') }])
+})
+
+it('a renewal is a conditional refresh of each key, which is decided once in a second for each lease', async () => {
+  const asked: StoreRequest[] = []
+  let nowMs = 0
+  const { apiOf } = openApi({ gate: () => (request) => void asked.push(request), monotonicMs: () => nowMs })
+  const client = apiOf(peerNamed('ann'))
+  for (const id of [1n, 2n]) {
+    await client.leaseGrant({ id, ttl: 10 })
+    await client.put({ key: bytes(`/${id}`), value: bytes('v'), lease: id })
+  }
+  asked.length = 0
+  for (nowMs of [0, 999, 1000]) for (const id of [1n, 2n]) await renew(client, id)
+  const refresh = { kind: 'put', value: 'v', replaces: 'v', ttlSeconds: 10, isConditional: true, isPermanent: false }
+  expect(asked).toMatchObject(['/1', '/2', '/1', '/2'].map((key) => ({ ...refresh, key })))
+})
+
 describe('the history of a limited client', () => {
   const value = new Uint8Array(writeBudgetLimits.burstBytes / 8 - 1000)
+
+  it.each<[string, (client: EtcdApi) => Promise<unknown>]>([
+    ['a put', (client) => client.put({ key })],
+    ['a delete', (client) => client.deleteRange({ key })],
+    ['a grant', (client) => client.leaseGrant({})],
+  ])('counts at least 256 bytes for %s, and nothing for a read or a renewal', async (_, write) => {
+    const { ann } = open()
+    const { id } = await ann.leaseGrant({ ttl: 10 })
+    for (let count = 0; count < 8; count++) await ann.put({ key, value })
+    const outcomes = await Promise.allSettled(Array.from({ length: 8000 / 250 }, () => write(ann)))
+    expect(outcomes.filter(({ status }) => status === 'fulfilled').length).toBeLessThan((8000 - 9 * 256) / 256)
+    expect([(await ann.range({ key })).header, await renew(ann, id)]).toEqual([expect.anything(), 10])
+  })
+
+  it('counts the keys that a revocation deletes', async () => {
+    const { ann, local } = open()
+    const { id } = await ann.leaseGrant({ ttl: 10 })
+    await local.put({ key: bytes('/open/'.padEnd(10_000, 'k')), lease: id })
+    for (let count = 0; count < 8; count++) await ann.put({ key, value })
+    await expect(ann.leaseRevoke({ id })).rejects.toMatchObject(exhausted)
+  })
+
+  it('gets no lease above half of the quota', async () => {
+    const { ann, local } = open(1.5 * value.length)
+    await local.put({ key, value })
+    await expect(ann.leaseGrant({})).rejects.toMatchObject(exhausted)
+  })
 
   it.each([
     ['puts', { value }],

@@ -14,12 +14,21 @@ export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 export const all = { key: bytes('\0'), rangeEnd: bytes('\0') }
 export const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Timers wait for `fireTimers`. */
+/** A client with a certificate of this name. */
+export const peerNamed = (commonName: string): HttpPeer => ({
+  kind: 'tcp',
+  address: '192.0.2.1',
+  port: 1,
+  certificate: { commonName, fingerprint256: '' },
+})
+
+/** Timers wait for `fireTimers`. `delaysMs` has the delay of each that was started. */
 export function open(options: Partial<V3ApiOptions> = {}, replica = createMemoryReplica({ keepsProposed: false })) {
   const closing = new AbortController()
   const timers = new Set<() => void>()
+  const delaysMs: number[] = []
   onTestFinished(() => closing.abort())
-  const { findHandler, local } = createV3Api({
+  const { findHandler, local, flushMetrics } = createV3Api({
     replica,
     gate: undefined,
     readState: createV3AuthReader(replica.store),
@@ -31,7 +40,8 @@ export function open(options: Partial<V3ApiOptions> = {}, replica = createMemory
     closed: closing.signal,
     timers: {
       nextTurn: (task) => void setImmediate(task),
-      after: (_ms, task) => {
+      after: (ms, task) => {
+        delaysMs.push(ms)
         timers.add(task)
         return () => timers.delete(task)
       },
@@ -48,7 +58,9 @@ export function open(options: Partial<V3ApiOptions> = {}, replica = createMemory
     closing,
     findHandler,
     local,
+    flushMetrics,
     timers,
+    delaysMs,
     api: createEtcdApi(createLocalChannel(findHandler)),
     apiOf: (peer: HttpPeer) => createEtcdApi(createLocalChannel(findHandler, peer)),
     put: (key: string, size = 1) =>

@@ -2,7 +2,6 @@
 import { type EtcdApi, type EtcdRequestInit, isEtcdError } from '@cluster/etcd-api'
 import { describe, expect, it, vi } from 'vitest'
 import { setCommand } from '../../src/replica/commands.ts'
-import { toGrpcError } from '../../src/v3/errors.ts'
 import { all, bytes, nextTurn, open, settle } from './open-api.ts'
 
 const at = { term: 1, timeMs: 0 }
@@ -92,6 +91,8 @@ describe('Maintenance', () => {
   it.each<[EtcdRequestInit<'downgrade'>, Parameters<typeof isEtcdError>[1]]>([
     [{ action: 'CANCEL' }, 'noInflightDowngrade'],
     [{ version: 'three' }, 'wrongDowngradeVersionFormat'],
+    [{ version: '3.4.0.1' }, 'wrongDowngradeVersionFormat'],
+    [{ action: 'ENABLE', version: '3.4.0' }, 'invalidDowngradeTargetVersion'],
     [{ version: '3.4' }, 'invalidDowngradeTargetVersion'],
   ])('refuses the downgrade %j', (request, name) =>
     expect(open().api.downgrade(request)).rejects.toSatisfy((error) => isEtcdError(error, name)),
@@ -262,11 +263,3 @@ describe('Lock and Election', () => {
     await expect(api.proclaim({ leader: { name, key: bytes('e/1'), rev: 0 } })).rejects.toThrow('not leader')
   })
 })
-
-it.each([
-  ['aborted', 'grpc/cancelled'],
-  ['not-encodable', 'grpc/internal'],
-  ['timeout', 'grpc/unavailable'],
-] as const)('a request that fails as %s gets the status %s', (failure, code) =>
-  expect(toGrpcError({ kind: 'failed', failure }).code).toBe(code),
-)

@@ -1,4 +1,6 @@
 /** The streams of the v3 API: progress, clients that read slowly, and what a stream leaves behind. */
+import { etcdMethods, keyValue } from '@cluster/etcd-api'
+import type { WatchBatch } from '@cluster/kv-store/v3'
 import { describe, expect, it, vi } from 'vitest'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { all, bytes, nextTurn, open, openSlowStream, settle, watch } from './open-api.ts'
@@ -85,6 +87,33 @@ describe('progress', () => {
     expect([await endInterval(), await endInterval()]).toEqual([[], ['1: progress 3']])
   })
 
+  it.each([
+    [0, 1000],
+    [0.5, 1050],
+  ])('is notified after the interval and up to a tenth more: at random %d, after %i ms', async (drawn, delayMs) => {
+    const options = { settings: { ...defaultV3Settings, progressNotifyMs: 1000 }, random: { next: () => drawn } }
+    const { delaysMs, fireTimers } = await openWatchers(options, { key, progressNotify: true })
+    fireTimers()
+    expect(delaysMs).toEqual([delayMs, delayMs])
+  })
+
+  it.each([0, 1])('is withheld while watcher %i of two has not reached its start revision', async (late) => {
+    const requests = [0, 1].map((id) => ({ key, progressNotify: true, startRevision: id === late ? 3 : 0 }))
+    const { send, take, put, fireTimers } = await openWatchers({}, ...requests)
+    send({ progressRequest: {} })
+    fireTimers()
+    expect(await take()).toEqual([`${1 - late}: progress 1`])
+    put('other')
+    fireTimers()
+    expect(await take()).toEqual(['0: progress 2', '1: progress 2'])
+  })
+
+  it('is sent on request beside a watcher that the server has cancelled', async () => {
+    const { send, take } = await openWatchers({}, { key, startRevision: -5 }, { key })
+    send({ progressRequest: {} })
+    expect(await take()).toEqual(['-1: progress 1'])
+  })
+
   it('is not sent to a watcher that the server has cancelled', async () => {
     const { send, take, put, fireTimers, api } = await openWatchers({})
     for (const one of 'abc') put(one)
@@ -164,6 +193,79 @@ describe('a Watch stream', () => {
     const { take, put } = await openWatchers({ settings }, { key, fragment: true }, { key })
     for (const size of [2000, 400, 400, 400]) put('a', size)
     expect(await take()).toEqual(['0: events 2 …', '0: events 3,4 …', '0: events 5', '1: events 2,3,4,5'])
+  })
+
+  it('fills no fragment beyond the size limit, and loses no event', async () => {
+    const settings = { ...defaultV3Settings, fragmentBytesMax: 300 }
+    const { findHandler, put } = open({ settings })
+    const { send, responses } = await openSlowStream(findHandler, 'watch')
+    for (let count = 0; count < 100; count += 1) put('a', count % 7)
+    send({ createRequest: { key, startRevision: 2, fragment: true, watchId: -2n } })
+    await settle()
+    const fragments = responses.slice(1)
+    expect(Math.max(...fragments.map((one) => etcdMethods.watch.response.encode(one).length))).toBeLessThanOrEqual(300)
+    expect(fragments.flatMap(({ events }) => events)).toHaveLength(100)
+    expect(fragments.map(({ watchId, fragment, header }) => [watchId, fragment, header?.revision])).toEqual(
+      fragments.map((_, at) => [-2n, at < fragments.length - 1, 101]),
+    )
+  })
+
+  it('sends the events that it has taken before a compaction, and then the compacted revision', async () => {
+    const { send, store, responses } = await openWatchers({})
+    const events = [{ type: 'put', revision: 2, kv: keyValue.encode({ key }), prevKv: undefined }] as const
+    const batches: WatchBatch[] = [{ kind: 'events', events, revision: 2 }]
+    const take = (): WatchBatch => batches.shift() ?? { kind: 'compacted', compactRevision: 9 }
+    vi.spyOn(store, 'watch').mockReturnValue({ isSynced: false, take, close: () => undefined })
+    send({ createRequest: { key } })
+    await settle()
+    expect(responses.slice(1)).toMatchObject([
+      { events: [{ kv: { key } }], header: { revision: 2 }, canceled: false },
+      { events: [], header: { revision: 0 }, canceled: true, compactRevision: 9 },
+    ])
+  })
+
+  it('gives each of the watchers of one change the fields and the revision that are its own', async () => {
+    const { send, take, put, responses } = await openWatchers({}, { key, prevKv: true }, { key })
+    for (let count = 0; count < 1500; count += 1) put('b')
+    put('a')
+    await take()
+    send({ createRequest: { ...all, startRevision: 2 } })
+    put('a')
+    await settle()
+    const sent = responses.filter(({ events }) => events.length > 0)
+    expect(sent.map(({ header }) => header?.revision)).toEqual(sent.map(({ events }) => events.at(-1)?.kv?.modRevision))
+    const previousOf = (id: bigint) => sent.find(({ watchId }) => watchId === id)?.events[0]?.prevKv?.modRevision
+    expect([previousOf(0n), previousOf(1n)]).toEqual([1502, undefined])
+  })
+
+  it("takes nothing from its connection's budget for a refused watcher, and returns all at its end", async () => {
+    const api = open().apiOf({ kind: 'unix' })
+    const large = { key: Buffer.alloc(16 * 2 ** 20, 'k') }
+    const leaving = new AbortController()
+    const first = await api.watch({ signal: leaving.signal })
+    for (const createRequest of [{ ...large, rangeEnd: key }, large]) first.send({ createRequest })
+    const responses = first[Symbol.asyncIterator]()
+    for (const canceled of [true, false]) expect((await responses.next()).value).toMatchObject({ canceled })
+    leaving.abort()
+    await settle()
+    expect((await watch(api, large)).created.canceled).toBe(false)
+  })
+
+  it('that requires a leader is ended only by three election timeouts in a row without one', async () => {
+    const { api, replica, store, fireTimers, delaysMs } = open({ electionMs: 700 })
+    const { leaderId } = replica
+    for (let round = 0; round < 2; round += 1) {
+      for (let count = 0; count < 2; count += 1) await watch(api, { key }, { hasleader: 'true' })
+      const watcherCounts: number[] = []
+      for (const hasLeader of [false, false, true, false, false, false, true]) {
+        replica.leaderId = hasLeader ? leaderId : undefined
+        fireTimers()
+        await settle()
+        watcherCounts.push(store.stats.watchers)
+      }
+      expect(watcherCounts).toEqual([2, 2, 2, 2, 2, 0, 0])
+    }
+    expect(new Set(delaysMs)).toEqual(new Set([700]))
   })
 
   it('gives the current term in the header of events', async () => {
