@@ -7,6 +7,7 @@ import {
   lazyRouteComponent,
   type RouteComponent,
 } from '@tanstack/react-router'
+import { logParams } from './screens/logs/log-search.ts'
 import { OverviewScreen } from './screens/overview/overview.tsx'
 import { NotFoundScreen } from './shell/not-found.tsx'
 import { ScreenError } from './shell/reload-offer.tsx'
@@ -36,7 +37,7 @@ const routes = [
   ),
   screen(
     '/applications/$name',
-    { revision: numberParam },
+    { tab: textParam, revision: numberParam, ...logParams },
     lazyRouteComponent(() => import('./screens/application/application.tsx'), 'ApplicationScreen'),
   ),
   // `selected` and `toggled` are names, separated by commas.
@@ -48,7 +49,7 @@ const routes = [
   // `machine` filters the machines of Why, and is the ID of the log's machine in Log.
   screen(
     '/units/$name',
-    { tab: textParam, machine: textParam, revision: numberParam },
+    { tab: textParam, revision: numberParam, ...logParams },
     lazyRouteComponent(() => import('./screens/unit/unit.tsx'), 'UnitScreen'),
   ),
   screen(
@@ -64,8 +65,18 @@ const routes = [
   ),
   screen(
     '/machines/$id',
-    {},
+    { tab: textParam },
     lazyRouteComponent(() => import('./screens/machine/machine.tsx'), 'MachineScreen'),
+  ),
+  screen(
+    '/logs',
+    { name: textParam, ...logParams },
+    lazyRouteComponent(() => import('./screens/logs/logs.tsx'), 'LogsScreen'),
+  ),
+  screen(
+    '/usage',
+    { of: textParam, name: textParam, sort: textParam },
+    lazyRouteComponent(() => import('./screens/usage/usage.tsx'), 'UsageScreen'),
   ),
   screen(
     '/names',

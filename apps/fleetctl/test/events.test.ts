@@ -1,5 +1,5 @@
+import { parseSince } from '@cluster/fleet-ops/internal'
 import { expect, it } from 'vitest'
-import { parseSince } from '../src/arguments/since.ts'
 import { readOnlyRunningWorld, service } from './running-world.ts'
 import { advance, fleetctlIn, loseMachine, second, worldWith } from './world.ts'
 

@@ -21,7 +21,11 @@ import { trustFiles } from '@cluster/machine-setup/layout'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
-import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
+import {
+  createProcessStreamPorts,
+  processFileSetsDirectory,
+  processSecretSetsDirectory,
+} from '@cluster/supervisor/internal'
 import { type DbusUnitManager, openDbusUnitManager, readJournal } from '@cluster/systemd'
 import { createDataJobs, scanJournal, stopOrphanedContainers } from '@cluster/systemd/internal'
 import type { FencedStore } from '@cluster/trust/internal'
@@ -204,7 +208,12 @@ async function startFleetd(
       config.unitManager === 'process'
         ? readProcessJournal({ ...query, directory: config.processDir })
         : readJournal(query),
-    streamPorts: isSystemManager && 'openSession' in units ? { ...units, scanLog: scanJournal } : undefined,
+    streamPorts:
+      config.unitManager === 'process'
+        ? createProcessStreamPorts(config.processDir, units)
+        : isSystemManager && 'openSession' in units
+          ? { ...units, scanLog: scanJournal }
+          : undefined,
     memberDialer:
       trust &&
       (await (

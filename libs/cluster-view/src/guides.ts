@@ -65,8 +65,8 @@ export const guides = {
     text: 'A template does not run. Each instance gets its unit file, with its own name for %i.',
   },
   unknownUnit: {
-    title: 'It was destroyed, or never submitted',
-    text: 'If you have its file, this command submits and starts it.',
+    title: 'It was destroyed, rolled back, or never submitted',
+    text: 'If it has run, the Log tab has its output. If you have its file, this command submits and starts it.',
   },
   idleMachine: {
     title: 'No scheduled units',

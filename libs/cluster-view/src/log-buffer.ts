@@ -1,56 +1,44 @@
-/** The lines of a log that a reader has received. They are kept by the subscriber, so that only new ones are sent to it. */
-import type { FleetLogLine } from '@cluster/fleet-api/browser'
+/** The rows of a log that a reader has received. The subscriber keeps them, so that only new ones are sent to it. */
+import type { LogRow } from './log-row.ts'
+import type { Notice } from './status.ts'
 
-/** One value of the view `unitLog`. */
-export type LogBatch = {
-  readonly machineId: string
-  readonly label: string
-  readonly lines: readonly FleetLogLine[]
-  /** The unit has written more lines than one reply holds. */
-  readonly hasGap: boolean
-  /** Why the log cannot be read now. */
-  readonly problem?: readonly string[]
+/** What holds for the whole log. */
+export type LogStatus = {
+  /** `ended`: the time range has an end. `absent`: no machine has had such a unit yet. `failed` is final. */
+  readonly state: 'loading' | 'live' | 'reconnecting' | 'ended' | 'absent' | 'failed'
+  /** Why the log cannot be read, and whose lines are missing. */
+  readonly notices: readonly Notice[]
+  /** Whether there may be lines before the first one that was sent. */
+  readonly hasEarlier: boolean
+  readonly hasSeveralUnits: boolean
+  /** The `fleetctl` command that shows the same. */
+  readonly command: string
 }
 
-/** The last line that was received. */
-export type LogPosition = { readonly machineId: string; readonly timeMs: number }
+/** One value of the view `log`. `sequence` counts from 0, and tells two batches with equal rows apart. */
+export type LogBatch = LogStatus & { readonly sequence: number; readonly rows: readonly LogRow[] }
 
-/** One line on the screen. A `marker` is not from the unit: it tells of a move or a gap. */
-export type LogRow = {
-  readonly kind: 'info' | 'warning' | 'error' | 'marker'
-  readonly text: string
-  /** Absent in a marker, and in the further lines of one message. */
-  readonly timeMs?: number | undefined
-  readonly program?: string | undefined
-}
-
-export type LogBuffer = {
+export type LogBuffer = LogStatus & {
   readonly rows: readonly LogRow[]
   /** How many rows were dropped from the front. A row keeps the number `dropped + index`. */
   readonly dropped: number
-  readonly position: LogPosition | undefined
-  readonly problem: readonly string[] | undefined
+  /** The size of the rows, in characters. */
+  readonly length: number
 }
 
-const rowsMax = 10_000
+const bufferLimits = { rows: 10_000, length: 10_000_000 } as const
 
-/** Adds a batch, and keeps the last 10,000 rows. */
-export function appendToLog(log: LogBuffer | undefined, batch: LogBatch): LogBuffer {
-  const { rows = [], dropped = 0, position } = log ?? {}
-  const { machineId, label, lines, hasGap, problem } = batch
-  const last = lines.at(-1)
-  if (last === undefined) return { rows, dropped, position, problem }
-  const markers = [
-    position !== undefined && position.machineId !== machineId && `On ${label} from here on`,
-    hasGap && 'Some lines may be missing here: the unit wrote more than fleetd passes on at once',
-  ].flatMap((text): LogRow[] => (text === false ? [] : [{ kind: 'marker', text }]))
-  const all = [...rows, ...markers, ...lines.flatMap(toRows)]
-  const excess = Math.max(0, all.length - rowsMax)
-  return { rows: all.slice(excess), dropped: dropped + excess, position: { machineId, timeMs: last.timeMs }, problem }
-}
+/** A span takes about as much memory as 32 characters. */
+const lengthOf = (row: LogRow | undefined): number =>
+  row?.kind === 'line' ? row.spans.reduce((sum, { text }) => sum + text.length + 32, 0) : 0
 
-/** Rows have one height, so a message with line breaks takes several. */
-function toRows({ message, priority = 6, timeMs, program }: FleetLogLine): readonly LogRow[] {
-  const kind = priority <= 3 ? 'error' : priority === 4 ? 'warning' : 'info'
-  return message.split('\n').map((text, at) => (at === 0 ? { kind, text, timeMs, program } : { kind, text }))
+/** Adds a batch, and keeps the last 10,000 rows or ten million characters. The first batch of a view begins anew. */
+export function appendToLog(log: LogBuffer | undefined, { sequence, rows: added, ...status }: LogBatch): LogBuffer {
+  const before = log === undefined || sequence === 0 ? { rows: [], dropped: 0, length: 0 } : log
+  const rows = [...before.rows, ...added]
+  let length = added.reduce((sum, row) => sum + lengthOf(row), before.length)
+  let excess = 0
+  while (rows.length - excess > bufferLimits.rows || length > bufferLimits.length) length -= lengthOf(rows[excess++])
+  const dropped = before.dropped + excess
+  return { ...status, hasEarlier: status.hasEarlier || dropped > 0, rows: rows.slice(excess), dropped, length }
 }

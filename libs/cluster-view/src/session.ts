@@ -46,6 +46,9 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
   const subscriptions = new Set<AbortController>()
   const readCluster = createClusterReader()
 
+  let pausing = new AbortController()
+  const pauseSignal = (): AbortSignal => pausing.signal
+
   const notify = (): void => {
     for (const trigger of triggers) trigger.notify()
   }
@@ -97,7 +100,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
     }
     while (!signal.aborted) {
       try {
-        for await (const value of view({ fleet, clock, signal, clusters, connections, activity }, query))
+        for await (const value of view({ fleet, clock, signal, clusters, connections, pauseSignal, activity }, query))
           emit({ value })
         return
       } catch (error) {
@@ -121,7 +124,11 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
       }
     },
     act: (action) => activity.run(action, cluster(), follower.connection().kind === 'live'),
-    setPaused: follower.setPaused,
+    setPaused(isPaused) {
+      if (isPaused) pausing.abort()
+      else if (pausing.signal.aborted) pausing = new AbortController()
+      follower.setPaused(isPaused)
+    },
     async [Symbol.asyncDispose]() {
       for (const each of [closing, ...subscriptions]) each.abort()
       await following

@@ -14,6 +14,8 @@ export type ViewContext = {
   readonly clusters: () => AsyncIterable<Cluster>
   /** The state of the connection now and after each change. */
   readonly connections: () => AsyncIterable<Connection>
+  /** A signal that fires when the session is paused, as in a hidden tab. `clusters` yields nothing during a pause. */
+  readonly pauseSignal: () => AbortSignal
   readonly activity: Pick<Activity, 'list'>
 }
 

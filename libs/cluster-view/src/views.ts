@@ -21,7 +21,12 @@ export const views = {
   unitDaemonWhy: lazyView(async () => (await import('./views/unit-daemon-why.ts')).unitDaemonWhyView),
   unitRemedies: lazyView(async () => (await import('./views/unit-remedies.ts')).unitRemediesView),
   unitLint: lazyView(async () => (await import('./views/unit-lint.ts')).unitLintView),
-  unitLog: lazyView(async () => (await import('./views/unit-log.ts')).unitLogView),
+
+  // Logs and usage
+  log: lazyView(async () => (await import('./views/log.ts')).logView),
+  logFile: lazyView(async () => (await import('./views/log-file.ts')).logFileView),
+  logSources: lazyView(async () => (await import('./views/log-sources.ts')).logSourcesView),
+  usage: lazyView(async () => (await import('./views/usage.ts')).usageView),
 
   // What if, and actions
   whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),

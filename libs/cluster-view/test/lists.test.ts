@@ -144,7 +144,7 @@ it('shows commands that are quoted, name the right unit and do not start it, and
   const { client, machine, wait } = test.cluster
   await wait(client.putUnit('web.service', { text: service(), targetState: 'loaded' }))
   const name = 'x; reboot #'
-  expect((await test.read('application', { name })).command).toBe("fleetctl status 'x; reboot #/'")
+  expect((await test.read('application', { name })).commands.overview).toBe("fleetctl status 'x; reboot #/'")
   expect((await test.read('editor', { name: 'web', isNew: false }, 0)).command).toBe(
     'fleetctl load --replace ./web.service',
   )

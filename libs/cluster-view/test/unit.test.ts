@@ -1,8 +1,7 @@
-import type { FleetClient, FleetLogLine } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetOps } from '@cluster/fleet-ops'
 import { parseQuestions } from '@cluster/fleet-ops/internal'
 import { afterAll, assert, beforeAll, describe, expect, it } from 'vitest'
-import { appendToLog, type LogBuffer } from '../src/log-buffer.ts'
 import { openSession } from '../src/session.ts'
 import { openTestSession } from './support.ts'
 
@@ -193,58 +192,6 @@ it('tells of a timer, and of units whose machine is lost', async () => {
     ['Its machine m1 is lost, and no other one can run it'],
     ['Bring back machine m1', 'Relabel m0 disk=ssd', 'One more machine with disk=ssd'],
   ])
-})
-
-describe('a log', () => {
-  it('goes on after a pause and after a move, without losing or repeating a line', async () => {
-    const journals: FleetLogLine[][] = [[], []]
-    const machines = journals.map((journal, at) => ({
-      hostName: `m${at}`,
-      ports: {
-        readLog: async function* ({ unit }: { readonly unit: string }) {
-          yield* journal.map((line) => ({ ...line, unit }))
-        },
-      },
-    }))
-    await using test = await openTestSession({ machines })
-    const { clock, machine, wait } = test.cluster
-    await test.start('web.service')
-    const say = (at: number, message: string) => journals[at]?.push({ timeMs: clock.nowMs(), message })
-    let log: LogBuffer | undefined
-    const follow = async (at: number, meanwhile: string): Promise<void> => {
-      let unsubscribe = (): void => undefined
-      const query = { name: 'web.service', machineId: machine(at).id, after: log?.position }
-      await wait(
-        new Promise<void>((resolve) => {
-          unsubscribe = test.session.subscribe('unitLog', query, (update) => {
-            if ('value' in update) log = appendToLog(log, update.value)
-            resolve()
-          })
-        }),
-      )
-      await clock.advance(3000)
-      say(at, meanwhile)
-      await clock.advance(3000)
-      unsubscribe()
-    }
-    say(0, 'one')
-    await follow(0, 'two')
-    say(0, 'three')
-    await follow(0, 'four')
-    say(0, 'stopping')
-    say(1, 'starting')
-    await follow(1, 'five\nand a half')
-    expect(log?.rows.map(({ text }) => text).join(', ')).toBe(
-      'one, two, three, four, stopping, On m1 from here on, starting, five, and a half',
-    )
-  })
-
-  it('keeps the last 10,000 rows, and counts the dropped ones', () => {
-    const lines = Array.from({ length: 6000 }, (_, timeMs) => ({ timeMs, message: String(timeMs) }))
-    const batch = { machineId: 'a', label: 'a', lines, hasGap: false }
-    const { rows, dropped } = appendToLog(appendToLog(undefined, batch), batch)
-    expect([rows.length, dropped, rows[0]?.text]).toEqual([10_000, 2000, '2000'])
-  })
 })
 
 it('a unit that keeps a drain from finishing says so, and has remedies', async () => {

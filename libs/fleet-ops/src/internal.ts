@@ -120,7 +120,7 @@ export { problemKinds } from './health/problem.ts'
 export { describeRemedy, remedySteps, withMachineArguments } from './health/remedy.ts'
 export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits } from './health/unit-health.ts'
-export { recordUsageMetrics, type UsageRates, withCpuRates } from './health/usage.ts'
+export { byMemoryInUse, listUnitUsage, recordUsageMetrics, type UsageRates, withCpuRates } from './health/usage.ts'
 export {
   findLogHost,
   formatJournalShort,
@@ -129,6 +129,8 @@ export {
   type UnitLogLine,
 } from './logs/journal-formats.ts'
 export { type LogLocation, locateLogs } from './logs/locate-logs.ts'
+export { hasSeveralUnits, logPriorities, logSubjectOf, parseLogPriority } from './logs/log-selection.ts'
+export { parseSince } from './logs/since.ts'
 export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
 export { createSharedPlanner } from './mirror/shared-planner.ts'
 export { compareLosses, type LossSearch, type PredictedLoss, searchLosses } from './predict/loss-sets.ts'
@@ -156,7 +158,14 @@ export {
   suggestNames,
   unknownNameError,
 } from './units/require-name.ts'
-export { compileName, parseName, resolveName, toUnitSelection, unknownNameText } from './units/resolve-names.ts'
+export {
+  compileName,
+  parseName,
+  resolveMirroredName,
+  resolveName,
+  toUnitSelection,
+  unknownNameText,
+} from './units/resolve-names.ts'
 export { isRestartable } from './units/restart.ts'
 export { findTriggeringUnits, planStop } from './units/stop.ts'
 export { localFileDiffers } from './units/submission.ts'

@@ -114,7 +114,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   cancelTransfer: fixed(),
   readLog: fixed({ query: 'lines=999999' }),
   exec: fixed({ query: `command=${encodeURIComponent(JSON.stringify(times(1500, () => 'a')))}` }),
-  listUsage: fixed({}),
+  listUsage: () => [{}, { query: `machineIDs=${'a,'.repeat(4000)}` }],
   streamLogs: fixed({ query: `unit=${'*?'.repeat(128)}&grep=${'a'.repeat(256)}` }),
   watch: () => [{}, { query: 'details=true' }],
   whatIf: () => [

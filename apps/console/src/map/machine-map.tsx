@@ -4,6 +4,7 @@ import type { MachineMap as MachineMapValue, MapCard, MapGroup, MapUnit } from '
 import { Link } from '@tanstack/react-router'
 import { type CSSProperties, memo } from 'react'
 import { Icon } from '../ui/icon.tsx'
+import { LongName } from '../ui/long-name.tsx'
 import { MachineLink, UnitLink } from '../ui/row-links.tsx'
 import { Segmented } from '../ui/segmented.tsx'
 import { MarkIcon, Squares } from './squares.tsx'
@@ -126,7 +127,7 @@ const UnitChip = memo(({ name, text, tone, word, change, to }: MapUnit) => {
       aria-label={description}
     >
       {tone !== 'ok' && <Icon name={change === 'arrives' ? 'plus' : tone} />}
-      {text}
+      <LongName name={text} />
       {to !== undefined && <span> → {to}</span>}
     </UnitLink>
   )

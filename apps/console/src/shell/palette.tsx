@@ -42,7 +42,7 @@ export function Palette({ close, showKeys }: PaletteProps) {
     const { kind, name, tab } = target
     if (kind === 'unit') return navigate({ to: '/units/$name', params: { name }, search: { tab } })
     if (kind === 'machine') return navigate({ to: '/machines/$id', params: { id: name } })
-    return navigate({ to: '/applications/$name', params: { name } })
+    return navigate({ to: '/applications/$name', params: { name }, search: { tab } })
   }
   const fixed: readonly Omit<Item, 'key'>[] = [
     ...destinations.map(([to, title, icon]) => ({

@@ -4,6 +4,8 @@ export const screens = [
   ['/applications', 'Applications', 'application'],
   ['/units', 'Units', 'unit'],
   ['/machines', 'Machines', 'machine'],
+  ['/logs', 'Logs', 'log'],
+  ['/usage', 'Usage', 'usage'],
   ['/names', 'Names', 'name'],
   ['/secrets', 'Secrets', 'secret'],
   ['/what-if', 'What if', 'what-if'],

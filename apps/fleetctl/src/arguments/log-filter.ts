@@ -1,8 +1,8 @@
 /** The flags that select lines of a log. */
 import { type FlagValues, stringFlag } from '@cluster/cli'
 import type { LogStreamQuery } from '@cluster/fleet-api'
+import { logPriorities, parseLogPriority, parseSince } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { parseSince } from './since.ts'
 
 export const logFilterFlags = {
   grep: stringFlag({
@@ -21,9 +21,6 @@ export const logFilterFlags = {
 
 export type LogFilter = Pick<LogStreamQuery, 'grep' | 'priority' | 'sinceMs' | 'untilMs'>
 
-/** The names of syslog's priorities, by number. */
-const priorities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
-
 /** The error names the flag, and what it accepts. */
 export function parseLogFilter(flags: FlagValues<typeof logFilterFlags>, nowMs: number): Result<LogFilter, string> {
   const filter: { -readonly [Key in keyof LogFilter]: LogFilter[Key] } = flags.grep === '' ? {} : { grep: flags.grep }
@@ -35,7 +32,8 @@ export function parseLogFilter(flags: FlagValues<typeof logFilterFlags>, nowMs: 
     filter[`${name}Ms`] = Math.max(0, Math.floor(atMs))
   }
   if (flags.priority === '') return ok(filter)
-  const priority = priorities.findIndex((name, number) => [name, String(number)].includes(flags.priority))
-  if (priority < 0) return err(`--priority is "${flags.priority}": expected ${priorities.join(', ')}, or 0 to 7`)
+  const priority = parseLogPriority(flags.priority)
+  if (priority === undefined)
+    return err(`--priority is "${flags.priority}": expected ${logPriorities.join(', ')}, or 0 to 7`)
   return ok({ ...filter, priority })
 }

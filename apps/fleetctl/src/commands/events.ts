@@ -6,13 +6,13 @@ import {
   compileName,
   findMachine,
   machineLabel,
+  parseSince,
   readKnownMachines,
   resolveName,
   suggestNames,
   unknownNameText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { parseSince } from '../arguments/since.ts'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -4,9 +4,11 @@ import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
 import {
   findUpMachine,
+  hasSeveralUnits,
   isMachineUp,
   journalFormats,
   type LogLocation,
+  logSubjectOf,
   machineLabel,
   machinesWithUnit,
   parseName,
@@ -94,14 +96,15 @@ async function printMerged(context: FleetContext, request: Request): Promise<num
   const { filter, lines, follow, machine, output, sudo } = request
   const render = journalFormats.get(output)
   if (sudo || render === undefined) return undefined
-  const { kind, name, units } = await resolveName(context, request.name, { includesUnreadable: true })
+  const resolved = await resolveName(context, request.name, { includesUnreadable: true })
+  const { name, units } = resolved
   // Only this computer can match a pattern with a path. A supervisor's log is read faster here than through the store.
   const placed = units[0]?.machineId
   if (name.includes('/') || (!hasFilter(request) && placed && (await findSupervisorDir(context, placed))))
     return undefined
   const machineId = machine === '' ? undefined : await findMachineId(context, machine)
-  const subject = kind === 'application' ? { application: name } : { unit: name }
-  const isPrefixed = output !== 'json' && (kind !== 'unit' || name.includes('@.'))
+  const subject = logSubjectOf(resolved)
+  const isPrefixed = output !== 'json' && hasSeveralUnits(resolved)
   try {
     return await printMergedLog(context, { ...subject, ...filter, machineId, lines, follow }, { render, isPrefixed })
   } catch (error) {

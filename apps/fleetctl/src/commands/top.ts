@@ -1,6 +1,6 @@
 /** `fleetctl top`: what units and machines use, beside what they have reserved. Not in the original. */
 import { booleanFlag, exitCodes, type Table } from '@cluster/cli'
-import { requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
+import { byMemoryInUse, listUnitUsage, requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { tableFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -29,7 +29,7 @@ export const command = defineFleetCommand({
   async run(context, { args, flags }) {
     const { io, fleet, clock, signal } = context
     if (flags.machines && args.length > 0) return printUsage(context, '--machines takes no names.', 'top --machines')
-    const read = () => requireSupportedRoute('show the usage', fleet.listUsage(signal))
+    const read = () => requireSupportedRoute('show the usage', fleet.listUsage({}, signal))
     let earlier = await read()
     do {
       const names = args.length === 0 ? undefined : (await requireNames(context, args)).units.map(({ name }) => name)
@@ -65,15 +65,9 @@ const usageJson = ({ cpuPercent, memoryBytes, reserved }: Usage) => ({
   memory: memoryBytes ?? null,
   reserved,
 })
-const byMemory = (one: Usage, other: Usage): number => (other.memoryBytes ?? 0) - (one.memoryBytes ?? 0)
 
 function unitTable(machines: readonly UsageRates[], names: readonly string[] | undefined): Table {
-  const wanted = names && new Set(names)
-  const units = machines
-    .flatMap((machine) =>
-      machine.units.flatMap((unit) => (wanted?.has(unit.name) === false ? [] : { ...unit, machine })),
-    )
-    .sort(byMemory)
+  const units = listUnitUsage(machines, names && new Set(names))
   return {
     heading: ['UNIT', 'MACHINE', ...usageHeading, 'RESTARTS', 'NOTE'],
     rows: units.map((unit) => [
@@ -91,7 +85,7 @@ function unitTable(machines: readonly UsageRates[], names: readonly string[] | u
 }
 
 function machineTable(all: readonly UsageRates[]): Table {
-  const machines = all.toSorted(byMemory)
+  const machines = all.toSorted(byMemoryInUse)
   return {
     heading: ['MACHINE', ...usageHeading, 'CPU-CAPACITY', 'MEMORY-CAPACITY'],
     rows: machines.map((one) => [

@@ -54,9 +54,11 @@ const [groupsMax, instancesMax, instancesPerGroupMin] = [30, 60, 3]
 /** `application` is absent if there is none of that name. */
 export const applicationView = computedView((cluster, { name }: { readonly name: string }) => {
   const application = cluster.details.applications.find((each) => each.name === name)
+  const argument = shellQuoted(`${name}/`)
   return {
     application: application && describe(application, cluster),
-    command: `fleetctl status ${shellQuoted(`${name}/`)}`,
+    /** For each tab, the command that shows the same. The log has its own. */
+    commands: { overview: `fleetctl status ${argument}`, log: undefined, usage: `fleetctl top ${argument}` },
   }
 })
 

@@ -19,8 +19,8 @@ type Version<Text> = { readonly hash: string; readonly text: Text }
 export type Draft = { readonly text: string; readonly base?: Version<string> | undefined }
 
 type EditorQuery = {
-  /** As typed. */
-  readonly name: string
+  /** As typed. Default: one that no unit has. */
+  readonly name?: string | undefined
   /** The name is being chosen, so it must not be in use. */
   readonly isNew: boolean
   /** Absent until the text is changed. */
@@ -47,10 +47,12 @@ Restart=always
 
 const findingsMax = 50
 
-export const editorView: View<EditorQuery, ReturnType<typeof review>> = async function* (context, query) {
-  const unit = withDefaultServiceSuffix(query.name.trim())
+export const editorView: View<EditorQuery, ReturnType<typeof review>> = async function* (context, given) {
+  let { name } = given
   let last: string | undefined
   for await (const cluster of context.clusters()) {
+    name ??= findFreeName(cluster)
+    const [query, unit] = [{ ...given, name }, withDefaultServiceSuffix(name.trim())]
     const owner = findOwner(cluster, unit)
     const subject =
       owner === undefined || query.isNew
@@ -63,6 +65,15 @@ export const editorView: View<EditorQuery, ReturnType<typeof review>> = async fu
   }
 }
 
+type NamedQuery = EditorQuery & { readonly name: string }
+
+function findFreeName(cluster: Cluster): string {
+  for (let count = 1; ; count++) {
+    const name = count === 1 ? 'hello.service' : `hello-${count}.service`
+    if (!cluster.units.has(name) && findOwner(cluster, name) === undefined) return name
+  }
+}
+
 type Owner = { readonly application: ApplicationStatus; readonly group: ApplicationStatus['groups'][number] }
 
 /** The application that has the unit, or its template. */
@@ -71,7 +82,7 @@ export const findOwner = ({ details }: Cluster, unit: string): Owner | undefined
     application.groups.filter(({ name }) => name === groupOf(unit)).map((group) => ({ application, group })),
   )[0]
 
-function unitSubject({ units }: Cluster, unit: string, query: EditorQuery, owner: string | undefined): Subject {
+function unitSubject({ units }: Cluster, unit: string, query: NamedQuery, owner: string | undefined): Subject {
   const options = units.get(unit)?.options
   const named = checkUnitName(unit)
   const nameProblem = (): string | undefined => {
@@ -114,7 +125,7 @@ async function sourceSubject(context: ViewContext, unit: string, { application, 
   return { unit, path, application: name, stored: sources.get(fleet)?.stored, nameProblem: undefined }
 }
 
-function review(subject: Subject, { name, draft }: EditorQuery, command: string) {
+function review(subject: Subject, { name, draft }: NamedQuery, command: string) {
   const { unit, path, application, stored, nameProblem } = subject
   const initial = stored?.text ?? (application === undefined ? exampleText : '')
   const text = draft?.text ?? initial

@@ -107,7 +107,7 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
 
 const capacityNote = (machine: FleetKnownMachine): string =>
   machine.capacity !== undefined
-    ? 'Reserved by Memory=, CPU= and Resource=; not what is in use.'
+    ? 'By Memory=, CPU= and Resource=. The Usage tab shows what is in use.'
     : isMachineUp(machine)
       ? 'Its fleetd reports none, so it gets no unit with Memory= or Resource=. Upgrade it.'
       : 'Unknown while it is down.'

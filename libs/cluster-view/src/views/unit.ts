@@ -9,7 +9,6 @@ import {
   findSimilarUnitNames,
   formatAge,
   groupBy,
-  isActiveOrChanging,
   isGlobalUnit,
   listTimers,
   shellQuoted,
@@ -39,10 +38,13 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   const instances = template === '' ? undefined : instancesOf(cluster, template, name)
   const status = cluster.unitStatus(name)
   // Without its suffix, `a.timer.service` would name another unit.
-  const argument = shellQuoted(withDefaultServiceSuffix(shortUnitName(name)) === name ? shortUnitName(name) : name)
+  const short = withDefaultServiceSuffix(shortUnitName(name)) === name ? shortUnitName(name) : name
+  const argument = shellQuoted(short)
   const common = {
     name,
     title: shortUnitName(name),
+    /** Its name for the views of logs and usage. Without its suffix, a unit that is gone could be taken for an application. */
+    argument: cluster.units.has(name) ? short : name,
     command: `fleetctl why ${argument}`,
     startCommand: `fleetctl start ${isTemplate ? shellQuoted(name.replace('@', '@1')) : argument}`,
   }
@@ -59,10 +61,10 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   const damage = cluster.details.anomalies?.unreadableUnits.find((each) => each.name === name)?.problem
   return {
     ...common,
-    /** For each tab, the command that shows the same. */
+    /** For each tab, the command that shows the same. The log has its own. */
     commands: {
       why: isTemplate ? `fleetctl list-units ${shellQuoted(name.replace('@', '@*'))}` : common.command,
-      log: `fleetctl journal -f ${argument}`,
+      usage: `fleetctl top ${argument}`,
       events: `fleetctl events --follow ${argument}`,
       revisions: application === undefined ? `fleetctl cat ${argument}` : `fleetctl history ${application.name}/`,
     },
@@ -95,7 +97,6 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
     /** The file of the application that the unit was built from. */
     source: application?.groups.find(isOwnGroup)?.source,
     facts: unit && factsOf(cluster, unit, isGlobal ? undefined : status),
-    logMachines: unit === undefined ? [] : logMachinesOf(cluster, unit),
     actions: actionsOf(cluster, unit, isTemplate ? undefined : status),
   }
 })
@@ -264,18 +265,6 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
     partner: partner === undefined ? undefined : { term: isTimer ? 'Starts' : 'Started by', name: partner },
     rows: facts.filter((fact) => fact !== false),
   }
-}
-
-/** The machines that are up and have a log of the unit. The first is the one to follow: the unit's own, once it is there. */
-function logMachinesOf(cluster: Cluster, { name, machineId, cameFrom }: FleetUnit) {
-  const states = (cluster.states.get(name) ?? []).toSorted((one, other) =>
-    compareNames(cluster.label(one.machineId), cluster.label(other.machineId)),
-  )
-  const own = states.filter((state) => state.machineId === machineId)
-  const ordered = [...own, ...states.filter((state) => machineId !== undefined && isActiveOrChanging(state)), ...states]
-  return [...new Set([...ordered.map((state) => state.machineId), machineId ?? '', cameFrom ?? ''])]
-    .filter((id) => cluster.upMachines().has(id))
-    .map((id) => machineRef(cluster, id))
 }
 
 /** The commands that make sense in this state. Whether the user may give them is not decided here. */

@@ -29,6 +29,18 @@ export function withCpuRates(earlier: readonly FleetUsage[], later: readonly Fle
   })
 }
 
+/** Orders machines or units by the memory that they use, most first. */
+export const byMemoryInUse = (one: Pick<FleetUsage, 'memoryBytes'>, other: Pick<FleetUsage, 'memoryBytes'>): number =>
+  (other.memoryBytes ?? 0) - (one.memoryBytes ?? 0)
+
+/** The services of these machines, each with its machine, most memory first. Without `names`, all of them. */
+export const listUnitUsage = (machines: readonly UsageRates[], names: ReadonlySet<string> | undefined) =>
+  machines
+    .flatMap((machine) =>
+      machine.units.flatMap((unit) => (names?.has(unit.name) === false ? [] : { ...unit, machine })),
+    )
+    .sort(byMemoryInUse)
+
 /** Sets the metrics on a meter that has none of them yet. A value that is unknown is left out. */
 export function recordUsageMetrics(meter: Meter, machines: readonly FleetUsage[]): void {
   const answered = machines.filter(({ problem }) => problem === undefined)

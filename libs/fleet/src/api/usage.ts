@@ -6,12 +6,19 @@ import type { RouteHandler } from './context.ts'
 import { knownMachines } from './inventory.ts'
 import { errorReply } from './reply.ts'
 
-export const listUsage: RouteHandler<'listUsage'> = async ({ readView, readUsage }, { signal, whileIdle }) =>
-  readUsage === undefined ? errorReply(404, '') : await whileIdle(usageOf(await readView(1, signal), readUsage))
+export const listUsage: RouteHandler<'listUsage'> = async ({ readView, readUsage }, { input, signal, whileIdle }) =>
+  readUsage === undefined
+    ? errorReply(404, '')
+    : await whileIdle(usageOf(await readView(1, signal), readUsage, input.machineIds))
 
-/** The usage of the machines that are up. */
-export function usageOf(view: ClusterView, readUsage: ReadMachineUsage): Promise<readonly FleetUsage[]> {
-  const up = knownMachines(view).filter(({ id }) => view.machines.has(id))
+/** The usage of the machines that are up. With `machineIds`, no other machine is asked. */
+export function usageOf(
+  view: ClusterView,
+  readUsage: ReadMachineUsage,
+  machineIds?: readonly string[],
+): Promise<readonly FleetUsage[]> {
+  const wanted = machineIds && new Set(machineIds)
+  const up = knownMachines(view).filter(({ id }) => view.machines.has(id) && wanted?.has(id) !== false)
   return Promise.all(
     up.map(async ({ id: machineId, hostName, allocated = {}, capacity = {} }): Promise<FleetUsage> => {
       const reading = await readUsage(machineId)

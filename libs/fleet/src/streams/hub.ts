@@ -64,7 +64,10 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
     }
     const link = links.get(machine)
     if (link === undefined) return undefined
-    const id = crypto.randomUUID().replaceAll('-', '')
+    // The playground may be served without TLS, where a browser has no `randomUUID`.
+    const id = Array.from(crypto.getRandomValues(new Uint32Array(4)), (word) =>
+      word.toString(16).padStart(8, '0'),
+    ).join('')
     const key = `${machine} ${linkPath}/${id}`
     const opened = new Promise<MessageSocket>((resolve) =>
       awaited.set(key, (socket) => {

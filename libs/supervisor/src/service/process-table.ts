@@ -12,6 +12,8 @@ export type ProcessEntry = {
   readonly session: number
   /** The start time in clock ticks since boot. Together with the PID it identifies a process despite PID reuse. */
   readonly startTicks: number
+  /** The processor time in clock ticks, with that of the children that it has waited for. */
+  readonly cpuTicks?: number
   readonly command: string
 }
 
@@ -28,6 +30,7 @@ export function readProcess(pid: number): ProcessEntry | undefined {
     parentPid: Number(parent),
     session: Number(session),
     startTicks: Number(fields[19]),
+    cpuTicks: fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0),
     command: stat.slice(stat.indexOf('(') + 1, end),
   }
 }

@@ -1,12 +1,14 @@
 /**
- * What the programs of the playground's units do, since the fake systemd starts none: they log, take a moment to
- * become ready, and fail if their unit file names a host below `.invalid`.
+ * What the programs of the playground's units do, since the fake systemd starts none: they log, use some memory, take a
+ * moment to become ready, and fail if their unit file names a host below `.invalid`.
  */
+import type { FleetOptions } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
-import type { JournalEntry } from '@cluster/unit-manager'
+import { createChannel, getOrCreate } from '@cluster/prelude/internal'
+import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
 import type { FakeSystemd } from '../fakes/fake-systemd.ts'
 import type { HealthScript } from '../machine.ts'
+import { simulateUsage } from './usage.ts'
 
 /** The programs of one machine, and their journal. */
 export type Processes = {
@@ -14,6 +16,7 @@ export type Processes = {
   readonly tick: () => void
   readonly health: HealthScript
   readonly readLog: (query: { unit: string; lines: number; sinceMs?: number }) => AsyncIterable<JournalEntry>
+  readonly streamPorts: NonNullable<FleetOptions['streamPorts']>
   /** Ends the unit's main process with SIGSEGV, after it has logged `message`. */
   readonly crash: (unit: string, message: string) => void
 }
@@ -30,6 +33,7 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
   const journals = new Map<string, JournalEntry[]>()
   /** The invocation of each unit that ran at the last tick. */
   const running = new Map<string, string | undefined>()
+  const followers = new Set<(entry: JournalEntry) => void>()
   let count = 0
 
   function write(unit: string, entry: Pick<JournalEntry, 'message' | 'priority' | 'program' | 'pid'>): void {
@@ -37,6 +41,7 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     // Readers go on from the time of the last line, so no two lines may have the same.
     const timeMs = Math.max(clock.nowMs(), (journal.at(-1)?.timeMs ?? 0) + 1)
     if (journal.push({ ...entry, unit, timeMs }) > linesMax) journal.shift()
+    for (const follower of followers) follower({ ...entry, unit, timeMs })
   }
   const announce = (unit: string, message: string, priority = infoPriority): void =>
     write(unit, { message, priority, program: 'systemd', pid: 1 })
@@ -62,7 +67,7 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     } else if (mainPid !== undefined && host !== undefined) {
       say(unit, `cannot connect to ${host}: no such host`, errorPriority)
       if (!/^HealthCheck=/m.test(text)) end(unit, { kind: 'exited', status: 1 }, 'code=exited, status=1/FAILURE')
-    } else if (mainPid !== undefined) say(unit, routineLine(++count, /^Port=/m.test(text)))
+    } else if (mainPid !== undefined) say(unit, ...routineLine(++count, /^Port=/m.test(text)))
   }
 
   return {
@@ -82,6 +87,27 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     async *readLog({ unit, lines, sinceMs = 0 }) {
       yield* (journals.get(unit) ?? []).filter(({ timeMs }) => timeMs >= sinceMs).slice(-lines)
     },
+    streamPorts: {
+      async *scanLog({ units, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }, signal) {
+        const past = units
+          .flatMap((unit) => journals.get(unit) ?? [])
+          .filter(({ timeMs }) => timeMs >= sinceMs && timeMs <= untilMs)
+          .sort((one, other) => one.timeMs - other.timeMs)
+        const news = createChannel<readonly JournalEntry[]>()
+        const follower = (entry: JournalEntry): void => void (units.includes(entry.unit) && news.send([entry]))
+        void news.send(order === 'newest-first' ? past.reverse() : past)
+        if (order === 'follow' && !signal.aborted) followers.add(follower)
+        else news.close()
+        signal.addEventListener('abort', news.close)
+        try {
+          yield* news
+        } finally {
+          followers.delete(follower)
+        }
+      },
+      readUsage: async () => simulateUsage(systemd, clock.nowMs()),
+      openSession: () => Promise.reject(new SystemdError('systemd/refused', 'the playground runs no programs')),
+    },
     crash(unit, message) {
       say(unit, message, errorPriority)
       end(unit, { kind: 'killed', signal: 11 }, 'code=killed, status=11/SEGV')
@@ -93,9 +119,13 @@ const programOf = (unit: string): string => unit.replace(/[@.].*/, '')
 
 const paths = ['/', '/cart', '/products/1042', '/search?q=lamp', '/products/77', '/checkout', '/account']
 
-function routineLine(count: number, isServer: boolean): string {
+const coloured = (code: number, text: string): string => `\u001b[${code}m${text}\u001b[0m`
+
+function routineLine(count: number, isServer: boolean): readonly [message: string, priority: number] {
   const tookMs = 3 + ((count * 37) % 91)
-  return isServer
-    ? `GET ${paths[tookMs % paths.length]} 200 ${tookMs} ms`
-    : `batch ${4000 + count} done in ${tookMs} ms`
+  const path = paths[tookMs % paths.length]
+  if (!isServer) return [`batch ${4000 + count} done in ${tookMs} ms`, infoPriority]
+  if (tookMs > 90) return [`slow request: GET ${path} took ${tookMs * 13} ms`, warningPriority]
+  const status = tookMs % 17 === 0 ? coloured(33, '404') : coloured(32, '200')
+  return [`${coloured(36, 'GET')} ${path} ${status} ${coloured(2, `${tookMs} ms`)}`, infoPriority]
 }

@@ -1,7 +1,8 @@
 /** The machines of a playground, their store, and the clients of its users. */
-import type { FleetConfig, StoreMembers } from '@cluster/fleet'
+import type { FleetConfig, FleetOptions, StoreMembers } from '@cluster/fleet'
 import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { createMessageSocketPair } from '@cluster/http/internal/portable'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import { sha256Hex } from '@cluster/rollout/internal'
@@ -52,6 +53,8 @@ export const capacityOf = (gibibytes: number, cores: number) => ({
   memory: Math.floor(gibibytes * 0.9 * 1024) * 2 ** 20,
   cpu: cores * 100,
 })
+
+async function* emptyBody(): AsyncGenerator<Uint8Array> {}
 
 const stepMs = 500
 const certificateLifeMs = 21.5 * 86_400_000
@@ -117,6 +120,31 @@ export function createWorld(startMs: number, config: FleetConfig) {
       return host.machine.fleet().api({ ...request, peer, signal: AbortSignal.any([request.signal, host.link.signal]) })
     })
 
+  /** Connects a machine to the one that serves the users. A fault of either ends the connection. */
+  const dialerOf = (index: number): NonNullable<FleetOptions['memberDialer']> => ({
+    listMembers: async () => [daemons.findIndex(isReachable)].filter((at) => at >= 0 && at !== index).map(String),
+    async connect(url) {
+      const [from, to] = [daemons[index], daemons[Number.parseInt(url, 10)]]
+      if (!from || !to || !isReachable(from) || !isReachable(to)) throw new Error('no route to the member')
+      const path = url.slice(url.indexOf('/'))
+      const certificate = {
+        commonName: '',
+        fingerprint256: '',
+        role: { role: 'agent', holder: from.machine.id },
+      } as const
+      const { status, onWebSocket } = await to.machine.fleet().streams({
+        ...{ method: 'GET', target: path, path, query: new URLSearchParams(), headers: [], body: emptyBody() },
+        peer: { kind: 'tcp', address: from.address, port: 50_000, certificate },
+        signal: from.link.signal,
+      })
+      if (onWebSocket === undefined) throw new Error(`HTTP ${status}`)
+      const [near, far] = createMessageSocketPair()
+      for (const { link } of [from, to]) link.signal.addEventListener('abort', near.close, { signal: near.closed })
+      onWebSocket(far)
+      return near
+    },
+  })
+
   async function runProcesses(): Promise<void> {
     while (!closing.signal.aborted) {
       // A reboot stops and starts a machine without a control.
@@ -156,7 +184,10 @@ export function createWorld(startMs: number, config: FleetConfig) {
         ...{ clock, index, systemd, config, kv: store.connect(), health: processes.health },
         ...{ id: machineIdOf(spec.name), hostName: spec.name, publicIp: address, metadata: spec.metadata },
         capacity: spec.capacity,
-        ports: { readLog: processes.readLog, store: membership, certificates },
+        ports: {
+          ...{ readLog: processes.readLog, streamPorts: processes.streamPorts, memberDialer: dialerOf(index) },
+          ...{ store: membership, certificates },
+        },
       })
       let wasOff = false
       const daemon: Daemon = {

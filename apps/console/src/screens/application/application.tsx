@@ -1,10 +1,14 @@
 import './application.css'
+import type { ValueOf } from '@cluster/cluster-view'
 import { getRouteApi, Link } from '@tanstack/react-router'
 import { ActionButton } from '../../actions/action-button.tsx'
-import { useView } from '../../data/hooks.ts'
+import { useView, type ViewState } from '../../data/hooks.ts'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Callout, ErrorLines, StatusTag } from '../../ui/status.tsx'
+import { PageTabs } from '../../ui/tabs.tsx'
+import { useKey } from '../../ui/use-key.ts'
+import { LogView, UnitsUsage } from '../lazy-tabs.ts'
 import { SecretTable } from '../secrets/secret-table.tsx'
 import { Group } from './group.tsx'
 import { History } from './history.tsx'
@@ -17,7 +21,11 @@ export function ApplicationScreen() {
 }
 
 function Application({ name }: { readonly name: string }) {
-  const { revision } = route.useSearch()
+  const { revision, ...search } = route.useSearch()
+  const navigate = route.useNavigate()
+  const tab = search.tab === 'log' || search.tab === 'usage' ? search.tab : 'overview'
+  const show = (next: string) => navigate({ search: { tab: next === 'overview' ? undefined : next } })
+  useKey('l', () => show('log'))
   const { value, error } = useView('application', { name })
   const history = useView('history', { application: name, revision })
   const application = value?.application
@@ -26,7 +34,7 @@ function Application({ name }: { readonly name: string }) {
     <Page
       title={name}
       parent={<Link to="/applications">Applications</Link>}
-      command={value?.command}
+      command={value?.commands[tab]}
       error={error}
       actions={
         <>
@@ -38,8 +46,8 @@ function Application({ name }: { readonly name: string }) {
           )}
         </>
       }
-      aside={value && <LatestEvents application={name} limit={12} />}
-      asideWidth={300}
+      aside={value && tab === 'overview' && <LatestEvents application={name} limit={12} />}
+      asideWidth={tab === 'overview' ? 300 : undefined}
     >
       {value &&
         (application ? (
@@ -47,28 +55,20 @@ function Application({ name }: { readonly name: string }) {
             <Headline tag={<StatusTag {...application.status} />} detail={application.detail}>
               {application.headline}
             </Headline>
-            <div className="application-notes">
-              {application.failures.map(({ title, text, log }) => (
-                <Callout key={title} tone="failed">
-                  <p>
-                    <b>{title}</b>
-                  </p>
-                  <p>{text}</p>
-                  {log.length > 0 && <pre>{log.join('\n')}</pre>}
-                </Callout>
-              ))}
-              {application.advice && <Callout tone="waiting" lines={[application.advice]} />}
-            </div>
-            {application.groups.map((group) => (
-              <Group key={group.name} application={name} group={group} />
-            ))}
-            {application.omittedGroups > 0 && (
-              <p className="note">{application.omittedGroups} more groups are not shown.</p>
-            )}
-            <Secrets application={name} />
-            <SectionHead title="History" detail={history.value?.retention} />
-            {history.error && <ErrorLines lines={history.error} />}
-            {history.value && <History application={name} history={history.value} open={revision} />}
+            <PageTabs
+              label="About this application"
+              selected={tab}
+              onChange={show}
+              tabs={[
+                [
+                  'overview',
+                  'Overview',
+                  <Overview key="overview" application={application} history={history} revision={revision} />,
+                ],
+                ['log', 'Log', <LogView key="log" name={`${name}/`} />],
+                ['usage', 'Usage', <UnitsUsage key="usage" name={`${name}/`} />],
+              ]}
+            />
           </>
         ) : (
           <>
@@ -76,9 +76,46 @@ function Application({ name }: { readonly name: string }) {
               {name} <span className="predicate">is not in this cluster</span>
             </Headline>
             <Empty title="It was destroyed, or never applied" command="fleetctl list-apps" />
+            <Link className="note link" to="/logs" search={{ name: `${name}/` }}>
+              Read the log that its units have left
+            </Link>
           </>
         ))}
     </Page>
+  )
+}
+
+type OverviewProps = {
+  readonly application: NonNullable<ValueOf<'application'>['application']>
+  readonly history: ViewState<ValueOf<'history'>>
+  readonly revision: number | undefined
+}
+
+function Overview({ application, history, revision }: OverviewProps) {
+  const { name } = application
+  return (
+    <>
+      <div className="application-notes">
+        {application.failures.map(({ title, text, log }) => (
+          <Callout key={title} tone="failed">
+            <p>
+              <b>{title}</b>
+            </p>
+            <p>{text}</p>
+            {log.length > 0 && <pre>{log.join('\n')}</pre>}
+          </Callout>
+        ))}
+        {application.advice && <Callout tone="waiting" lines={[application.advice]} />}
+      </div>
+      {application.groups.map((group) => (
+        <Group key={group.name} application={name} group={group} />
+      ))}
+      {application.omittedGroups > 0 && <p className="note">{application.omittedGroups} more groups are not shown.</p>}
+      <Secrets application={name} />
+      <SectionHead title="History" detail={history.value?.retention} />
+      {history.error && <ErrorLines lines={history.error} />}
+      {history.value && <History application={name} history={history.value} open={revision} />}
+    </>
   )
 }
 

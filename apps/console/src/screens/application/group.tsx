@@ -2,6 +2,7 @@ import { formatCount, type ValueOf } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
 import { ActionButton, ActionForm } from '../../actions/action-button.tsx'
+import { LongName } from '../../ui/long-name.tsx'
 import { SectionHead } from '../../ui/page.tsx'
 import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { MachineLink } from '../../ui/row-links.tsx'
@@ -38,7 +39,9 @@ export const Group = ({ application, group }: GroupProps) => (
           <span className="row">
             <ToneIcon tone={status.tone} />
             <Link className="truncate" to="/units/$name" params={{ name: unit }}>
-              <b>{label}</b>
+              <b>
+                <LongName name={label} />
+              </b>
             </Link>
             {role && <span className="chip">{role}</span>}
           </span>

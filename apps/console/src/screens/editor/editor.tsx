@@ -7,6 +7,7 @@ import { ActionButton } from '../../actions/action-button.tsx'
 import { useView } from '../../data/hooks.ts'
 import { useDebounced } from '../../data/use-debounced.ts'
 import { Headline, Page, SectionHead } from '../../ui/page.tsx'
+import { saveFile } from '../../ui/save-file.ts'
 import { Callout, ErrorLines, ToneIcon } from '../../ui/status.tsx'
 import { TextDiff } from '../../ui/text-diff.tsx'
 import { applyFix, CodeEditor, revealFinding } from './code-editor.tsx'
@@ -25,7 +26,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
   const editor = useRef<EditorView>(null)
   const [work, setWork] = useDraft(unit)
   const settled = useDebounced(work, 120)
-  const nameOf = ({ name = 'hello.service' }: typeof work): string => unit ?? name
+  const nameOf = ({ name }: typeof work): string | undefined => unit ?? name
   const { value, error, isPending } = useView('editor', { name: nameOf(settled), isNew: !unit, draft: settled.draft })
   const title = unit === undefined ? 'New unit' : `Edit ${unit}`
   const parent = <Link to="/units">Units</Link>
@@ -66,7 +67,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
             <ActionButton
               variant="primary"
               action={{ kind: 'submit', unit: value.unit, text: draft.text, baseHash: draft.base?.hash }}
-              isDisabled={!value.maySave || value.name !== nameOf(work)}
+              isDisabled={!value.maySave || value.name !== (nameOf(work) ?? value.name)}
               onResult={({ kind }) => {
                 if (kind !== 'accepted') return
                 setWork({})
@@ -122,7 +123,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
           <b>Name</b>
           <input
             className="input"
-            value={nameOf(work)}
+            value={nameOf(work) ?? value.name}
             spellCheck={false}
             autoCapitalize="off"
             autoComplete="off"
@@ -192,8 +193,5 @@ function Effects(query: QueryOf<'draftEffects'>) {
   )
 }
 
-function download({ name, text }: NonNullable<ValueOf<'editor'>['patch']>): void {
-  const href = URL.createObjectURL(new Blob([decodeExactText(text)], { type: 'text/x-diff' }))
-  Object.assign(document.createElement('a'), { href, download: name }).click()
-  URL.revokeObjectURL(href)
-}
+const download = ({ name, text }: NonNullable<ValueOf<'editor'>['patch']>): void =>
+  saveFile(name, new Blob([decodeExactText(text)], { type: 'text/x-diff' }))

@@ -1,12 +1,15 @@
 import './machine.css'
 import { formatCount, guides, shortUnitName, type ValueOf } from '@cluster/cluster-view'
-import { Link, useParams } from '@tanstack/react-router'
+import { Link, useNavigate, useParams, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Facts } from '../../ui/facts.tsx'
 import { GaugeBar } from '../../ui/gauge.tsx'
 import { LatestEvents } from '../../ui/latest-events.tsx'
+import { LongName } from '../../ui/long-name.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { ErrorLines, Notices, StatusTag, ToneIcon } from '../../ui/status.tsx'
+import { PageTabs } from '../../ui/tabs.tsx'
+import { MachineUsage } from '../lazy-tabs.ts'
 import { MachineActionButtons } from '../machines/machine-actions.tsx'
 import { MetadataEditor } from './metadata-editor.tsx'
 
@@ -23,6 +26,8 @@ export function MachineScreen() {
 
 function Machine({ machine }: { readonly machine: string }) {
   const { value, error } = useView('machine', { machine })
+  const tab = useSearch({ from: '/machines/$id' }).tab === 'usage' ? 'usage' : 'units'
+  const navigate = useNavigate({ from: '/machines/$id' })
   if (value?.kind !== 'found')
     return (
       <Page
@@ -42,12 +47,12 @@ function Machine({ machine }: { readonly machine: string }) {
         )}
       </Page>
     )
-  const { label, status, notices, drain, units, globals, omitted } = value
+  const { label, status, notices, drain } = value
   return (
     <Page
       title={label}
       parent={parent}
-      command={value.command}
+      command={tab === 'usage' ? 'fleetctl top --machines' : value.command}
       error={error}
       actions={<MachineActionButtons actions={value.actions} />}
       aside={<Aside value={value} />}
@@ -59,6 +64,23 @@ function Machine({ machine }: { readonly machine: string }) {
       <div className="machine-notices">
         <Notices notices={drain ? [...notices, drain] : notices} />
       </div>
+      <PageTabs
+        label="About this machine"
+        selected={tab}
+        onChange={(next) => navigate({ search: { tab: next === 'usage' ? next : undefined } })}
+        tabs={[
+          ['units', 'Overview', <Overview key="units" value={value} />],
+          ['usage', 'Usage', <MachineUsage key="usage" id={value.id} />],
+        ]}
+      />
+    </Page>
+  )
+}
+
+function Overview({ value }: { readonly value: Found }) {
+  const { label, status, drain, units, globals, omitted } = value
+  return (
+    <>
       {units.length > 0 && <Units title="Units" units={units} />}
       {units.length === 0 && status.tone === 'ok' && <Empty {...guides.idleMachine} />}
       {drain && drain.moved.length > 0 && <Units title="Moved away" units={drain.moved} />}
@@ -69,7 +91,7 @@ function Machine({ machine }: { readonly machine: string }) {
         </Link>
       )}
       {value.isUp && <Loss question={value.lossQuestion} />}
-    </Page>
+    </>
   )
 }
 
@@ -81,12 +103,12 @@ const Units = ({ title, units }: { readonly title: string; readonly units: Found
         <li key={name}>
           <ToneIcon tone={tone} />
           <Link to="/units/$name" params={{ name }} className="truncate">
-            {text}
+            <LongName name={text} />
           </Link>
           <span className="truncate faint" title={detail}>
             {detail}
           </span>
-          <span className="machine-needs">{needs}</span>
+          <span className="machine-needs">{needs && `${needs} reserved`}</span>
           <span data-tone={tone}>{word}</span>
           <time className="faint">{age}</time>
         </li>
@@ -134,7 +156,7 @@ function Loss({ question }: { readonly question: string }) {
 
 const Aside = ({ value: { id, capacity, facts, metadata } }: { readonly value: Found }) => (
   <>
-    <SectionHead title="Capacity" />
+    <SectionHead title="Reserved" detail="of its capacity" />
     {capacity.gauges.length > 0 && (
       <dl className="machine-capacity">
         {capacity.gauges.map((gauge) => (

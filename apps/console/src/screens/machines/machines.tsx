@@ -60,8 +60,14 @@ const columns: readonly Column<MachineRow>[] = [
       </>
     ),
   },
-  { title: 'Memory', width: 'minmax(70px, 164px)', narrowWidth: '64px', sortKey: 'memory', cell: gaugeOf('memory') },
-  { title: 'CPU', width: 'minmax(70px, 168px)', sortKey: 'cpu', cell: gaugeOf('cpu') },
+  {
+    title: 'Memory reserved',
+    width: 'minmax(70px, 164px)',
+    narrowWidth: '72px',
+    sortKey: 'memory',
+    cell: gaugeOf('memory'),
+  },
+  { title: 'CPU reserved', width: 'minmax(70px, 168px)', sortKey: 'cpu', cell: gaugeOf('cpu') },
   {
     title: 'Metadata',
     width: 'minmax(0, 2fr)',

@@ -70,7 +70,7 @@ function Loads({ machines, omitted, action }: ValueOf<'rebalance'>) {
       <PlainTable
         label="Loads"
         widths={['16%', '92px']}
-        columns={['Machine', 'Units', ...titles.values()]}
+        columns={['Machine', 'Units', ...Array.from(titles.values(), (title) => `${title} reserved`)]}
         rows={machines.map(({ id, label, isTouched, units, gauges }) => ({
           key: id,
           cells: [

@@ -4,6 +4,7 @@ import { Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { FactRow, Facts } from '../../ui/facts.tsx'
 import { Icon } from '../../ui/icon.tsx'
+import { LongName } from '../../ui/long-name.tsx'
 import { SectionHead } from '../../ui/page.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 import type { Unit } from './unit-links.tsx'
@@ -131,7 +132,13 @@ export const InstanceRows = ({ instances: { summary, rows, total, filter }, curr
         <li key={name}>
           <ToneIcon tone={tone} />
           <Link className="truncate" to="/units/$name" params={{ name }}>
-            {name === current ? <b>{title}</b> : title}
+            {name === current ? (
+              <b>
+                <LongName name={title} />
+              </b>
+            ) : (
+              <LongName name={title} />
+            )}
           </Link>
           <span className="end" data-tone={tone}>
             {word}

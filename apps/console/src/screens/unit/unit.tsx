@@ -1,17 +1,17 @@
 import './unit.css'
 import { guides, shortUnitName, type ValueOf } from '@cluster/cluster-view'
 import { Link, useNavigate, useParams, useSearch } from '@tanstack/react-router'
-import { Tab, TabList, TabPanel, Tabs } from 'react-aria-components'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useView } from '../../data/hooks.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { StatusTag } from '../../ui/status.tsx'
+import { PageTabs } from '../../ui/tabs.tsx'
 import { useKey } from '../../ui/use-key.ts'
+import { LogView, UnitsUsage } from '../lazy-tabs.ts'
 import { UnitAside } from './unit-aside.tsx'
 import { EventsTab, RevisionsTab } from './unit-history.tsx'
 import type { Unit } from './unit-links.tsx'
-import { LogTab } from './unit-log.tsx'
 import { useWhy, WhyTab } from './unit-why.tsx'
 
 export function UnitScreen() {
@@ -20,6 +20,7 @@ export function UnitScreen() {
   return <UnitPage key={name} name={name} />
 }
 
+const tabs = ['why', 'log', 'usage', 'events', 'revisions'] as const
 const asideWidth = 410
 const unitsLink = <Link to="/units">Units</Link>
 
@@ -27,10 +28,8 @@ function UnitPage({ name }: { readonly name: string }) {
   const { value: unit, error } = useView('unit', { name })
   const search = useSearch({ from: '/units/$name' })
   const navigate = useNavigate({ from: '/units/$name' })
-  const tabs = (['why', 'log', 'events', 'revisions'] as const).filter(
-    (tab) => tab !== 'log' || unit?.kind !== 'template',
-  )
   const tab = tabs.find((each) => each === search.tab) ?? 'why'
+  const isWide = tab === 'log' || tab === 'usage'
   const why = useWhy(name, tab === 'why' ? search.machine : undefined)
   const show = (next: string) => next !== tab && navigate({ search: { tab: next === 'why' ? undefined : next } })
   useKey('w', () => show('why'))
@@ -40,11 +39,11 @@ function UnitPage({ name }: { readonly name: string }) {
       <Page
         title={shortUnitName(name)}
         parent={unitsLink}
-        command={unit?.command}
+        command={tab === 'log' ? undefined : unit?.command}
         error={error}
-        asideWidth={unit || tab === 'log' ? undefined : asideWidth}
+        asideWidth={unit || isWide ? undefined : asideWidth}
       >
-        {unit && <UnknownUnit unit={unit} />}
+        {unit && <UnknownUnit unit={unit} tab={tab === 'log' ? tab : 'why'} onTab={show} />}
       </Page>
     )
   }
@@ -64,34 +63,26 @@ function UnitPage({ name }: { readonly name: string }) {
         </>
       }
       actions={<UnitActions unit={unit} />}
-      command={unit.commands[tab]}
-      aside={tab !== 'log' && <UnitAside unit={unit} why={unit.kind === 'template' ? undefined : why.value} />}
+      command={tab === 'log' ? undefined : unit.commands[tab]}
+      aside={!isWide && <UnitAside unit={unit} why={unit.kind === 'template' ? undefined : why.value} />}
       asideWidth={asideWidth}
       error={error}
     >
       <Headline tag={status && <StatusTag {...status} age={age} />} detail={description}>
         {title} <span className="predicate">{unit.predicate}</span>
       </Headline>
-      <Tabs className="unit-tabs" selectedKey={tab} onSelectionChange={(key) => show(String(key))}>
-        <TabList aria-label="About this unit">
-          <Tab id="why">{unit.kind === 'template' ? 'Instances' : 'Why'}</Tab>
-          {tabs.includes('log') && <Tab id="log">Log</Tab>}
-          <Tab id="events">Events</Tab>
-          <Tab id="revisions">Revisions</Tab>
-        </TabList>
-        <TabPanel id="why">
-          <WhyTab unit={unit} why={why} />
-        </TabPanel>
-        <TabPanel id="log">
-          <LogTab unit={unit} />
-        </TabPanel>
-        <TabPanel id="events">
-          <EventsTab name={name} />
-        </TabPanel>
-        <TabPanel id="revisions">
-          <RevisionsTab unit={unit} />
-        </TabPanel>
-      </Tabs>
+      <PageTabs
+        label="About this unit"
+        selected={tab}
+        onChange={show}
+        tabs={[
+          ['why', unit.kind === 'template' ? 'Instances' : 'Why', <WhyTab key="why" unit={unit} why={why} />],
+          ['log', 'Log', <LogView key="log" name={unit.argument} />],
+          ['usage', 'Usage', <UnitsUsage key="usage" name={unit.argument} />],
+          ['events', 'Events', <EventsTab key="events" name={name} />],
+          ['revisions', 'Revisions', <RevisionsTab key="revisions" unit={unit} />],
+        ]}
+      />
     </Page>
   )
 }
@@ -114,11 +105,32 @@ function UnitActions({ unit: { name, actions } }: { readonly unit: Unit }) {
   )
 }
 
-const UnknownUnit = ({ unit }: { readonly unit: Extract<ValueOf<'unit'>, { kind: 'unknown' }> }) => (
+type UnknownUnitProps = {
+  readonly unit: Extract<ValueOf<'unit'>, { kind: 'unknown' }>
+  readonly tab: 'why' | 'log'
+  readonly onTab: (tab: string) => void
+}
+
+/** It may have been destroyed or rolled back, and its machines then still have its log. */
+const UnknownUnit = ({ unit, tab, onTab }: UnknownUnitProps) => (
   <>
     <Headline>
       {unit.title} <span className="predicate">is not in this cluster</span>
     </Headline>
+    <PageTabs
+      label="About this unit"
+      selected={tab}
+      onChange={onTab}
+      tabs={[
+        ['why', 'Overview', <UnknownOverview key="why" unit={unit} />],
+        ['log', 'Log', <LogView key="log" name={unit.argument} />],
+      ]}
+    />
+  </>
+)
+
+const UnknownOverview = ({ unit }: Pick<UnknownUnitProps, 'unit'>) => (
+  <>
     <Empty {...guides.unknownUnit} command={unit.startCommand} />
     {unit.similar.length > 0 && <SectionHead title="Units with similar names" />}
     <div className="chips">

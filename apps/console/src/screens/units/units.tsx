@@ -6,6 +6,7 @@ import { ActionButton } from '../../actions/action-button.tsx'
 import { useClient, useView } from '../../data/hooks.ts'
 import { FilterField, StateFilters } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
+import { LongName } from '../../ui/long-name.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { MachineLink, UnitLink } from '../../ui/row-links.tsx'
 import { SelectionBar, useSelection } from '../../ui/selection.tsx'
@@ -103,7 +104,7 @@ export function UnitsScreen() {
               onOpen={(row) => (row.kind === 'group' ? fold(row) : show(row.name))}
               keys={{
                 w: ({ worst }) => show(worst),
-                l: ({ worst }) => show(worst, 'log'),
+                l: ({ name }) => show(name, 'log'),
                 ArrowRight: (row) => row.isExpanded === false && fold(row),
                 ArrowLeft: (row) => row.isExpanded === true && fold(row),
               }}
@@ -154,7 +155,13 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
           <b className="truncate">{title}</b>
         ) : (
           <UnitLink name={name} tabIndex={-1} className="truncate" title={name}>
-            {kind === 'unit' ? <b>{title}</b> : title}
+            {kind === 'unit' ? (
+              <b>
+                <LongName name={title} />
+              </b>
+            ) : (
+              <LongName name={title} />
+            )}
           </UnitLink>
         )}
         <span className="units-note truncate">{note}</span>

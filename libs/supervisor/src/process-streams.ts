@@ -1,0 +1,91 @@
+/** What a machine without systemd serves on streams: the logs of its units, and what their processes use. */
+
+import { cpus, freemem, totalmem } from 'node:os'
+import { createChannel } from '@cluster/prelude/internal'
+import { allowManyListeners } from '@cluster/prelude/system'
+import {
+  type JournalEntry,
+  type JournalScan,
+  type MachineUsage,
+  type OpenUnitSession,
+  SystemdError,
+  type UnitManager,
+} from '@cluster/unit-manager'
+import { readTextOrEmpty } from './best-effort.ts'
+import { readProcessJournal } from './process-journal.ts'
+import { listProcesses, selectUnitProcesses } from './service/process-table.ts'
+
+/** The stream ports of fleetd for the supervisor with this state directory. */
+export const createProcessStreamPorts = (directory: string, units: Pick<UnitManager, 'list'>) => ({
+  scanLog: (scan: JournalScan, signal: AbortSignal) =>
+    scan.order === 'follow' ? followJournals(directory, scan, signal) : scanJournals(directory, scan, signal),
+  readUsage: () => readUsage(units),
+  openSession,
+})
+
+const openSession: OpenUnitSession = () =>
+  Promise.reject(
+    new SystemdError('systemd/refused', 'this machine runs its units without systemd, so it runs no commands in them'),
+  )
+
+const batchLength = 200
+
+/** A unit's log has at most 2 MiB, so the logs are merged in memory. */
+async function* scanJournals(directory: string, scan: JournalScan, signal: AbortSignal) {
+  const { units, order, sinceMs, untilMs = Number.POSITIVE_INFINITY } = scan
+  const entries: JournalEntry[] = []
+  for (const unit of units)
+    for await (const entry of readProcessJournal({ directory, unit, sinceMs, signal }))
+      if (entry.timeMs <= untilMs) entries.push(entry)
+  entries.sort((one, other) => one.timeMs - other.timeMs)
+  if (order === 'newest-first') entries.reverse()
+  for (let at = 0; at < entries.length; at += batchLength) yield entries.slice(at, at + batchLength)
+}
+
+async function* followJournals(directory: string, { units, sinceMs }: JournalScan, given: AbortSignal) {
+  const ended = new AbortController()
+  const { signal } = ended
+  allowManyListeners(signal)
+  if (given.aborted) return
+  given.addEventListener('abort', () => ended.abort(), { signal })
+  const batches = createChannel<readonly JournalEntry[]>()
+  const following = Promise.all(
+    units.map(async (unit) => {
+      for await (const entry of readProcessJournal({ directory, unit, sinceMs, signal, follow: true }))
+        await batches.send([entry])
+    }),
+  )
+  following.then(batches.close, batches.close)
+  try {
+    yield* batches
+    await following
+  } finally {
+    ended.abort()
+    batches.close()
+  }
+}
+
+/** The unit of the times in /proc, on every architecture that Node.js supports. */
+const ticksPerSecond = 100
+
+/** There are no control groups, so a service counts the processes of its main process's session, and their children. */
+async function readUsage(manager: Pick<UnitManager, 'list'>): Promise<MachineUsage> {
+  const services = [...(await manager.list())].filter(
+    ([name, { loadState }]) => name.endsWith('.service') && loadState === 'loaded',
+  )
+  const processes = listProcesses()
+  const units = services.map(([name, { mainPid, restarts = 0 }]) => {
+    const leaders = processes.filter(({ pid }) => pid === mainPid)
+    const own = selectUnitProcesses(processes, { leaders, invocationId: undefined })
+    const counters = own.length > 0 && {
+      cpuSeconds: own.reduce((sum, { cpuTicks = 0 }) => sum + cpuTicks, 0) / ticksPerSecond,
+      memoryBytes: own.reduce((sum, { pid }) => sum + readResidentBytes(pid), 0),
+    }
+    return { name, ...counters, restarts, wasOutOfMemory: false }
+  })
+  const busyMs = cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0)
+  return { cpuSeconds: busyMs / 1000, memoryBytes: totalmem() - freemem(), units }
+}
+
+const readResidentBytes = (pid: number): number =>
+  1024 * Number(/^VmRSS:\s*(\d+) kB/m.exec(readTextOrEmpty(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0)
