@@ -173,7 +173,7 @@ describe('apply', () => {
         web@3.service on m3: /bin/dies exited with status 7
         last lines of its log:
           no configuration
-        all of its log: fleetctl logs --since 2020-01-01T00:00:01Z web@3.service
+        all of its log: fleetctl logs --revision 2 shop/
       "
     `)
     expect(await type(world, 'apply --yes shop/')).toMatchObject({

@@ -1,5 +1,5 @@
 import { createStreamCluster } from '@cluster/testing/support/stream-cluster'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { fleetctlIn, worldAround } from './world.ts'
 
 let cluster: Awaited<ReturnType<typeof createStreamCluster>>
@@ -58,4 +58,60 @@ it('fails if the lines of a machine are missing', async () => {
   })
   const { exit, stderr } = await fleetctlIn(world, ['logs', 'web@1'])
   expect([exit, stderr]).toEqual([1, expect.stringMatching(/^Lines of .* are missing: it is not up\n$/)])
+})
+
+describe('--revision', () => {
+  let own: typeof cluster
+  const fleetctl = (line: string) => fleetctlIn(world, line.split(' '), { startMs: own.clock.nowMs() })
+  let world: ReturnType<typeof worldAround>
+  let invocationId: string | undefined
+  beforeAll(async () => {
+    own = await createStreamCluster()
+    world = worldAround(own)
+    for (const program of ['web', 'dies']) {
+      const text = `[Service]\nExecStart=/bin/${program}\n[X-Fleet]\nMinReadySec=3\nMachineID=${own.machine(1).id}\n`
+      const revision = {
+        groups: [{ name: 'web.service', text, targetState: 'launched', source: 'web' } as const],
+        sources: [],
+      }
+      const { basedOn } = await own.client.planApplication('shop', { revision })
+      await own.wait(own.client.commitApplication('shop', { revision, basedOn }))
+      await own.clock.advance(1500)
+      if (program === 'dies') {
+        invocationId = own.machine(1).systemd.runtimeOf('web.service')?.invocationId
+        own.machine(1).systemd.crash('web.service', { kind: 'exited', status: 1 })
+      }
+      await own.clock.advance(20_000)
+    }
+  })
+  afterAll(() => own[Symbol.asyncDispose]())
+
+  it('says so if the journal has lost the run', async () => {
+    const stderr = expect.stringMatching(/exited with status 1\n.*no longer has that run/)
+    expect(await fleetctl('logs --revision 2 shop/')).toMatchObject({ exit: 1, stdout: '', stderr })
+  })
+
+  it('prints the failed run by the command of status, without the runs before and after it', async () => {
+    own.say(1, 'web.service', 'before', { invocationId: 'a'.repeat(32) })
+    for (let count = 0; count < 1500; count++) own.say(1, 'web.service', 'failing', { invocationId })
+    own.say(1, 'web.service', 'after', { invocationId: 'b'.repeat(32) })
+    const command = /all of its log: fleetctl (.*)/.exec((await fleetctl('status shop/')).stdout)?.[1]
+    expect(await fleetctl(`${command} -o cat`)).toMatchObject({ exit: 0, stdout: 'failing\n'.repeat(1500) })
+  })
+
+  it.each([
+    ['--revision 1 shop/', 1, 'no failed revision 1. These have failed: 2.'],
+    ['--revision last shop/', 2, 'expected a number'],
+    ['--revision 2 -f shop/', 2, 'one whole run'],
+  ])('logs %s is refused', async (args, exit, text) => {
+    expect(await fleetctl(`logs ${args}`)).toMatchObject({ exit, stderr: expect.stringContaining(text) })
+  })
+
+  it('says so if the machine is down', async () => {
+    await own.wait(own.machine(1).kill())
+    own.disconnect(1)
+    await own.clock.advance(120_000)
+    const stderr = expect.stringContaining('Output is missing: its machine cannot give it: it is not up')
+    expect(await fleetctl('logs --revision 2 shop/')).toMatchObject({ exit: 1, stderr })
+  })
 })

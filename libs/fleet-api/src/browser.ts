@@ -51,6 +51,7 @@ export type {
   FleetStoreMembership,
   FleetUnit,
   FleetUnitState,
+  FleetUpdateFailure,
   FleetUser,
   JobResult,
   MachinePlacementVerdict,

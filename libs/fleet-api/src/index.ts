@@ -57,6 +57,7 @@ export type {
   FleetStoreMembership,
   FleetUnit,
   FleetUnitState,
+  FleetUpdateFailure,
   FleetUser,
   JobResult,
   MachinePlacementVerdict,

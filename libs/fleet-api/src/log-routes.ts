@@ -15,6 +15,9 @@ import {
 /** The most machines whose logs one request merges. Each takes a connection. */
 export const logMachinesMax = 64
 
+/** systemd's ID of one run of a unit. */
+export const invocationPattern = /^[0-9a-f]{32}$/
+
 const numberParameter = (name: string, pattern: RegExp, expected: string, description: string) =>
   withWireName(
     name,
@@ -41,6 +44,10 @@ const logsQuery = wireObject({
   unit: text('A unit, a template for its instances, or a glob pattern; also units that no longer exist'),
   application: text('In place of "unit": the units of this application'),
   machineId: withWireName('machineID', v.optional(machineIdSchema()), 'Only from this machine'),
+  invocation: withOpenApiDescription(
+    "Only the lines of the run with this invocation ID, and systemd's lines about it",
+    v.optional(v.pipe(limitedString(32), v.regex(invocationPattern, '"invocation" has 32 hexadecimal digits'))),
+  ),
   lines: numberParameter('lines', /^\d{1,9}$/, 'a number', 'Only the last N lines of all units together'),
   sinceMs: timeParameter('since', 'Only lines of this time or later'),
   untilMs: timeParameter('until', 'Only lines up to this time'),

@@ -143,6 +143,7 @@ const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length ==
 export const unitReason = wireObject({
   about: withOpenApiDescription('The other unit that is missing on the machine, or conflicts', optionalString),
   hint: withOpenApiDescription('The remedy', optionalString),
+  invocation: withOpenApiDescription('The invocation ID of the failed run whose output "log" quotes', optionalString),
   kind: withOpenApiDescription(
     'A stable code; programs match on it, not on the text',
     v.fallback(v.picklist(unitFailureKinds), 'unknown'),
@@ -437,8 +438,15 @@ export const updateFailure = v.optional(
     machine: v.optional(v.string()),
     reason: withMessage(instanceFailureSchema),
     log: v.optional(stringArray),
+    invocation: v.optional(v.string()),
   }),
 )
+
+/**
+ * Why an instance has failed an update. `log` is the part of the failed run's output that has the error, with `…` for lines
+ * that are left out. `invocation` identifies that run on `machine`; it is absent if the instance has not run.
+ */
+export type FleetUpdateFailure = NonNullable<DecodedValue<typeof updateFailure>>
 
 const stepFields = {
   kind: v.picklist(['update', 'move', 'restart']),

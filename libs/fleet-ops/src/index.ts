@@ -69,6 +69,7 @@ export type { ClusterProblem, ProblemKind } from './health/problem.ts'
 export type { Remedy } from './health/remedy.ts'
 export { readClusterStatus, readUnitStatuses } from './health/status.ts'
 export type { UnitHealth } from './health/unit-health.ts'
+export { type FailureOutputEvent, readFailureOutput } from './logs/failure-output.ts'
 export { type ClusterMirror, readMirror, type SchedulingFacts, toClusterMirror } from './mirror/cluster-mirror.ts'
 export { predict } from './predict/predict.ts'
 export type {

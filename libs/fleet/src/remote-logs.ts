@@ -5,6 +5,7 @@
  */
 
 import type { FleetLogLine } from '@cluster/fleet-api'
+import { invocationPattern } from '@cluster/fleet-api/internal'
 import type { Kv } from '@cluster/kv'
 import { type Clock, describeError, isClusterError, type Random } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
@@ -28,6 +29,8 @@ import { createSemaphore, type Semaphore, withPermit } from './semaphore.ts'
 
 export type LogQuery = {
   readonly unit: string
+  /** Return only the lines of this run. */
+  readonly invocation?: string | undefined
   /** Number of most recent lines, at most `logLinesMax`. */
   readonly lines: number
   /** Return only lines newer than this time, in milliseconds since the Unix epoch. */
@@ -40,6 +43,7 @@ type HeldLogQuery = LogQuery & { readonly waitMs?: number | undefined }
 /** Reads the log of a unit of this machine, oldest first. */
 export type ReadLog = (query: {
   readonly unit: string
+  readonly invocationId?: string | undefined
   readonly lines: number
   readonly sinceMs?: number
 }) => AsyncIterable<JournalEntry>
@@ -49,7 +53,7 @@ export type RemoteLogs = ReturnType<typeof createRemoteLogs>
 export const logLinesMax = 1000
 /** Longer messages are truncated. If the reply would exceed `linesBytesMax`, the oldest lines are dropped. */
 export const messageLengthMax = 4096
-const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
+const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[],"isOneRun":false}'.length
 
 /** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
 const questionsAtOnceMax = 64
@@ -71,6 +75,7 @@ const rereadMs = 1000
 
 const querySchema = caseInsensitiveObjectSchema({
   unit: sanitizedLineSchema,
+  invocation: absentIfInvalid(v.pipe(v.string(), v.regex(invocationPattern))),
   lines: nonNegativeIntegerSchema,
   afterMs: absentIfInvalid(v.number()),
   waitMs: absentIfInvalid(v.number()),
@@ -92,6 +97,8 @@ export const answerSchema = caseInsensitiveObjectSchema({
     v.transform((lines) => (Array.isArray(lines) ? lines : undefined)),
     v.optional(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
   ),
+  // The previous release ignores `invocation` in a request, and gives the lines of all runs.
+  isOneRun: absentIfInvalid(v.boolean()),
   problem: sanitizedLineSchema,
 })
 
@@ -108,10 +115,10 @@ type RemoteLogsOptions = {
 export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   const { kv, keyspace, observed, clock, random } = context
   const { machine } = context.here
-  const readHere = async ({ unit, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {
+  const readHere = async ({ unit, invocation, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {
     const found: FleetLogLine[] = []
-    const since = afterMs === undefined ? {} : { sinceMs: afterMs }
-    for await (const { timeMs, message, pid, program, priority } of readLog({ unit, lines, ...since })) {
+    const query = { unit, invocationId: invocation, lines, ...(afterMs !== undefined && { sinceMs: afterMs }) }
+    for await (const { timeMs, message, pid, program, priority } of readLog(query)) {
       if (afterMs === undefined || timeMs > afterMs) {
         found.push({ timeMs, message: message.slice(0, messageLengthMax), pid, program, priority })
       }
@@ -164,7 +171,9 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     answering.set(id, cancel)
     try {
       const value = await readHeld({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }, cancel.signal)
-        .then((found) => JSON.stringify({ lines: found }))
+        .then((found) =>
+          JSON.stringify({ lines: found, isOneRun: query.value.invocation === undefined ? undefined : true }),
+        )
         .catch(encodeProblem)
       if (!cancel.signal.aborted) await putAnswer(id, value)
     } finally {
@@ -200,14 +209,14 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
 
   const ask = async (from: string, query: HeldLogQuery, signal: AbortSignal): Promise<string> => {
     const id = `${Math.floor(random.next() * 1e15).toString(36)}${clock.nowMs().toString(36)}`
-    const { unit, lines, afterMs, waitMs } = query
-    const question = JSON.stringify({ unit, lines, afterMs, waitMs })
+    const { unit, invocation, lines, afterMs, waitMs } = query
+    const question = JSON.stringify({ unit, invocation, lines, afterMs, waitMs })
     try {
       // Not aborted by the signal, so that the key cannot appear after its deletion below.
       await kv.put(keyspace.logQuestion(from, id), question, { ttlSeconds: logTtlSeconds })
       const untilMs = clock.monotonicMs() + answerTimeoutMs + (waitMs ?? 0)
       for (let polls = 1; clock.monotonicMs() < untilMs && !signal.aborted; polls++) {
-        if (waitMs !== undefined && hasStopped) return JSON.stringify({ lines: [] })
+        if (waitMs !== undefined && hasStopped) return JSON.stringify({ lines: [], isOneRun: true })
         await clock.sleep(waitMs ? Math.min(polls * pollIntervalMs, heldPollIntervalMs) : pollIntervalMs, signal)
         const found = await kv.get(keyspace.logAnswer(id), signal)
         if (found !== undefined) return found.value
@@ -234,7 +243,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     if (open >= questionsAtOnceMax) {
       throw new FleetError('fleet/no-log', `machine ${from} has ${open} open requests for logs`, { hint: 'try again' })
     }
-    return readAnswer(await whileCounted(openQuestions, from, () => ask(from, query, signal)), query.unit, from)
+    return readAnswer(await whileCounted(openQuestions, from, () => ask(from, query, signal)), query, from)
   }
 
   const [queues, queueLengths] = [new Map<string, Semaphore>(), new Map<string, number>()]
@@ -279,10 +288,13 @@ async function whileCounted<Value>(counts: Map<string, number>, key: string, wor
 const encodeProblem = (error: unknown): string =>
   JSON.stringify({ problem: sanitizeLine(describeError(error).join(': ')) })
 
-function readAnswer(value: string, unit: string, machine: string): readonly FleetLogLine[] {
+function readAnswer(value: string, { unit, invocation }: LogQuery, machine: string): readonly FleetLogLine[] {
   const answer = parseStoredJson(answerSchema, value)
-  if (answer.ok && answer.value.lines !== undefined) return answer.value.lines
-  throw cannotRead(unit, machine, answer.ok ? answer.value.problem : answer.error.message)
+  if (!answer.ok) throw cannotRead(unit, machine, answer.error.message)
+  const { lines, isOneRun, problem } = answer.value
+  if (lines === undefined) throw cannotRead(unit, machine, problem)
+  if (invocation !== undefined && !isOneRun) throw cannotRead(unit, machine, 'its fleetd is too old to select one run')
+  return lines
 }
 
 const cannotRead = (unit: string, machine: string, why: string): FleetError =>

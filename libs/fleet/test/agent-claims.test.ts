@@ -46,7 +46,7 @@ const report = {
     `fetch.hash hasEnded health.status invocation job.kind job.result outdated machineText restarts start.status
     start.outcome startedAtMs timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
-  shown: below('report', `health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log')}`),
+  shown: below('report', `health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log invocation')}`),
 }
 const machine = {
   checked: 'id publicIp',
@@ -99,7 +99,7 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
   },
   'FLEET-answers/*': {
     schema: answerSchema,
-    shown: `problem ${below('lines', 'timeMs message program pid priority')}`,
+    shown: `problem isOneRun ${below('lines', 'timeMs message program pid priority')}`,
   },
 }
 

@@ -41,6 +41,7 @@ describe.each([
       world.say(index, `web@${index}.service`, `${timeMs % 2 ? 'Odd' : 'even'} ${timeMs}`, {
         timeMs,
         priority: timeMs % 8,
+        invocationId: `${timeMs % 2}`.repeat(32),
       })
     }
     for (let count = 0; count < burst; count++) world.say(1, 'burst.service', `${count}`, { timeMs: 10 })
@@ -60,6 +61,7 @@ describe.each([
     [{ grep: 'Even' }, []],
     [{ grep: '.' }, []],
     [{ priority: 1 }, [0, 1, 8]],
+    [{ invocation: '1'.repeat(32) }, [1, 3, 5, 7]],
     [{ unit: 'w*@[12]' }, [1, 2, 4, 5, 7, 8]],
     [{ unit: 'web@2.service' }, [2, 5, 8]],
   ])('are merged by time, also those of a destroyed unit, for %j', async (query, times) => {

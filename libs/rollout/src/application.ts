@@ -21,8 +21,10 @@ export const updateFailureSchema = v.object({
   unit: v.string(),
   machine: v.optional(v.string()),
   reason: instanceFailureSchema,
-  /** The unit's last log lines, oldest first. */
+  /** The lines of the failed run that have the error, oldest first. */
   log: v.optional(v.array(v.string())),
+  /** The invocation ID of that run, by which the journal of `machine` gives all its output. */
+  invocation: v.optional(v.string()),
 })
 
 /** Why an update has failed. */

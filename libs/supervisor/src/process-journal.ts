@@ -75,6 +75,8 @@ export type ProcessJournalQuery = {
   /** The supervisor's state directory, which holds the units' logs. */
   readonly directory: string
   readonly unit: string
+  /** Limits the result to the entries of this invocation. */
+  readonly invocationId?: string | undefined
   /** The number of most recent entries to return. Default: all. */
   readonly lines?: number | undefined
   /** Keeps yielding new entries until the signal aborts. Default false. */
@@ -90,10 +92,11 @@ export type ProcessJournalQuery = {
  * @throws SystemdError `systemd/journal` if the log cannot be read, `systemd/invalid-name`
  */
 export async function* readProcessJournal(query: ProcessJournalQuery): AsyncGenerator<JournalEntry> {
-  const { directory, unit, lines, follow = false, signal, sinceMs } = query
+  const { directory, unit, invocationId, lines, follow = false, signal, sinceMs } = query
   requireManageableName(unit)
   const folder = journalDirectory(directory, unit)
-  const isNew = ({ timeMs }: JournalEntry): boolean => sinceMs === undefined || timeMs >= sinceMs
+  const isNew = (entry: JournalEntry): boolean =>
+    entry.timeMs >= (sinceMs ?? 0) && (invocationId === undefined || entry.invocationId === invocationId)
   const changes = follow ? watchFolder(folder, signal) : undefined
   try {
     const reader = createReader(folder)

@@ -185,8 +185,8 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     advanceTimerStamp: async (name, atMs) => void (await ask({ method: 'advance-timer-stamp', name, atMs })),
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
-      for await (const entry of readProcessJournal({ directory, unit: name })) {
-        if (entry.invocationId === invocationId && entry.program !== supervisorLogIdentifier) said.push(entry)
+      for await (const entry of readProcessJournal({ directory, unit: name, invocationId })) {
+        if (entry.program !== supervisorLogIdentifier) said.push(entry)
       }
       return lastLogLines(said)
     },

@@ -11,7 +11,6 @@ import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
   type JobKind,
-  type JournalEntry,
   type MachineUsage,
   type OpenUnitSession,
   type ProbingUnitManager,
@@ -22,10 +21,8 @@ import {
   confinedRestartRecordScript,
   createUnitChangeEmitter,
   defaultUnitsDirectory,
-  lastLogLines,
   pullMissingImage,
   requireManageableName,
-  searchedLinesMax,
   unitNameTakenError,
   unitReloadError,
 } from '@cluster/unit-manager/internal'
@@ -35,7 +32,7 @@ import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
-import { readJournal } from './journal.ts'
+import { readLastLines } from './journal.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
 import { createReloadJobs } from './reload-jobs.ts'
 import { runAsTransientUnit } from './run-as-unit.ts'
@@ -248,11 +245,7 @@ export async function openDbusUnitManager({
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)
     },
-    lastLines: async (name, invocationId) => {
-      const entries: JournalEntry[] = []
-      for await (const entry of readJournal({ unit: name, invocationId, lines: searchedLinesMax })) entries.push(entry)
-      return lastLogLines(entries)
-    },
+    lastLines: readLastLines,
     readUsage: async () => readUsage(connection(), await list()),
     async openSession(request, signal) {
       const { unit, mode } = request

@@ -3,12 +3,12 @@
 import { spawn } from 'node:child_process'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { type JournalEntry, type JournalScan, SystemdError } from '@cluster/unit-manager'
-import { requireManageableName } from '@cluster/unit-manager/internal'
+import { lastLogLines, requireManageableName, searchLimits } from '@cluster/unit-manager/internal'
 
 /** Which journal entries `readJournal` yields. Only `unit` is required. */
 export type JournalQuery = {
   readonly unit: string
-  /** Limits the result to the output of this invocation's processes, without systemd's own messages. */
+  /** Limits the result to the output of this invocation, and systemd's messages about it. */
   readonly invocationId?: string | undefined
   /** The number of most recent entries to return. Default: all. */
   readonly lines?: number | undefined
@@ -39,7 +39,8 @@ const outputFields =
 export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalEntry> {
   const { unit, invocationId, lines, follow = false, signal, sinceMs } = query
   const options = [
-    invocationId === undefined ? `--unit=${unit}` : `_SYSTEMD_INVOCATION_ID=${invocationId}`,
+    `--unit=${unit}`,
+    ...invocationMatches(invocationId),
     `--lines=${lines ?? 'all'}`,
     ...timeOption('since', sinceMs),
     ...(follow ? followOptions : []),
@@ -57,15 +58,33 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
  *
  * @throws the errors of {@link readJournal}
  */
-export function scanJournal({ units, sinceMs, untilMs, order }: JournalScan, signal: AbortSignal, journalctl?: string) {
+export function scanJournal(scan: JournalScan, signal: AbortSignal, journalctl?: string) {
+  const { units, invocation, sinceMs, untilMs, order } = scan
   const options = [
     ...units.map((unit) => `--unit=${unit}`),
+    ...invocationMatches(invocation),
     ...timeOption('since', sinceMs),
     ...timeOption('until', untilMs),
     ...{ 'oldest-first': [], 'newest-first': ['--reverse'], follow: ['--lines=all', ...followOptions] }[order],
   ]
   return runJournalctl(units, options, { signal, journalctl })
 }
+
+/** The `lastLines` of `UnitManager`. It reads backwards, so that long lines take no more memory than short ones. */
+export async function readLastLines(unit: string, invocationId: string): Promise<readonly string[]> {
+  const entries: JournalEntry[] = []
+  let length = 0
+  for await (const batch of runJournalctl([unit], [`_SYSTEMD_INVOCATION_ID=${invocationId}`, '--reverse'], {})) {
+    entries.push(...batch)
+    for (const { message } of batch) length += message.length
+    if (entries.length >= searchLimits.linesMax || length > searchLimits.lengthMax) break
+  }
+  return lastLogLines(entries.reverse())
+}
+
+/** journalctl combines these with `--unit`, so an ID never selects the lines of another unit. */
+const invocationMatches = (id: string | undefined): readonly string[] =>
+  id === undefined ? [] : [`_SYSTEMD_INVOCATION_ID=${id}`, '+', `INVOCATION_ID=${id}`]
 
 /** Without `--merge`, `--follow` keeps to the current boot, whose ID is wrong in a sandbox within a system container. */
 const followOptions = ['--merge', '--follow']

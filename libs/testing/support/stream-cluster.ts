@@ -10,13 +10,16 @@ import { createApiRequest } from './api-cluster.ts'
 
 type StreamPorts = NonNullable<FleetOptions['streamPorts']>
 
+const isOfRun = ({ invocationId }: JournalEntry, wanted = invocationId): boolean => invocationId === wanted
+
 /** The journal of one machine. `followers` has an entry for each open `journalctl --follow`. */
 function createJournal() {
   const entries: JournalEntry[] = []
   const followers = new Set<(entry: JournalEntry) => void>()
-  const scanLog: StreamPorts['scanLog'] = async function* ({ units, order, sinceMs = 0, untilMs = Infinity }, signal) {
-    const isSelected = ({ unit, timeMs }: JournalEntry) =>
-      units.includes(unit) && timeMs >= sinceMs && timeMs <= untilMs
+  const scanLog: StreamPorts['scanLog'] = async function* (scan, signal) {
+    const { units, invocation, order, sinceMs = 0, untilMs = Infinity } = scan
+    const isSelected = (entry: JournalEntry) =>
+      units.includes(entry.unit) && isOfRun(entry, invocation) && entry.timeMs >= sinceMs && entry.timeMs <= untilMs
     const past = order === 'newest-first' ? entries.toReversed() : [...entries]
     const news = createChannel<JournalEntry>()
     if (order === 'follow') followers.add(news.send)
@@ -29,8 +32,8 @@ function createJournal() {
       followers.delete(news.send)
     }
   }
-  const readLog: FleetOptions['readLog'] = async function* ({ unit, lines }) {
-    yield* entries.filter((entry) => entry.unit === unit).slice(-lines)
+  const readLog: FleetOptions['readLog'] = async function* ({ unit, invocationId, lines }) {
+    yield* entries.filter((entry) => entry.unit === unit && isOfRun(entry, invocationId)).slice(-lines)
   }
   const write = (entry: JournalEntry): void => {
     entries.push(entry)

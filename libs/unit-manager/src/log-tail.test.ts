@@ -20,10 +20,29 @@ it.each([
     'Caused by: java.net.BindException: Address already in use',
     '\tat a.Net.bind0(Native Method)\n\tat a.Error.b(E.java:1)\n\t... 9 more',
   ],
+  [
+    'Error: listen EADDRINUSE: address already in use :::80',
+    "  at listen (node:net:1)\nEmitted 'error' event on Server instance at:\n  at emit (node:net:2) {\n  errno: -98,\n}\nNode.js v20",
+  ],
+  [
+    'error: role "shop" does not exist',
+    "  at parse (pg.js:1) {\n  severity: 'FATAL',\n  code: '28000',\n  routine: 'error'\n}\nNode.js v20",
+  ],
+  ['ERROR no licence', `${'closing a worker\n'.repeat(5000)}bye`],
   ['panic: no password', 'goroutine 1 [running]:\nmain.fatal(0x1)\n\t/src/error.go:9 +0x25\nexit status 2'],
 ])('keeps the error in front of a stack trace: %s', (error, trace) => {
   const lines = linesOf('Error: an earlier one', error, trace)
   expect([lines, mainLogLine(lines)]).toEqual([[error, '…', trace.split('\n').at(-1)?.trim()], error])
+})
+
+it('keeps the cause, and the error of a wrapper after it', () => {
+  const lines = linesOf("Error: Cannot find module 'pg'", 'a\nb', 'npm error command failed', 'c\nd\ne')
+  expect(lines).toEqual(["Error: Cannot find module 'pg'", '…', 'npm error command failed', '…', 'e'])
+})
+
+it('searches a limited length, but always the last line', () => {
+  const messages = ['error: early', 'x'.repeat(300_000)]
+  expect(lastLogLines(messages.map((message) => ({ message })))).toEqual(messages.slice(1))
 })
 
 it('keeps the last lines if they have the error', () => {

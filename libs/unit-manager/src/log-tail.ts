@@ -1,38 +1,54 @@
 /** The tail of a unit's log, kept short because it is published to the cluster. */
 import type { JournalEntry } from './journal-entry.ts'
 
-/** How far back the error is looked for. A stack trace is seldom longer. */
-export const searchedLinesMax = 100
+/** How far back the error is looked for. The length bounds the time that masking these lines takes. */
+export const searchLimits = { linesMax: 10_000, lengthMax: 256 * 1024 } as const
 const publishedLinesMax = 3
 const lineLengthMax = 200
 
 /** The last non-empty lines, oldest first. They are not shortened, so that a secret in them can still be masked. */
 export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
-  return entries
-    .flatMap(({ message }) => message.split('\n'))
-    .filter((line) => plainText(line) !== '')
-    .slice(-searchedLinesMax)
+  const lines = entries.flatMap(({ message }) => message.split('\n')).filter((line) => plainText(line) !== '')
+  let length = 0
+  const first = lines.findLastIndex((line) => {
+    length += line.length
+    return length > searchLimits.lengthMax
+  })
+  return lines.slice(Math.max(0, first)).slice(-searchLimits.linesMax)
 }
 
-/** Stands for the lines that are left out between the error and the last line. */
+/** Stands for the lines that are left out between two published ones. */
 export const logGap = '…'
 
-const errorWords = /\b(?:\w*(?:error|exception)|fatal|panic(?:ked)?|emerg|failed|cannot|denied|refused)\b/i
-/** The frames of a stack trace in Node, Java, Python, Ruby and Go. Their names often have one of those words. */
-const stackFrame = /^(?:at |File "|raise |from \S+:\d|\S+\(.*\)$|\S+\.go:\d)/
+const errorWords =
+  /\b(?:\w*(?:error|exception)|fatal|panic(?:ked)?|emerg|crit|fail(?:ed|ure)|cannot|could not|unable)\b/i
+/** The usual causes. A wrapper such as npm, or a handler of the error, often prints an error without the cause after them. */
+const causeWords =
+  /already in use|(?:permission|access) denied|connection refused|ECONNREFUSED|authentication failed|WRONGPASS|out of memory|cannot (?:find|load|allocate|open shared)|no module named|no such (?:file|host)|(?::|command) not found|no space left/i
+/**
+ * The frames of a stack trace in Node, Java, Python, Ruby and Go, and what Node prints around one: the source line and the
+ * fields of the error. They often have one of those words.
+ */
+const stackFrame =
+  /^(?:at |File "|raise |throw |from \S+:\d|\S+\(.*\)$|\S+\.go:\d|\d+: 0x|Emitted 'error' event|\w+: (?:'.*',?|.*,)$)/
 
-/** The last line that reads like an error message. The lines must be masked, or the choice would tell of a secret. */
-const findErrorLine = (lines: readonly string[]): string | undefined =>
-  lines.findLast((line) => errorWords.test(line) && !stackFrame.test(line))
+/** The index of the last line with these words, or -1. The lines must be masked, or the choice would tell of a secret. */
+const findLine = (lines: readonly string[], words: RegExp): number =>
+  lines.findLastIndex((line) => words.test(line) && !stackFrame.test(line))
 
-/** The one line that says most about a failure: the error before a gap, or else the last. */
+/** The one line that says most about a failure: the one before the first gap, or else the last. */
 export const mainLogLine = (log: readonly string[] = []): string | undefined =>
-  log[1] === logGap ? log[0] : log.at(-1)
+  log.includes(logGap) ? log[0] : log.at(-1)
 
-/** The three lines to publish: the last ones, unless the error is before them. Then it, `logGap`, and the last line. */
+/**
+ * The lines to publish: the last three, if they have the last error and the last of the usual causes. Otherwise those two
+ * and the last line, with `logGap` between them.
+ */
 export function selectPublishedLines(lines: readonly string[]): readonly string[] {
-  const [last, error] = [lines.slice(-publishedLinesMax), findErrorLine(lines)]
-  return error === undefined || last.includes(error) ? last : [error, logGap, ...last.slice(-1)]
+  const found = [findLine(lines, causeWords), findLine(lines, errorWords)].filter((at) => at >= 0)
+  if (found.every((at) => at >= lines.length - publishedLinesMax)) return lines.slice(-publishedLinesMax)
+  const chosen = [...new Set([...found, lines.length - 1])].sort((one, other) => one - other)
+  return chosen.flatMap((at, nth) => [...(nth > 0 && chosen[nth - 1] !== at - 1 ? [logGap] : []), lines[at] ?? ''])
 }
 
 // ANSI escape sequences, then all remaining control characters.

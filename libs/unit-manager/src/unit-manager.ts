@@ -211,7 +211,7 @@ export interface UnitManager extends AsyncDisposable {
    */
   advanceTimerStamp(name: string, atMs: number): Promise<void>
   /**
-   * The last output of the unit's processes in one invocation, oldest first: at most 100 lines, as they were printed, so
+   * The last output of the unit's processes in one invocation, oldest first: at most 10,000 lines, as they were printed, so
    * that the caller can mask secrets before it shortens them. Empty if there was no output or the log no longer has it.
    *
    * @param invocationId as reported by `list`

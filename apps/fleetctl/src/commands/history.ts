@@ -50,7 +50,7 @@ export const command = defineFleetCommand({
     if (flags.output === 'json') printJson(io, entry)
     else {
       const heading = `${name}: revision ${entry.number}, ${entry.cause.message} by ${entry.user} at ${formatUtcMinute(entry.atMs)}: ${outcomeOf(entry)}`
-      const lines = [heading, ...renderRevisionFailure(entry).map((line) => `  ${line}`)]
+      const lines = [heading, ...renderRevisionFailure(name, entry).map((line) => `  ${line}`)]
       io.stdout.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
       const style = { ...detectTextStyle(context, 'stdout'), linesMax: Infinity }
       io.stdout.write(await renderSourceChanges(context, entry.sources, new Map(), style))

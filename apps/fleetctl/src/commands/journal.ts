@@ -46,6 +46,7 @@ const journalFlags = {
     default: 'short',
     help: 'Output format, as in journalctl: short, cat, json, ...',
   }),
+  revision: stringFlag({ placeholder: 'N', help: 'Print all output of the run that has failed this revision' }),
   sshPort: sshPortFlag,
   sudo: booleanFlag({ help: 'Run journalctl with sudo' }),
 }
@@ -60,6 +61,7 @@ export const command = defineFleetCommand({
     { line: 'fleetctl journal --lines 100 hello.service', about: 'The last hundred lines' },
     { line: 'fleetctl logs -f shop/', about: 'New lines of an application as they appear' },
     { line: 'fleetctl logs --since 1h --grep timeout web@', about: 'Search all instances of a template' },
+    { line: 'fleetctl logs --revision 7 shop/', about: 'Why revision 7 has failed, also after its rollback' },
   ],
   flags: journalFlags,
   completionsFrom: unitCompletionArgs,
@@ -82,9 +84,27 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
   const filter = parseLogFilter(flags, context.clock.nowMs())
   if (!filter.ok) return printUsage(context, filter.error, 'logs --since 1h --priority err web@')
   if (flags.follow && flags.until !== '') return printUsage(context, 'Give --follow or --until, not both.')
+  if (flags.revision !== '') return await printRevision(context, name, flags, filter.value)
   const { lines = flags.since === '' ? 10 : 'all' } = flags
   const request = { ...flags, name, filter: filter.value, lines: lines === 'all' ? undefined : lines }
   return (await printMerged(context, request)) ?? (await printByMachine(context, request))
+}
+
+async function printRevision(
+  context: FleetContext,
+  name: string,
+  { revision, output, follow, lines = 'all', machine, sudo }: Invocation<typeof journalFlags>['flags'],
+  filter: LogFilter,
+): Promise<number> {
+  const example = 'logs --revision 7 shop/'
+  if (!/^\d{1,9}$/.test(revision)) return printUsage(context, `--revision is "${revision}": expected a number`, example)
+  const render = journalFormats.get(output)
+  if (render === undefined || follow || sudo || lines !== 'all' || machine !== '' || Object.keys(filter).length > 0) {
+    const forms = [...journalFormats.keys()].join(', ')
+    return printUsage(context, `--revision prints one whole run, and goes only with --output ${forms}`, example)
+  }
+  const { printFailureOutput } = await import('../applications/failure-output.ts')
+  return await printFailureOutput(context, name, Number(revision), render)
 }
 
 const hasFilter = ({ filter }: Request): boolean => Object.keys(filter).length > 0

@@ -14,14 +14,13 @@ export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure'
   return [heading, ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((line) => `  ${line}`)])]
 }
 
-/** The failure of a revision, and the command that prints all that its unit has logged since the revision began. */
-export function renderRevisionFailure({
-  failure,
-  atMs,
-}: Pick<ApplicationStatus['newest'], 'failure' | 'atMs'>): readonly string[] {
-  if (failure?.log === undefined) return renderUpdateFailure(failure)
-  const since = new Date(atMs).toISOString().replace(/\.\d+/, '')
-  return [...renderUpdateFailure(failure), `all of its log: fleetctl logs --since ${since} ${failure.unit}`]
+/** The failure of a revision, and the command that prints all output of the failed run. */
+export function renderRevisionFailure(
+  application: string,
+  { failure, number }: Pick<ApplicationStatus['newest'], 'failure' | 'number'>,
+): readonly string[] {
+  if (failure?.invocation === undefined) return renderUpdateFailure(failure)
+  return [...renderUpdateFailure(failure), `all of its log: fleetctl logs --revision ${number} ${application}/`]
 }
 
 /** The groups that a failed update or a rollback has left with a newer version, and how to take them back. */
@@ -81,7 +80,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         ...(isFailingLater(status)
           ? [
               'it has failed after its update:',
-              ...renderRevisionFailure(newest),
+              ...renderRevisionFailure(name, newest),
               ...renderKeptGroups(status),
               describeRemedy(haltedRemedy(status)),
             ]
@@ -96,7 +95,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
     case 'rolled-back':
       return [
         `${revision} failed, and was rolled back to revision ${good}`,
-        ...renderRevisionFailure(newest),
+        ...renderRevisionFailure(name, newest),
         ...secretsOfCause(newest.cause).map(
           (secret) =>
             `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' ? ', unless it was its first' : ''}`,
@@ -108,7 +107,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         rollbackFailure === undefined ? [] : ['the rollback failed too:', ...renderUpdateFailure(rollbackFailure)]
       return [
         `${revision} failed, and the update is halted`,
-        ...renderRevisionFailure(newest),
+        ...renderRevisionFailure(name, newest),
         ...again,
         ...renderKeptGroups(status),
         describeRemedy(haltedRemedy(status)),

@@ -11,16 +11,16 @@ it('lines that come late are not waited for, and not lost', async () => {
     answer = resolve
   })
   const words = createLogTails({ lastLines: () => lines }, clock, () => undefined)
-  await expect.poll(() => words.of('web', 'run', 'text')).toEqual([])
+  await expect.poll(() => words.of('web', 'run', 'text')?.lines).toEqual([])
   answer(['no such image'])
-  await expect.poll(() => words.of('web', 'run', 'text')).toEqual(['no such image'])
+  await expect.poll(() => words.of('web', 'run', 'text')?.lines).toEqual(['no such image'])
 })
 
 it('cached lines serve the next runs of the same text, but not a run of another text', async () => {
   const words = createLogTails({ lastLines: async (_unit, run) => [run] }, clock, () => undefined)
-  await expect.poll(() => words.of('web', 'first', 'old')).toEqual(['first'])
-  expect(words.of('web', 'second', 'old')).toEqual(['first'])
-  await expect.poll(() => words.of('web', 'third', 'new')).toEqual(['third'])
+  await expect.poll(() => words.of('web', 'first', 'old')?.lines).toEqual(['first'])
+  expect(words.of('web', 'second', 'old')).toEqual({ invocationId: 'first', lines: ['first'] })
+  await expect.poll(() => words.of('web', 'third', 'new')?.lines).toEqual(['third'])
 })
 
 it('the first run of a new text does not get the lines of the last run of the old one', async () => {
@@ -29,7 +29,7 @@ it('the first run of a new text does not get the lines of the last run of the ol
   const linesOf = async (invocation: string, attempt: string) => {
     tails.of('web.service', invocation, attempt)
     await manualClock.advance(1)
-    return tails.of('web.service', invocation, attempt)
+    return tails.of('web.service', invocation, attempt)?.lines
   }
   await linesOf('first run', 'old text')
   await linesOf('first run', 'new text')

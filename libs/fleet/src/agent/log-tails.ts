@@ -8,6 +8,8 @@ import type { UnitManager } from '@cluster/unit-manager'
 
 export type LogTails = ReturnType<typeof createLogTails>
 
+type RunLines = { readonly invocationId: string; readonly lines: readonly string[] }
+
 type LogTail = {
   readonly attempt: string
   readonly invocationId: string
@@ -39,15 +41,16 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
 
   return {
     /**
-     * The last log lines of a unit's run; `undefined` while they are being read, for at most half a second.
+     * The last log lines of a unit's run, or of one shortly before it; `undefined` while they are being read, for at most half a second.
      * @param attempt changes with the unit file and each start or stop command, which invalidates cached lines
      */
-    of(unit: string, invocationId: string, attempt: string): readonly string[] | undefined {
+    of(unit: string, invocationId: string, attempt: string): RunLines | undefined {
       const before = known.get(unit)
       const nowMs = clock.monotonicMs()
       const isRecent = before?.lines !== undefined && before.attempt === attempt && nowMs - before.atMs < readEveryMs
       // A run can fail more than once: each of its reloads can.
-      if (isRecent || (before?.invocationId === invocationId && before.attempt === attempt)) return before?.lines
+      if (isRecent || (before?.invocationId === invocationId && before.attempt === attempt))
+        return before.lines && { invocationId: before.invocationId, lines: before.lines }
       // A new text is loaded while the failed run of the old one is still shown. Its lines must not stand for the next run.
       const atMs = before?.invocationId === invocationId ? Number.NEGATIVE_INFINITY : nowMs
       known.set(unit, { attempt, invocationId, atMs, lines: undefined })

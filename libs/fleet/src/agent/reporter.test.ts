@@ -9,7 +9,11 @@ const hash = view.units.get('a.service')?.hash ?? ''
 
 /** The reason that is published for an inactive unit, of which the agent knows only this event. */
 function reasonAfter(event: UnitEvent) {
-  const report = createUnitStateReporter({ machine: 'm1', bootId: '' }, { of: () => [], keepOnly() {} }, () => ({}))
+  const report = createUnitStateReporter(
+    { machine: 'm1', bootId: '' },
+    { of: (_: string, invocationId: string) => ({ invocationId, lines: [] }), keepOnly() {} },
+    () => ({}),
+  )
   const runtime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', hash }
   const summary = summarizeUnit(nextUnitState(initialManagedUnit, event), hash)
   const { states } = report(view, new Map([['a.service', runtime]]), new Map([['a.service', summary]]), 0)

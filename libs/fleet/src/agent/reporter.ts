@@ -57,10 +57,12 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     const hasLogTail =
       diagnosed === undefined || activeState === 'failed' || (exit !== undefined && wasStopped !== true)
     if (invocationId === undefined || !hasLogTail) return { reason }
-    const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
-    if (log === undefined) return undefined
-    if (log.length === 0) return { reason }
-    return { reason: { ...(diagnosed ? explainContainerError(unit, text, diagnosed, log, exit) : reason), log } }
+    const tail = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
+    if (tail === undefined) return undefined
+    const { lines: log, invocationId: invocation } = tail
+    if (log.length === 0) return { reason: { ...reason, invocation } }
+    const explained = diagnosed ? explainContainerError(unit, text, diagnosed, log, exit) : reason
+    return { reason: { ...explained, log, invocation } }
   }
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */

@@ -70,11 +70,12 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
     )
 
   async function produce(): Promise<void> {
-    const { lines, sinceMs, untilMs, grep, priority, resume } = query
+    const { lines, sinceMs, untilMs, grep, priority, invocation, resume } = query
+    const filter = { grep, priority, invocation }
     const startedMs = Math.floor(context.nowMs())
     const starts = resume
       ? new Map(resume.map(({ machineId, atMs }) => [machineId, atMs]))
-      : await sendPastLogs(reader, permitted(all), { lines, sinceMs, untilMs, grep, priority }, send, signal)
+      : await sendPastLogs(reader, permitted(all), { ...filter, lines, sinceMs, untilMs }, send, signal)
     // A client that has `synced` can resume, so it gets the positions first.
     for (const [machineId, resumeMs] of query.follow ? starts : [])
       await send({ kind: 'position', machineId, resumeMs })
@@ -82,7 +83,7 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
     if (!query.follow) return
     const startOf = (machine: string): number =>
       starts.get(machine) ?? Math.max(0, ((resume && sinceMs) ?? startedMs) - overlapMs)
-    const add = followLogs(reader, { grep, priority, startOf }, send, signal)
+    const add = followLogs(reader, { ...filter, startOf }, send, signal)
     // While a client was away, units may have come and gone.
     add(permitted(resume ? all : current))
     await followPlaces(context, query, (places) => add(permitted(places)), signal)

@@ -4,7 +4,7 @@
  */
 
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
-import { agentUnitReportSchema, decodeWire } from '@cluster/fleet-api/internal'
+import { agentUnitReportSchema, decodeWire, invocationPattern } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, excerpt } from '@cluster/prelude/internal'
 import * as v from 'valibot'
@@ -198,6 +198,7 @@ const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
   line: lineOf(reason.line),
   hint: lineOf(reason.hint),
   log: reason.log?.slice(0, logLinesMax).map(sanitizeLine),
+  invocation: invocationPattern.test(reason.invocation ?? '') ? reason.invocation : undefined,
 })
 
 const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : sanitizeLine(text))

@@ -95,14 +95,14 @@ async function readThroughStore(
   signal: AbortSignal,
 ): Promise<PastLines> {
   await requireUp(reader, machineId, signal)
-  const { units, sinceMs, untilMs, grep, priority, lines: wanted = Number.POSITIVE_INFINITY } = query
+  const { units, invocation, sinceMs, untilMs, grep, priority, lines: wanted = Number.POSITIVE_INFINITY } = query
   const askedAtMs = reader.nowMs()
   const isFiltered = [untilMs, grep, priority].some((filter) => filter !== undefined)
   // At least one line, because its time tells where new lines begin.
   const lines = isFiltered ? logLinesMax : Math.min(Math.max(wanted, 1), logLinesMax)
   const afterMs = sinceMs === undefined ? undefined : sinceMs - epsilonMs
   const read = async (unit: string) =>
-    (await reader.logs.read(machineId, { unit, lines, afterMs }, reader.user, signal)).map((line) => ({
+    (await reader.logs.read(machineId, { unit, invocation, lines, afterMs }, reader.user, signal)).map((line) => ({
       ...line,
       unit,
       machineId,
@@ -136,7 +136,8 @@ async function* followThroughStore(
   const poll = async (unit: string): Promise<void> => {
     let afterMs = (query.sinceMs ?? 0) - epsilonMs
     for (; !signal.aborted && !streams.reaches(machineId); await clock.sleep(storePauseMs, signal)) {
-      const lines = await logs.follow(machineId, { unit, lines: logLinesMax, afterMs }, user, signal)
+      const request = { unit, invocation: query.invocation, lines: logLinesMax, afterMs }
+      const lines = await logs.follow(machineId, request, user, signal)
       afterMs = lines.at(-1)?.timeMs ?? afterMs
       await batches.send(lines.filter(isWanted).map((line) => ({ ...line, unit, machineId })))
     }

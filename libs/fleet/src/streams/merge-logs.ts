@@ -89,7 +89,9 @@ function takeOldest(sources: readonly { readonly lines: readonly MergedLogLine[]
  */
 export function followLogs(
   reader: LogReader,
-  query: Pick<RequestOf<'follow-log'>, 'grep' | 'priority'> & { readonly startOf: (machine: string) => number },
+  query: Pick<RequestOf<'follow-log'>, 'grep' | 'priority' | 'invocation'> & {
+    readonly startOf: (machine: string) => number
+  },
   send: SendLogEvent,
   signal: AbortSignal,
 ): (places: LogPlaces) => void {

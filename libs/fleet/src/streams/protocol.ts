@@ -3,6 +3,7 @@
  * *link*, to every member. The member sends a random ID on it, and the machine opens another WebSocket for that ID: the
  * *stream*. Its first message is the member's request.
  */
+import { invocationPattern } from '@cluster/fleet-api/internal'
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import { describeError } from '@cluster/prelude'
 import * as v from 'valibot'
@@ -17,6 +18,7 @@ export const streamIdPattern = /^[0-9a-f]{32}$/
 const time = v.optional(v.pipe(v.number(), v.finite()))
 const logSelection = {
   units: v.pipe(v.array(v.string()), v.nonEmpty()),
+  invocation: v.optional(v.pipe(v.string(), v.regex(invocationPattern))),
   sinceMs: time,
   grep: v.optional(v.string()),
   priority: v.optional(v.number()),

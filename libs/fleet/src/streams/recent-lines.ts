@@ -14,12 +14,12 @@ const admitRetryMs = 100
 export async function readRecentLines(
   given: LogReader,
   machine: string,
-  { unit, lines, afterMs, follow }: LogQuery & { readonly follow: boolean },
+  { unit, invocation, lines, afterMs, follow }: LogQuery & { readonly follow: boolean },
   signal: AbortSignal,
 ): Promise<readonly FleetLogLine[]> {
   const { logs, streams, user, clock } = given
   if (!streams.reaches(machine))
-    return await (follow ? logs.follow : logs.read)(machine, { unit, lines, afterMs }, user, signal)
+    return await (follow ? logs.follow : logs.read)(machine, { unit, invocation, lines, afterMs }, user, signal)
   const ended = new AbortController()
   for (const cause of [signal, streams.closed])
     cause.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
@@ -30,7 +30,7 @@ export async function readRecentLines(
     await clock.sleep(admitRetryMs, ended.signal)
   if (admitted === undefined) throw new FleetError('fleet/stream', `user ${user} reads too many logs at once`)
   const reader = { ...given, streams: { ...streams, open: admitted.open } }
-  const query = { units: [unit], sinceMs: afterMs === undefined ? undefined : afterMs + epsilonMs }
+  const query = { units: [unit], invocation, sinceMs: afterMs === undefined ? undefined : afterMs + epsilonMs }
   const found: FleetLogLine[] = []
   const collect = (batch: readonly FleetLogLine[]): void => {
     // The clone lets go of the whole message, which a slice would keep in memory.

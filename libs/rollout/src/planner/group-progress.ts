@@ -185,4 +185,4 @@ export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance,
 
 /** The instance's failure in its stored form. */
 export const failureOf = ({ unit, machine, failure }: Instance): UpdateFailure | undefined =>
-  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log }
+  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log, invocation: failure.invocation }

@@ -92,4 +92,6 @@ export function nextInstanceTimer(last: InstanceTimer | undefined, input: TimerI
 
 /** The check of a process that has just crashed says "connection refused", which must not hide the crash and its log. */
 const betterProblem = (before: Problem | undefined, now: Problem | undefined): Problem | undefined =>
-  now === undefined || (now.log === undefined && before?.log !== undefined) ? before : now
+  now === undefined || (!isCrash(now) && isCrash(before)) ? before : now
+
+const isCrash = (problem: Problem | undefined): boolean => (problem?.log ?? problem?.invocation) !== undefined

@@ -15,8 +15,8 @@ import { settingsOf } from './unit-text.ts'
  */
 type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
 
-/** A failure with the unit's last log lines. */
-type Failure = { readonly reason: InstanceFailure; readonly log?: Problem['log'] }
+/** A failure with the run that has failed, and its last log lines. */
+type Failure = { readonly reason: InstanceFailure } & Pick<Problem, 'log' | 'invocation'>
 
 /** A scheduled unit, or a global unit on one machine. */
 export type Instance = {
@@ -245,6 +245,7 @@ const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.P
 export const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
   reason: { ...reason, ...(problem && { detail: problem.text, line: problem.line }) },
   log: problem?.log,
+  invocation: problem?.invocation,
 })
 
 /** Why an instance is not available, or has not passed. */

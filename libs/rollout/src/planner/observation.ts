@@ -17,6 +17,8 @@ export type Problem = {
   readonly text: string
   readonly line?: string | undefined
   readonly log?: readonly string[] | undefined
+  /** The run that has failed. Absent for the result of a health check, and from agents of the previous release. */
+  readonly invocation?: string | undefined
 }
 
 /** What an agent reports about one unit. */

@@ -153,8 +153,9 @@ function findFailure(round: Round, active: readonly Rolling[], all: readonly Ins
   )
   for (const instance of [...inStep, ...earlier]) {
     const found = failureOf(round, instance)
-    if (found !== undefined)
-      return { unit: instance.unit.name, machine: instance.machine, reason: found.reason, log: found.log }
+    if (found === undefined) continue
+    const { reason, log, invocation } = found
+    return { unit: instance.unit.name, machine: instance.machine, reason, log, invocation }
   }
   return undefined
 }

@@ -2,6 +2,7 @@
  * What the programs of the playground's units do, since the fake systemd starts none: they log, take a moment to
  * become ready, and fail if their unit file names a host below `.invalid`.
  */
+import type { FleetOptions } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { JournalEntry } from '@cluster/unit-manager'
@@ -13,7 +14,7 @@ export type Processes = {
   /** Lets one second pass. */
   readonly tick: () => void
   readonly health: HealthScript
-  readonly readLog: (query: { unit: string; lines: number; sinceMs?: number }) => AsyncIterable<JournalEntry>
+  readonly readLog: NonNullable<FleetOptions['readLog']>
   /** Ends the unit's main process with SIGSEGV, after it has logged `message`. */
   readonly crash: (unit: string, message: string) => void
 }
@@ -36,7 +37,8 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     const journal = getOrCreate(journals, unit, () => [])
     // Readers go on from the time of the last line, so no two lines may have the same.
     const timeMs = Math.max(clock.nowMs(), (journal.at(-1)?.timeMs ?? 0) + 1)
-    if (journal.push({ ...entry, unit, timeMs }) > linesMax) journal.shift()
+    if (journal.push({ ...entry, unit, timeMs, invocationId: systemd.runtimeOf(unit)?.invocationId }) > linesMax)
+      journal.shift()
   }
   const announce = (unit: string, message: string, priority = infoPriority): void =>
     write(unit, { message, priority, program: 'systemd', pid: 1 })
@@ -79,8 +81,9 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
       if (ageMs(unit) < warmUpMs) return 'connection refused'
       return unresolvedHost(text) && 'GET /healthz: 500'
     },
-    async *readLog({ unit, lines, sinceMs = 0 }) {
-      yield* (journals.get(unit) ?? []).filter(({ timeMs }) => timeMs >= sinceMs).slice(-lines)
+    async *readLog({ unit, invocationId, lines, sinceMs = 0 }) {
+      const isOfRun = (entry: JournalEntry) => invocationId === undefined || entry.invocationId === invocationId
+      yield* (journals.get(unit) ?? []).filter((entry) => entry.timeMs >= sinceMs && isOfRun(entry)).slice(-lines)
     },
     crash(unit, message) {
       say(unit, message, errorPriority)

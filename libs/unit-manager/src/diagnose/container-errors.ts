@@ -71,8 +71,8 @@ export function explainContainerError(
   log: readonly string[],
   exit?: UnitExit,
 ): UnitFailureReason {
-  // An error before the gap is not the last word of the client, so it has not ended the run.
-  const clientErrors = log.slice(log.indexOf(logGap) + 1).filter((line) => clientErrorPrefix.test(line))
+  // An error before a gap is not the last word of the client, so it has not ended the run.
+  const clientErrors = log.slice(log.lastIndexOf(logGap) + 1).filter((line) => clientErrorPrefix.test(line))
   const [, cause, hint] = causes.find(([words]) => words.test(clientErrors.join('\n'))) ?? []
   const lines = readUnitLines(unit, text)
   const start = lines.find('ExecStart')

@@ -1,16 +1,19 @@
 /**
- * Adds a unit's last log lines to the failure of an update. An agent publishes them only for a process that has ended, and
- * a spare that never gets ready is gone by the time an operator looks.
+ * Adds the failed run and its last log lines to the failure of an update. An agent publishes them only for a process that
+ * has ended, and a spare that never gets ready is gone by the time an operator looks.
  */
+import type { FleetLogLine } from '@cluster/fleet-api'
+import { invocationPattern } from '@cluster/fleet-api/internal'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { UpdateFailure, Write } from '@cluster/rollout'
+import { lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
 import { readRecentLines } from '../../streams/recent-lines.ts'
 import { withTimeLimit } from '../../time-limit.ts'
 import type { LeaderContext } from '../context.ts'
 
-const lines = 5
+const lines = 1000
 /** The rollback waits for the log, so a machine that does not answer must not take long. */
 const timeoutMs = 1500
 
@@ -30,17 +33,26 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 
 async function complete(
   { logs, streams, registry, clock, signal }: LeaderContext,
-  { states }: ClusterView,
+  { states, machines }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report
   if (logs === undefined || streams === undefined || machine === undefined || failure.log !== undefined) return failure
   // Without a run, the log has only the lines of earlier texts.
-  if (report?.invocation === undefined || report.fetch) return failure
+  const run = failure.invocation ?? (report?.fetch ? undefined : report?.invocation)
+  if (run === undefined) return failure
+  // The previous release cannot select the lines of one run.
+  const invocation = machines.get(machine)?.clusterVersion && invocationPattern.test(run) ? run : undefined
   const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
-    readRecentLines(reader, machine, { unit, lines, follow: false }, AbortSignal.any([limit, signal]))
-  const found = await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)
-  return found?.length ? { ...failure, log: found.map(({ message }) => sanitizeLine(message.slice(0, 300))) } : failure
+    readRecentLines(reader, machine, { unit, invocation, lines, follow: false }, AbortSignal.any([limit, signal]))
+  const found = (await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)) ?? []
+  // The machine has masked the lines.
+  const output = lastLogLines(found.filter((line) => !isOfManager(line))).map((line) => toPublishedLine(line, String))
+  const log = selectPublishedLines(output).map(sanitizeLine)
+  return { ...failure, log: log.length === 0 ? undefined : log, invocation }
 }
+
+/** "Started …" and "Failed with result …" would take the place of the program's own error. */
+const isOfManager = ({ program }: FleetLogLine): boolean => program === 'systemd' || program === 'supervisor'

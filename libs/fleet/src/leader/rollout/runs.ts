@@ -98,7 +98,7 @@ function isStopping({ activeState, report: { job, reason } = {} }: UnitState): b
 }
 
 const problemOf = (reason: UnitFailureReason | undefined): Problem | undefined =>
-  reason && { text: reason.text, line: reason.line?.slice(0, 500), log: reason.log }
+  reason && { text: reason.text, line: reason.line?.slice(0, 500), log: reason.log, invocation: reason.invocation }
 
 /** A run between two crashes is `ready` here: the planner's own timers decide whether it passes. */
 function runStatusOf({ kind, isServing, endedBy, reason }: UnitStatus, state: UnitState): Run['status'] {

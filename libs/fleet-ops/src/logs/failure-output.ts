@@ -1,0 +1,45 @@
+/** Reads all output of the run that has failed an update, from the journal of its machine. */
+import { type FleetUpdateFailure, isFleetApiError, type MergedLogLine } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
+
+/**
+ * `lines`: oldest first, with secrets masked. `missing` is the last event if some or all lines cannot be read:
+ * - `no-run`: the failure names no run. The instance has not run, or the previous release has recorded the failure.
+ * - `machine`: the machine is down or removed, or has given only a part.
+ * - `expired`: its journal no longer has the run, or the cluster no longer has the unit's events.
+ */
+export type FailureOutputEvent =
+  | { readonly kind: 'lines'; readonly lines: readonly MergedLogLine[] }
+  | { readonly kind: 'missing'; readonly reason: 'no-run' | 'machine' | 'expired'; readonly message: string }
+
+/**
+ * Yields the output of the failed run, and systemd's lines about it. That also works after a rollback, when the instance
+ * no longer exists or has run again. The excerpt in `failure.log` is in the store, and outlives the machine.
+ *
+ * @param failure the `failure` of a revision, or an application's `rollbackFailure`
+ * @throws FleetApiError
+ */
+export async function* readFailureOutput(
+  { fleet, signal }: OpsContext,
+  { unit, machine: machineId, invocation }: FleetUpdateFailure,
+): AsyncGenerator<FailureOutputEvent, void> {
+  if (machineId === undefined || invocation === undefined)
+    return yield { kind: 'missing', reason: 'no-run', message: `the failure names no run of ${unit}` }
+  let hasLines = false
+  try {
+    for await (const event of fleet.streamLogs({ unit, machineId, invocation }, signal)) {
+      if (event.kind === 'gap')
+        return yield { kind: 'missing', reason: 'machine', message: `its machine cannot give it: ${event.message}` }
+      if (event.kind !== 'lines' || event.lines.length === 0) continue
+      hasLines = true
+      yield event
+    }
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    const message = `the cluster no longer knows ${unit}; on its machine: journalctl _SYSTEMD_INVOCATION_ID=${invocation}`
+    return yield { kind: 'missing', reason: 'expired', message }
+  }
+  signal?.throwIfAborted()
+  if (!hasLines)
+    yield { kind: 'missing', reason: 'expired', message: 'the journal of its machine no longer has that run' }
+}
