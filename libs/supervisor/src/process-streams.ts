@@ -32,17 +32,18 @@ const batchLength = 200
 
 /** A unit's log has at most 2 MiB, so the logs are merged in memory. */
 async function* scanJournals(directory: string, scan: JournalScan, signal: AbortSignal) {
-  const { units, order, sinceMs, untilMs = Number.POSITIVE_INFINITY } = scan
+  const { units, invocation: invocationId, order, sinceMs, untilMs = Number.POSITIVE_INFINITY } = scan
   const entries: JournalEntry[] = []
   for (const unit of units)
-    for await (const entry of readProcessJournal({ directory, unit, sinceMs, signal }))
+    for await (const entry of readProcessJournal({ directory, unit, invocationId, sinceMs, signal }))
       if (entry.timeMs <= untilMs) entries.push(entry)
   entries.sort((one, other) => one.timeMs - other.timeMs)
   if (order === 'newest-first') entries.reverse()
   for (let at = 0; at < entries.length; at += batchLength) yield entries.slice(at, at + batchLength)
 }
 
-async function* followJournals(directory: string, { units, sinceMs }: JournalScan, given: AbortSignal) {
+async function* followJournals(directory: string, scan: JournalScan, given: AbortSignal) {
+  const { units, invocation: invocationId, sinceMs } = scan
   const ended = new AbortController()
   const { signal } = ended
   allowManyListeners(signal)
@@ -51,7 +52,7 @@ async function* followJournals(directory: string, { units, sinceMs }: JournalSca
   const batches = createChannel<readonly JournalEntry[]>()
   const following = Promise.all(
     units.map(async (unit) => {
-      for await (const entry of readProcessJournal({ directory, unit, sinceMs, signal, follow: true }))
+      for await (const entry of readProcessJournal({ directory, unit, invocationId, sinceMs, signal, follow: true }))
         await batches.send([entry])
     }),
   )

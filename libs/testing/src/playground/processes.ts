@@ -15,7 +15,7 @@ export type Processes = {
   /** Lets one second pass. */
   readonly tick: () => void
   readonly health: HealthScript
-  readonly readLog: (query: { unit: string; lines: number; sinceMs?: number }) => AsyncIterable<JournalEntry>
+  readonly readLog: NonNullable<FleetOptions['readLog']>
   readonly streamPorts: NonNullable<FleetOptions['streamPorts']>
   /** Ends the unit's main process with SIGSEGV, after it has logged `message`. */
   readonly crash: (unit: string, message: string) => void
@@ -40,8 +40,9 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     const journal = getOrCreate(journals, unit, () => [])
     // Readers go on from the time of the last line, so no two lines may have the same.
     const timeMs = Math.max(clock.nowMs(), (journal.at(-1)?.timeMs ?? 0) + 1)
-    if (journal.push({ ...entry, unit, timeMs }) > linesMax) journal.shift()
-    for (const follower of followers) follower({ ...entry, unit, timeMs })
+    const written = { ...entry, unit, timeMs, invocationId: systemd.runtimeOf(unit)?.invocationId }
+    if (journal.push(written) > linesMax) journal.shift()
+    for (const follower of followers) follower(written)
   }
   const announce = (unit: string, message: string, priority = infoPriority): void =>
     write(unit, { message, priority, program: 'systemd', pid: 1 })
@@ -84,14 +85,16 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
       if (ageMs(unit) < warmUpMs) return 'connection refused'
       return unresolvedHost(text) && 'GET /healthz: 500'
     },
-    async *readLog({ unit, lines, sinceMs = 0 }) {
-      yield* (journals.get(unit) ?? []).filter(({ timeMs }) => timeMs >= sinceMs).slice(-lines)
+    async *readLog({ unit, invocationId, lines, sinceMs = 0 }) {
+      const isOfRun = (entry: JournalEntry) => invocationId === undefined || entry.invocationId === invocationId
+      yield* (journals.get(unit) ?? []).filter((entry) => entry.timeMs >= sinceMs && isOfRun(entry)).slice(-lines)
     },
     streamPorts: {
-      async *scanLog({ units, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }, signal) {
+      async *scanLog({ units, invocation, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }, signal) {
         const past = units
           .flatMap((unit) => journals.get(unit) ?? [])
           .filter(({ timeMs }) => timeMs >= sinceMs && timeMs <= untilMs)
+          .filter(({ invocationId }) => invocation === undefined || invocationId === invocation)
           .sort((one, other) => one.timeMs - other.timeMs)
         const news = createChannel<readonly JournalEntry[]>()
         const follower = (entry: JournalEntry): void => void (units.includes(entry.unit) && news.send([entry]))
