@@ -37,7 +37,7 @@ const routes = [
   ),
   screen(
     '/applications/$name',
-    { tab: textParam, revision: numberParam, ...logParams },
+    { tab: textParam, revision: numberParam, failed: textParam, ...logParams },
     lazyRouteComponent(() => import('./screens/application/application.tsx'), 'ApplicationScreen'),
   ),
   // `selected` and `toggled` are names, separated by commas.

@@ -122,7 +122,7 @@ export async function visit(page: Page, route: string): Promise<void> {
     document.querySelector('.page')?.setAttribute('data-left', '')
     location.hash = hash
   }, route)
-  await page.locator('.page:not([data-left]):not(:has(.skeleton)) h1').waitFor()
+  await page.locator('.page:not([data-left]):not(:has(.skeleton, .log[aria-busy="true"])) h1').waitFor()
 }
 
 /** Waits until the screen's first sentence matches. */
@@ -171,6 +171,8 @@ export const listRoutes = [
   '/applications',
   '/units',
   '/machines',
+  '/logs',
+  '/usage',
   '/names',
   '/secrets',
   '/reboots',
@@ -188,6 +190,8 @@ export const shopRoutes = [
   '/units/search@4.service',
   '/applications/shop',
   '/units/mailer.service?tab=log',
+  '/logs?name=shop/&grep=get&since=2020-01-01T00:00:00Z',
   '/machines/fra-b1',
+  '/machines/fra-b1?tab=usage',
   '/what-if?q=lose fra-b1',
 ]

@@ -10,6 +10,8 @@ const tag = '<iframe>'
 const script = 'javascript:alert(1)'
 /** A right-to-left override, an isolate, and a terminal's escape sequence. */
 const invisible = '\u202e\u2066\u001b[2J'
+/** A terminal would show this as a red link. */
+const hyperlink = '\u001b]8;;http://example.com/\u001b\\\u001b[31mclick\u001b]8;;\u001b\\'
 const planted = (where: string): string => `${where}${html}${invisible}`
 
 const unitFile = (machine: string): string => `[Unit]
@@ -37,7 +39,7 @@ const controls: readonly Control[] = [
   submit('constructor.service', 'at=b'),
   submit('waits.service', `zone=${tag}`),
   { kind: 'wait', ms: 3000 },
-  { kind: 'crash', unit: 'planted.service', message: `${planted('log')} ${script}` },
+  { kind: 'crash', unit: 'planted.service', message: `${planted('log')} ${script} ${hyperlink}` },
   { kind: 'wait', ms: 3000 },
 ]
 
@@ -49,7 +51,7 @@ const screens: readonly (readonly [route: string, ...texts: string[]])[] = [
   ['/machines/__proto__', '__proto__=constructor'],
   ['/units/planted.service', `description${html}`, `log${html}`, script],
   ['/events', `log${html}`],
-  ['/units/planted.service?tab=log', `log${html}`],
+  ['/units/planted.service?tab=log', `log${html}`, `${script} click`],
   ['/units/constructor.service', 'constructor runs on'],
   ['/units/waits.service', tag],
   ['/what-if?q=lose __proto__', 'constructor'],

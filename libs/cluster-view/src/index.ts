@@ -21,6 +21,7 @@ export { openSession, type Session, type SessionOptions, type ViewUpdate } from 
 export type { Notice, StateCount, Status, Tone } from './status.ts'
 export { formatCount, shortUnitName } from './text.ts'
 export type { TextDiff } from './text-diff.ts'
+export type { ShownFailure } from './update-failure.ts'
 export type { UsageChart } from './usage-chart.ts'
 export type { AttentionRow, Destination } from './views/attention-row.ts'
 export type { Draft } from './views/editor.ts'

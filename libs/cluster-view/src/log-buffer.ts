@@ -1,18 +1,16 @@
 /** The rows of a log that a reader has received. The subscriber keeps them, so that only new ones are sent to it. */
+import type { LogPlan } from './log-query.ts'
 import type { LogRow } from './log-row.ts'
 import type { Notice } from './status.ts'
 
 /** What holds for the whole log. */
-export type LogStatus = {
-  /** `ended`: the time range has an end. `absent`: no machine has had such a unit yet. `failed` is final. */
+export type LogStatus = Partial<LogPlan['facts']> & {
+  /** `ended`: no new line can match. `absent`: no machine has had such a unit yet. `failed` is final. */
   readonly state: 'loading' | 'live' | 'reconnecting' | 'ended' | 'absent' | 'failed'
   /** Why the log cannot be read, and whose lines are missing. */
   readonly notices: readonly Notice[]
   /** Whether there may be lines before the first one that was sent. */
   readonly hasEarlier: boolean
-  readonly hasSeveralUnits: boolean
-  /** The `fleetctl` command that shows the same. */
-  readonly command: string
 }
 
 /** One value of the view `log`. `sequence` counts from 0, and tells two batches with equal rows apart. */

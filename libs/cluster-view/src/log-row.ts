@@ -1,5 +1,6 @@
 /** A line of a log as a screen shows it: spans of text with a colour from a fixed palette. Pure. */
 import type { MergedLogLine } from '@cluster/fleet-api/browser'
+import { escapeControlCharacters } from '@cluster/prelude/internal'
 import Anser from 'anser'
 import { shortUnitName } from './text.ts'
 
@@ -35,6 +36,9 @@ const rowLimits = { length: 8192, spans: 100 } as const
 /** A hyperlink or a window title, with its terminator. Only the text around it is shown. */
 const operatingSystemCommand = /\u001b\][^\u0007\u001b]*(?:\u0007|\u001b\\)/g
 
+/** Anser would drop the text from such a start to the next line. */
+const brokenSequence = /\u001b\[(?![!<-?]*[\d;]*[ -,]*[@-~])/g
+
 /** @param machine the label of the line's machine */
 export function toLogRow({ timeMs, unit, message, priority = 6, program }: MergedLogLine, machine: string): LogRow {
   return {
@@ -51,9 +55,10 @@ export function toLogRow({ timeMs, unit, message, priority = 6, program }: Merge
 }
 
 /** Colours and weights apply, and other control sequences are dropped. The session escapes what remains. */
-export function toSpans(text: string): readonly LogSpan[] {
+function toSpans(text: string): readonly LogSpan[] {
   if (!text.includes('\u001b')) return [{ text }]
-  const parts = Anser.ansiToJson(text.replace(operatingSystemCommand, ''), { remove_empty: true })
+  const plain = text.replace(operatingSystemCommand, '').replace(brokenSequence, escapeControlCharacters)
+  const parts = Anser.ansiToJson(plain, { remove_empty: true })
   const spans = parts.slice(0, rowLimits.spans).map(({ content, fg, bg, decorations }) => ({
     text: content,
     // A background could hide the text, so its colour goes to the text.

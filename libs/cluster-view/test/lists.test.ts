@@ -154,3 +154,9 @@ it('shows commands that are quoted, name the right unit and do not start it, and
     kind: 'refused',
   })
 })
+
+it('the editor opens on a name that no unit has', async () => {
+  await using test = await openTestSession({ machines: 1 })
+  await test.start('hello.service')
+  expect(await test.read('editor', { isNew: true })).toMatchObject({ name: 'hello-2.service', maySave: true })
+})

@@ -1,5 +1,5 @@
 /** A session on a cluster in virtual time. */
-import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing'
 import { openSession } from '../src/session.ts'
 import type { QueryOf, ValueOf, ViewName } from '../src/views.ts'
 
@@ -33,6 +33,14 @@ export async function openTestSession(options: TestClusterOptions = {}) {
       await cluster[Symbol.asyncDispose]()
     },
   }
+}
+
+/** Advances virtual time until the condition holds. */
+export async function passUntil(cluster: Pick<TestCluster, 'clock' | 'wait'>, holds: () => boolean): Promise<void> {
+  const look = async (): Promise<void> => {
+    while (!holds()) await cluster.clock.sleep(50)
+  }
+  await cluster.wait(look())
 }
 
 function unwrap<Value>(update: { readonly value: Value } | { readonly error: readonly string[] }): Value {

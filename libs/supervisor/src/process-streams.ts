@@ -76,7 +76,10 @@ async function readUsage(manager: Pick<UnitManager, 'list'>): Promise<MachineUsa
   )
   const processes = listProcesses()
   const units = services.map(([name, { mainPid, restarts = 0 }]) => {
-    const leaders = processes.filter(({ pid }) => pid === mainPid)
+    // The main process of `Type=forking` need not lead its session, and the leader may have ended.
+    const leaders = processes
+      .filter(({ pid }) => pid === mainPid)
+      .map(({ session }) => processes.find(({ pid }) => pid === session) ?? { pid: session, startTicks: 0 })
     const own = selectUnitProcesses(processes, { leaders, invocationId: undefined })
     const counters = own.length > 0 && {
       cpuSeconds: own.reduce((sum, { cpuTicks = 0 }) => sum + cpuTicks, 0) / ticksPerSecond,

@@ -35,6 +35,19 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await log.getByText('a <b>later</b> line').waitFor()
   })
 
+  it('shows what a unit uses', async () => {
+    const page = await openTab(browser, (await live.startConsole('console tail')).link)
+    await page.getByRole('tab', { name: 'Usage' }).click()
+    await page
+      .getByRole('region', { name: 'Memory' })
+      .locator('b', { hasText: /^[\d.]+[KM]$/ })
+      .waitFor()
+    await page
+      .getByRole('region', { name: 'CPU' })
+      .locator('b', { hasText: /^\d+%$/ })
+      .waitFor()
+  })
+
   it('previews a drain, and runs it', async () => {
     const from = await live.machineOf('tail.service')
     const page = await openTab(browser, (await live.startConsole(`console ${from.name}`)).link)

@@ -16,7 +16,8 @@ import type { Cluster } from '../cluster.ts'
 import { listView } from '../list-view.ts'
 import { describeCause, progressOf, stageOf, stages } from '../rollout-progress.ts'
 import { type Status, unitStatuses } from '../status.ts'
-import { capitalize, formatCount, shortUnitName } from '../text.ts'
+import { formatCount, shortUnitName } from '../text.ts'
+import { showFailure } from '../update-failure.ts'
 import { computedView } from '../view.ts'
 
 export const applicationsView = listView((cluster, _query: object) => {
@@ -69,24 +70,14 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
   const perGroup = Math.max(instancesPerGroupMin, Math.floor(instancesMax / shown.length))
   const failures = [
-    [`Revision ${newest.number} failed`, state === 'done' && !isFailingLater(application) ? undefined : newest.failure],
-    ['The rollback failed too', rollbackFailure],
+    [newest.number, state === 'done' && !isFailingLater(application) ? undefined : newest.failure],
+    ['rollback', rollbackFailure],
   ] as const
   return {
     ...summary,
     headline: `${name} ${predicateOf(application)}`,
     detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.${kept ? ` Not rolled back: ${kept.map(shortUnitName).join(', ')}.` : ''}`,
-    failures: failures.flatMap(([title, failure]) =>
-      failure === undefined
-        ? []
-        : {
-            title: `${title}: ${shortUnitName(failure.unit)}${failure.machine === undefined ? '' : ` on ${cluster.label(failure.machine)}`}`,
-            text: cluster.withLabels(
-              failure.reason.kind === 'ready-timeout' ? capitalize(failure.reason.message) : failure.reason.message,
-            ),
-            log: failure.log ?? [],
-          },
-    ),
+    failures: failures.flatMap(([of, failure]) => (failure === undefined ? [] : showFailure(cluster, of, failure))),
     advice: adviceOf(application),
     mayPromote: state === 'paused',
     groups: shown.map((group) => describeGroup(group, application, perGroup, cluster)),

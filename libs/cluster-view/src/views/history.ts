@@ -9,6 +9,7 @@ import { describeCause } from '../rollout-progress.ts'
 import type { Status } from '../status.ts'
 import { capitalize } from '../text.ts'
 import { diffTexts, type TextDiff } from '../text-diff.ts'
+import { showFailure } from '../update-failure.ts'
 import type { View } from '../view.ts'
 
 type HistoryQuery = {
@@ -99,7 +100,7 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
     age: formatAge(cluster.nowMs - atMs),
     summary: capitalize(describeCause(entry)),
     files: joinTruncated(paths, 3),
-    failure: failure && cluster.withLabels(`${failure.unit}: ${failure.reason.message}`),
+    failure: failure && showFailure(cluster, number, failure),
     /** The instances have it, or are to get it. */
     isWanted: number === wanted,
   }

@@ -13,23 +13,24 @@ type LogFilePiece =
   /** `warnings` say what the file lacks. */
   | { readonly kind: 'end'; readonly fileName: string; readonly warnings: readonly string[] }
 
-export const logFileView: View<LogQuery, LogFilePiece> = async function* ({ fleet, signal, clusters }, query) {
-  for await (const cluster of clusters()) {
-    const { request, hasSeveralUnits } = planLog(cluster, query)
-    if (!request.ok) throw new Error(request.error)
+export const logFileView: View<LogQuery, LogFilePiece> = async function* (context, query) {
+  for await (const cluster of context.clusters()) {
+    const { open, facts } = await planLog(context, cluster, query)
     const hosts = new Map<string, ReturnType<typeof findLogHost>>()
     const hostOf = (id: string) => getOrCreate(hosts, id, () => findLogHost(id, [...cluster.machines.values()]))
     const warnings: string[] = []
     let [lines, length] = [0, 0]
-    for await (const event of fleet.streamLogs({ ...request.value, lines: fileLimits.lines }, signal)) {
+    for await (const event of open({ lines: fileLimits.lines, follow: false }, context.signal)) {
       if (event.kind === 'gap')
         warnings.push(
           `The file lacks lines of ${cluster.label(event.machineId)}: ${cluster.withLabels(event.message)}.`,
         )
+      if (event.kind === 'missing') warnings.push(`The file lacks output: ${cluster.withLabels(event.message)}.`)
       if (event.kind !== 'lines') continue
       const text = event.lines
         .map(
-          (line) => `${hasSeveralUnits ? `${line.unit} | ` : ''}${formatJournalShort(line, hostOf(line.machineId))}\n`,
+          (line) =>
+            `${facts.hasSeveralUnits ? `${line.unit} | ` : ''}${formatJournalShort(line, hostOf(line.machineId))}\n`,
         )
         .join('')
       lines += event.lines.length

@@ -5,13 +5,13 @@
  * The stream is closed while the session is paused, and for a moment when units write faster than a page can show. It is
  * then opened again at the last lines. So the screen stays current, and its cost to the cluster is bounded.
  */
-import { isFleetApiError, isTransientError, type LogStreamQuery } from '@cluster/fleet-api/browser'
+import { isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
 import { createRepeatFilter } from '@cluster/fleet-api/internal'
 import { resolveMirroredName } from '@cluster/fleet-ops/internal'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import type { LogBatch, LogStatus } from '../log-buffer.ts'
-import { type LogQuery, planLog } from '../log-query.ts'
+import { type LogPlan, type LogQuery, planLog } from '../log-query.ts'
 import { type LogRow, toLogRow } from '../log-row.ts'
 import { describeReadError } from '../read-error.ts'
 import type { Notice } from '../status.ts'
@@ -28,7 +28,7 @@ type Report = (change: Partial<LogStatus>, rows?: readonly LogRow[]) => void
 export const logView: View<LogQuery, LogBatch> = async function* (context, query) {
   const { clock, signal } = context
   const changed = createTrigger(clock)
-  let status: LogStatus = { state: 'loading', notices: [], hasEarlier: false, hasSeveralUnits: false, command: '' }
+  let status: LogStatus = { state: 'loading', notices: [], hasEarlier: false }
   const pending: LogRow[] = []
   const report: Report = (change, rows = []) => {
     status = { ...status, ...change }
@@ -49,21 +49,18 @@ export const logView: View<LogQuery, LogBatch> = async function* (context, query
 async function followLog(context: ViewContext, query: LogQuery, report: Report): Promise<void> {
   const { clock, signal, clusters } = context
   const read = createLogReader(context, report)
-  let plan: ReturnType<typeof planLog> | undefined
+  let plan: LogPlan | undefined
   let lines: number = pageLines
   /** Where the selected units were when fleetd found no log of them. */
   let absentAt: string | undefined
   for await (const cluster of clusters()) {
-    plan ??= planLog(cluster, query)
-    const { request, ...facts } = plan
-    if (!request.ok) return report({ ...facts, state: 'failed', notices: [{ tone: 'failed', lines: [request.error] }] })
     const places = placesOf(cluster, query.name)
     if (places === absentAt) continue
     absentAt = undefined
-    report(facts)
     try {
-      const follow = request.value.untilMs === undefined
-      const outcome = await read(cluster, { ...request.value, lines, follow })
+      plan ??= await planLog(context, cluster, query)
+      report(plan.facts)
+      const outcome = await read(cluster, plan, lines)
       if (outcome === 'complete') return
       lines = outcome === 'flood' ? flood.tailLines : pageLines
       if (outcome === 'flood') await clock.sleep(flood.restMs, signal)
@@ -92,11 +89,15 @@ const skipMarkers = {
 }
 
 /** Returns the function that reads one stream to its end. It reports no line that an earlier stream has had. */
-function createLogReader({ fleet, clock, signal, pauseSignal }: ViewContext, report: Report) {
+function createLogReader({ clock, signal, pauseSignal }: ViewContext, report: Report) {
   const repeats = createRepeatFilter()
   let hasLines = false
 
-  return async (cluster: Cluster, request: LogStreamQuery): Promise<'complete' | 'flood' | 'interrupted'> => {
+  return async (
+    cluster: Cluster,
+    { open, isOpenEnded }: LogPlan,
+    wanted: number,
+  ): Promise<'complete' | 'flood' | 'interrupted'> => {
     const reading = new AbortController()
     for (const cause of [signal, pauseSignal()]) {
       if (cause.aborted) return 'interrupted'
@@ -110,9 +111,9 @@ function createLogReader({ fleet, clock, signal, pauseSignal }: ViewContext, rep
     const missing = new Set<string>()
     const reportPast = (change: Partial<LogStatus>): void => {
       const { rows = [], count = 0 } = past ?? {}
-      const isFull = count >= (request.lines ?? 0)
+      const isFull = count >= wanted
       // In a flood many lines have one time, so a repeat does not prove that none is missing.
-      const skip = request.lines === flood.tailLines ? skipMarkers.flood : rows.length === count && skipMarkers.other
+      const skip = wanted === flood.tailLines ? skipMarkers.flood : rows.length === count && skipMarkers.other
       report(
         { ...change, ...(!hasLines && { hasEarlier: isFull }) },
         hasLines && isFull && skip ? [skip, ...rows] : rows,
@@ -122,7 +123,7 @@ function createLogReader({ fleet, clock, signal, pauseSignal }: ViewContext, rep
     }
     repeats.reopen()
     try {
-      for await (const event of fleet.streamLogs(request, reading.signal)) {
+      for await (const event of open({ lines: wanted, follow: isOpenEnded }, reading.signal)) {
         switch (event.kind) {
           case 'lines': {
             const rows = event.lines.filter(repeats.isNew).map((line) => toLogRow(line, cluster.label(line.machineId)))
@@ -152,21 +153,27 @@ function createLogReader({ fleet, clock, signal, pauseSignal }: ViewContext, rep
               ])
             break
           }
+          case 'missing':
+            notices.push({ tone: 'waiting', lines: [`Output is missing: ${cluster.withLabels(event.message)}.`] })
+            break
           case 'synced':
-            reportPast({ state: request.follow ? 'live' : 'ended', notices })
-            if (!request.follow) return 'complete'
+            reportPast({ state: isOpenEnded ? 'live' : 'ended', notices })
+            if (!isOpenEnded) return 'complete'
             break
           case 'disconnected':
             report({ state: 'reconnecting' })
             break
           case 'destroyed':
-            report({}, [marker(`${request.unit} was destroyed.`)])
+            report({}, [marker('The unit was destroyed.')])
             break
           default:
             event satisfies never
         }
       }
       return 'interrupted'
+    } catch (error) {
+      if (reading.signal.aborted) return 'interrupted'
+      throw error
     } finally {
       // The filter has seen these lines, so the next stream would not bring them again.
       if (past !== undefined && past.rows.length > 0) reportPast({})

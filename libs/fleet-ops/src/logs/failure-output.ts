@@ -1,5 +1,10 @@
 /** Reads all output of the run that has failed an update, from the journal of its machine. */
-import { type FleetUpdateFailure, isFleetApiError, type MergedLogLine } from '@cluster/fleet-api/browser'
+import {
+  type FleetUpdateFailure,
+  isFleetApiError,
+  type LogStreamQuery,
+  type MergedLogLine,
+} from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 
 /**
@@ -17,17 +22,24 @@ export type FailureOutputEvent =
  * no longer exists or has run again. The excerpt in `failure.log` is in the store, and outlives the machine.
  *
  * @param failure the `failure` of a revision, or an application's `rollbackFailure`
+ * @param filter selects lines, as in `streamLogs`. Default: all
  * @throws FleetApiError
  */
 export async function* readFailureOutput(
   { fleet, signal }: OpsContext,
   { unit, machine: machineId, invocation }: FleetUpdateFailure,
+  filter: Pick<LogStreamQuery, 'lines' | 'grep' | 'priority' | 'sinceMs' | 'untilMs'> = {},
 ): AsyncGenerator<FailureOutputEvent, void> {
   if (machineId === undefined || invocation === undefined)
     return yield { kind: 'missing', reason: 'no-run', message: `the failure names no run of ${unit}` }
+  const { lines, grep, priority, sinceMs, untilMs } = filter
+  const mayMatchNothing = lines === 0 || [grep, priority, sinceMs, untilMs].some((each) => each !== undefined)
   let hasLines = false
   try {
-    for await (const event of fleet.streamLogs({ unit, machineId, invocation }, signal)) {
+    for await (const event of fleet.streamLogs(
+      { lines, grep, priority, sinceMs, untilMs, unit, machineId, invocation },
+      signal,
+    )) {
       if (event.kind === 'gap')
         return yield { kind: 'missing', reason: 'machine', message: `its machine cannot give it: ${event.message}` }
       if (event.kind !== 'lines' || event.lines.length === 0) continue
@@ -40,6 +52,6 @@ export async function* readFailureOutput(
     return yield { kind: 'missing', reason: 'expired', message }
   }
   signal?.throwIfAborted()
-  if (!hasLines)
+  if (!hasLines && !mayMatchNothing)
     yield { kind: 'missing', reason: 'expired', message: 'the journal of its machine no longer has that run' }
 }

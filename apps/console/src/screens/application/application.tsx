@@ -10,6 +10,7 @@ import { PageTabs } from '../../ui/tabs.tsx'
 import { useKey } from '../../ui/use-key.ts'
 import { LogView, UnitsUsage } from '../lazy-tabs.ts'
 import { SecretTable } from '../secrets/secret-table.tsx'
+import { Failure } from './failure.tsx'
 import { Group } from './group.tsx'
 import { History } from './history.tsx'
 
@@ -65,7 +66,7 @@ function Application({ name }: { readonly name: string }) {
                   'Overview',
                   <Overview key="overview" application={application} history={history} revision={revision} />,
                 ],
-                ['log', 'Log', <LogView key="log" name={`${name}/`} />],
+                ['log', 'Log', <LogView key="log" name={`${name}/`} failed={search.failed} />],
                 ['usage', 'Usage', <UnitsUsage key="usage" name={`${name}/`} />],
               ]}
             />
@@ -96,14 +97,8 @@ function Overview({ application, history, revision }: OverviewProps) {
   return (
     <>
       <div className="application-notes">
-        {application.failures.map(({ title, text, log }) => (
-          <Callout key={title} tone="failed">
-            <p>
-              <b>{title}</b>
-            </p>
-            <p>{text}</p>
-            {log.length > 0 && <pre>{log.join('\n')}</pre>}
-          </Callout>
+        {application.failures.map((failure) => (
+          <Failure key={failure.title} application={name} failure={failure} />
         ))}
         {application.advice && <Callout tone="waiting" lines={[application.advice]} />}
       </div>

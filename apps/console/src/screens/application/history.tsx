@@ -6,6 +6,7 @@ import { Command } from '../../ui/command.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { StatusText } from '../../ui/status.tsx'
 import { TextDiff } from '../../ui/text-diff.tsx'
+import { Failure } from './failure.tsx'
 
 type HistoryProps = {
   readonly application: string
@@ -37,7 +38,7 @@ export const History = ({ application, history: { revisions, changes, command },
         </Link>
         {number === open && changes?.revision === number && (
           <div className="history-changes">
-            {failure && <p data-tone="failed">{failure}</p>}
+            {failure && <Failure application={application} failure={failure} />}
             {changes.files.map(({ heading, diff }) => (
               <TextDiff key={heading} title={heading} diff={diff} />
             ))}

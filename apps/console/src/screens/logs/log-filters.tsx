@@ -22,7 +22,8 @@ const ranges: Options = [
 ]
 
 type LogFiltersProps = {
-  readonly name: string
+  /** The units among whose machines the reader can choose. */
+  readonly name: string | undefined
   readonly search: LogSearch
   readonly onChange: (changes: LogSearch) => void
 }

@@ -22,7 +22,7 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
   const scroller = useRef<HTMLDivElement>(null)
   /** The log at the moment when the reader left the end. It stays on the screen, so that a flood cannot push it away. */
   const [held, setHeld] = useState<LogBuffer>()
-  const { rows, dropped, hasEarlier, hasSeveralUnits } = held ?? log
+  const { rows, dropped, hasEarlier, hasSeveralUnits = false } = held ?? log
   const virtualizer = useVirtualizer({
     count: rows.length,
     getScrollElement: () => scroller.current,

@@ -1,12 +1,12 @@
 /** A log with its tools. What selects lines is in the address, so that a link shows the same. */
 import './log.css'
 import { appendToLog, formatCount, type LogBuffer, type QueryOf, type Tone } from '@cluster/cluster-view'
-import { useNavigate, useSearch } from '@tanstack/react-router'
+import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useEffect, useState } from 'react'
 import { useClient } from '../../data/hooks.ts'
 import { useDebounced } from '../../data/use-debounced.ts'
 import { Command } from '../../ui/command.tsx'
-import { Notices } from '../../ui/status.tsx'
+import { Callout, Notices } from '../../ui/status.tsx'
 import { LogFilters } from './log-filters.tsx'
 import { LogRows } from './log-rows.tsx'
 import type { LogSearch } from './log-search.ts'
@@ -16,15 +16,14 @@ const states: Readonly<Record<LogBuffer['state'], readonly [Tone, word: string, 
   loading: ['idle', 'Reading…', 'Reading the log…'],
   live: ['ok', 'Live', 'No lines yet. New ones appear here as they are written.'],
   reconnecting: ['waiting', 'Connecting again…', 'The log cannot be read now.'],
-  ended: ['idle', 'Not following', 'There are no lines in this time range.'],
+  ended: ['idle', 'Not following', 'There are no lines.'],
   absent: ['idle', 'Waiting', 'No machine has had a unit of this name. Its lines appear here as soon as it runs.'],
   failed: ['failed', 'Stopped', 'The log cannot be read.'],
 }
 
 const wrapKey = 'log-wrap'
 
-/** @param name a unit, a template, a pattern or an application, as fleetctl takes it */
-export function LogView({ name }: { readonly name: string }) {
+export function LogView({ name, failed }: Pick<QueryOf<'log'>, 'name' | 'failed'>) {
   const { machine, grep, priority, since, until }: LogSearch = useSearch({ strict: false })
   const navigate = useNavigate()
   const change = (changes: LogSearch, replace = true): void =>
@@ -36,18 +35,39 @@ export function LogView({ name }: { readonly name: string }) {
       resetScroll: false,
     })
   // Each search reads the journals of all machines, so it waits for a pause in the typing.
-  const query = { name, machine, grep: useDebounced(grep, 300), priority, since, until }
+  const query = { name, failed, machine, grep: useDebounced(grep, 300), priority, since, until }
   const [attempt, setAttempt] = useState(0)
-  const { log, key } = useLog(query, attempt)
+  const { log, key, failure: known } = useLog(query, attempt)
+  const failure = failed === undefined ? undefined : known
   const download = useLogDownload(query)
   const [isWrapped, setIsWrapped] = useState(() => sessionStorage.getItem(wrapKey) !== 'off')
   const [tone, word, whenEmpty] = states[log?.state ?? 'loading']
-  const isFiltered = [query.grep, priority, machine].some(Boolean) && (log?.state === 'live' || log?.state === 'ended')
+  const isFiltered =
+    [query.grep, priority, machine, since, until].some(Boolean) && (log?.state === 'live' || log?.state === 'ended')
   const count = log?.rows.length ?? 0
   return (
-    <div className="log">
+    <div className="log" aria-busy={(log?.state ?? 'loading') === 'loading'}>
+      {failure && (
+        <div className="log-failure">
+          <Callout tone="failed">
+            <p>
+              <b>{failure.title}</b>
+            </p>
+            <p>
+              {failure.text}. This is the output of that run.{' '}
+              <Link className="link" to="." search={{ tab: 'log' }}>
+                Show the log of all units
+              </Link>
+            </p>
+          </Callout>
+        </div>
+      )}
       <div className="list-tools log-tools">
-        <LogFilters name={name} search={{ machine, grep, priority, since, until }} onChange={change} />
+        <LogFilters
+          name={failed === undefined ? name : undefined}
+          search={{ machine, grep, priority, since, until }}
+          onChange={change}
+        />
         <div className="row end">
           <button
             type="button"
@@ -88,7 +108,15 @@ export function LogView({ name }: { readonly name: string }) {
             onEarlier={(untilMs) => change({ until: new Date(untilMs).toISOString() }, false)}
           />
         ) : (
-          <p className="log-empty">{isFiltered ? 'No line matches the filters.' : whenEmpty}</p>
+          <div className="log-empty">
+            <p>{isFiltered ? 'No line matches the filters.' : whenEmpty}</p>
+            {log?.state === 'ended' && !isFiltered && failure?.log[0] !== undefined && (
+              <>
+                <p>The cluster has kept these:</p>
+                <pre>{failure.log.join('\n')}</pre>
+              </>
+            )}
+          </div>
         )}
         <div className="log-status">
           <span className="log-state" data-tone={tone}>
@@ -114,7 +142,7 @@ export function LogView({ name }: { readonly name: string }) {
   )
 }
 
-/** Collects the rows of a query. `key` changes whenever the log begins anew. */
+/** Collects the rows of a query. `key` changes whenever the log begins anew; `failure` stays while a search loads. */
 function useLog(query: QueryOf<'log'>, attempt: number) {
   const client = useClient()
   const key = JSON.stringify({ query, attempt })
@@ -125,11 +153,11 @@ function useLog(query: QueryOf<'log'>, attempt: number) {
         setState(({ key: keyBefore, log }) => {
           if ('value' in update) return { key, log: appendToLog(log, update.value) }
           const notices = [{ tone: 'failed', lines: update.error } as const]
-          const failed = { state: 'failed', notices, hasEarlier: false, hasSeveralUnits: false, command: '' } as const
+          const failed = { state: 'failed', notices, hasEarlier: false } as const
           return { key, log: appendToLog(log, { ...failed, sequence: Number(keyBefore === key), rows: [] }) }
         }),
       ),
     [client, key],
   )
-  return { key, log: state.key === key ? state.log : undefined }
+  return { key, log: state.key === key ? state.log : undefined, failure: state.log?.failure }
 }
