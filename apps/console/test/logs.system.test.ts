@@ -45,7 +45,7 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
   })
 
   it('follows at the end, holds still while the reader is above it, and pages back', async () => {
-    const page = await openPlayground({ scene: 'shop', controls: [{ kind: 'wait', ms: 120_000 }] })
+    const page = await openPlayground({ scene: 'shop', controls: Array(2).fill({ kind: 'wait', ms: 60_000 }) })
     await visit(page, '/logs?name=shop/')
     await page.getByText(/^the last 1,0[2-9]\d lines/).waitFor()
     await expect.poll(() => distanceFromEnd(page)).toBeLessThan(2)

@@ -1,20 +1,12 @@
 /** What a screen explains when it has nothing to list. */
+import { firstSteps } from './first-steps.ts'
 
 /** A short explanation, with the command that takes the first step. */
 export type Guide = { readonly title: string; readonly text: string; readonly command?: string }
 
 /** By the situation that they explain. */
 export const guides = {
-  firstUnit: {
-    title: 'Start your first unit',
-    text: 'A unit is an ordinary systemd unit file. The cluster chooses a machine for it, and moves it if that machine is lost.',
-    command: 'fleetctl start hello.service',
-  },
-  secondMachine: {
-    title: 'Add a second machine',
-    text: 'With one machine, units have nowhere to move. This command prints a line to paste on the new machine.',
-    command: 'fleetctl token create',
-  },
+  ...firstSteps,
   firstApplication: {
     title: 'Deploy your first application',
     text: 'An application is a directory of unit files. The cluster updates it step by step, and rolls a bad version back.',

@@ -78,7 +78,7 @@ export async function openLiveCluster() {
 }
 
 /** Starts `fleetctl console`, which ends with the test, and waits for its first link. */
-async function startConsole(words: readonly string[], env: Environment) {
+export async function startConsole(words: readonly string[], env: Environment) {
   const child = spawn(process.execPath, [programs.fleetctl, ...words], { env })
   const output = { stdout: '', stderr: '' }
   for (const name of ['stdout', 'stderr'] as const)

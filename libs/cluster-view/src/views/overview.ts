@@ -4,7 +4,8 @@ import type { ClusterProblem } from '@cluster/fleet-ops'
 import { compareNames, formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
-import { type Guide, guides } from '../guides.ts'
+import { firstSteps } from '../first-steps.ts'
+import type { Guide } from '../guides.ts'
 import { holdsRebootSlot, type Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
@@ -163,8 +164,8 @@ function brakeOf({ details: { brake }, nowMs, label, withLabels }: Cluster): Ove
 }
 
 const firstStepsOf = ({ units, machines }: Cluster): Overview['firstSteps'] => [
-  ...(units.size > 0 ? [] : [guides.firstUnit]),
-  ...(machines.size > 1 ? [] : [guides.secondMachine]),
+  ...(units.size > 0 ? [] : [firstSteps.firstUnit]),
+  ...(machines.size > 1 ? [] : [firstSteps.secondMachine]),
 ]
 
 function storeFact({ details: { store, unanswered } }: Cluster): Fact {

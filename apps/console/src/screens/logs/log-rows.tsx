@@ -150,7 +150,7 @@ const Row = memo(({ row, grep, hasUnit, hasMachine, hasDay }: RowProps) => {
         {hasMachine && <span className="log-machine truncate">{machine}</span>}
       </span>
       <code data-manager={isFromManager || undefined}>
-        {level !== 'info' && <b className="log-level">{level}</b>}
+        {level !== 'info' && <b className="log-level">{level} </b>}
         {isFromManager && <i>{program}: </i>}
         <Spans spans={spans} grep={grep} />
         {omitted > 0 && <i>{` … ${formatCount(omitted)} more characters are in the download`}</i>}
