@@ -4,10 +4,12 @@ import { requireNeed } from './needs.mjs'
 import { servePlayground } from './playground.mjs'
 import { findProgram, repository, runMain } from './prepare.mjs'
 
-/** Each is taken when its screen shows `text`. */
+/** Each is taken when its screen shows `text`, after the cluster has run for `runMs`. */
 const pictures = [
   { name: 'overview', theme: 'light', scene: 'update', to: '/', text: 'Worst loss' },
   { name: 'why', theme: 'dark', scene: 'shop', to: '/units/search@4.service', text: 'Uncordon' },
+  { name: 'log', theme: 'light', scene: 'shop', to: '/applications/shop?tab=log', text: 'slow request', runMs: 3000 },
+  { name: 'usage', theme: 'dark', scene: 'shop', to: '/usage', text: 'Services', runMs: 55_000 },
   { name: 'what-if', theme: 'light', scene: 'shop', to: '/what-if?q=lose fra-b1', text: 'Try ' },
 ]
 const [width, height] = [1440, 860]
@@ -29,10 +31,11 @@ await runMain(async () => {
   }
 })
 
-async function take(browser, url, folder, { name, theme, scene, to, text }) {
+async function take(browser, url, folder, { name, theme, scene, to, text, runMs = 0 }) {
   const page = await browser.newPage({ viewport: { width, height }, deviceScaleFactor: 1.5, reducedMotion: 'reduce' })
   await page.emulateMedia({ colorScheme: theme })
   await page.goto(`${url}#${new URLSearchParams({ scene, to })}`)
+  await page.waitForTimeout(runMs)
   await page.evaluate("playground.control({ kind: 'speed', speed: 0 })")
   // fleetd reads the ages of units from its event log after the watch has opened, which takes a moment of its time.
   await page.locator('[data-connection="live"]').waitFor()

@@ -139,7 +139,7 @@ it('says when the stream of a machine ends, and when a machine cannot be read', 
   await passUntil(world, () => world.journals[2].followers.size === 1)
   await world.machine(2).powerOff()
   world.disconnect(2)
-  await reader.untilText('has stopped')
+  await passUntil(world, () => reader.log()?.notices[0]?.lines[0]?.includes('has stopped') === true)
   await world.clock.advance(60_000)
   await using late = openReader(world, { name: 'web@' })
   await late.untilState('live')
@@ -147,6 +147,10 @@ it('says when the stream of a machine ends, and when a machine cannot be read', 
   expect(late.log()?.notices).toMatchObject([
     { lines: [expect.stringMatching(/^Lines of .* are missing: it is not up/)] },
   ])
+  await world.machine(2).start()
+  world.say(2, 'web@2.service', 'back')
+  await reader.untilText('back')
+  expect(reader.log()?.notices).toEqual([])
 })
 
 it('stops with the reason when its user is revoked, and keeps the lines', async () => {

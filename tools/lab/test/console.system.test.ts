@@ -5,6 +5,7 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   activate,
+  failedRequest,
   hasChromium,
   headline,
   type LiveCluster,
@@ -33,6 +34,16 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await log.getByText('the first line').waitFor()
     appendFileSync(join(live.cwd, 'input'), 'a <b>later</b> line\n')
     await log.getByText('a <b>later</b> line').waitFor()
+  })
+
+  it('stops the log of a user who is revoked, and says why', async () => {
+    await live.logIn('ann', 'viewer')
+    const page = await openTab(browser, (await live.startConsole('console tail', live.laptop)).link, failedRequest)
+    await page.getByRole('tab', { name: 'Log' }).click()
+    await page.getByText('the first line').waitFor()
+    await live.fleetctl('auth revoke --yes ann')
+    await page.getByText('Stopped', { exact: true }).waitFor()
+    expect(await page.locator('.log-notices').innerText()).toMatch(/log in|login|token/i)
   })
 
   it('shows what a unit uses', async () => {

@@ -53,7 +53,7 @@ export function FilterField({ label, placeholder, value = '', onChange }: Filter
           if (event.key === 'Escape' && text !== '') change('')
           else if (event.key === 'Escape') input.current?.blur()
           else if (event.key === 'Enter' || event.key === 'ArrowDown')
-            document.querySelector<HTMLElement>('.table')?.focus()
+            document.querySelector<HTMLElement>('.table, .log-rows > section')?.focus()
           else return
           event.preventDefault()
         }}

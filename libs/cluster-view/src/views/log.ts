@@ -11,6 +11,7 @@ import { resolveMirroredName } from '@cluster/fleet-ops/internal'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import type { LogBatch, LogStatus } from '../log-buffer.ts'
+import { createFloodDetector } from '../log-flood.ts'
 import { type LogPlan, type LogQuery, planLog } from '../log-query.ts'
 import { type LogRow, toLogRow } from '../log-row.ts'
 import { describeReadError } from '../read-error.ts'
@@ -19,8 +20,8 @@ import type { View, ViewContext } from '../view.ts'
 
 /** How many past lines are read. A machine without a stream connection gives no more. */
 const pageLines = 1000
-/** More than `lines` or `length` characters within a second are a flood. After `restMs`, the last `tailLines` are read. */
-const flood = { lines: 5000, length: 2_000_000, restMs: 2000, tailLines: 200 } as const
+/** In a flood, the stream is closed for `restMs`, and then begins with the last `tailLines`. */
+const flood = { restMs: 2000, tailLines: 200 } as const
 const [batchIntervalMs, retryMs] = [100, 3000]
 
 type Report = (change: Partial<LogStatus>, rows?: readonly LogRow[]) => void
@@ -105,13 +106,17 @@ function createLogReader({ clock, signal, pauseSignal }: ViewContext, report: Re
     }
     /** The lines before `synced`. They are reported together, because only their number tells what precedes them. */
     let past: { readonly rows: LogRow[]; count: number } | undefined = { rows: [], count: 0 }
-    let second = { startMs: clock.monotonicMs(), lines: 0, length: 0 }
+    const isFlood = createFloodDetector()
     const notices: Notice[] = []
-    /** The machines of the notices. fleetd reports each once more when it begins to follow. */
+    /** The machines whose past lines are missing. fleetd reports each once more when it begins to follow. */
     const missing = new Set<string>()
-    const reportPast = (change: Partial<LogStatus>): void => {
+    /** The machines whose stream has ended, until their next line. */
+    const silent = new Map<string, Notice>()
+    const allNotices = (): readonly Notice[] => [...notices, ...silent.values()]
+    /** @param least how many lines to assume, if not all have come */
+    const reportPast = (change: Partial<LogStatus>, least = 0): void => {
       const { rows = [], count = 0 } = past ?? {}
-      const isFull = count >= wanted
+      const isFull = Math.max(count, least) >= wanted
       // In a flood many lines have one time, so a repeat does not prove that none is missing.
       const skip = wanted === flood.tailLines ? skipMarkers.flood : rows.length === count && skipMarkers.other
       report(
@@ -132,13 +137,10 @@ function createLogReader({ clock, signal, pauseSignal }: ViewContext, report: Re
               past.count += event.lines.length
               break
             }
-            report({}, rows)
+            for (const { machineId } of event.lines) silent.delete(machineId)
+            report({ notices: allNotices() }, rows)
             hasLines = true
-            if (clock.monotonicMs() - second.startMs > 1000)
-              second = { startMs: clock.monotonicMs(), lines: 0, length: 0 }
-            second.lines += rows.length
-            for (const { message } of event.lines) second.length += message.length
-            if (second.lines > flood.lines || second.length > flood.length) return 'flood'
+            if (isFlood(event.lines, clock.monotonicMs())) return 'flood'
             break
           }
           case 'gap': {
@@ -147,17 +149,21 @@ function createLogReader({ clock, signal, pauseSignal }: ViewContext, report: Re
               const lines = [`Lines of ${machine} are missing: ${reason}.`]
               notices.push({ tone: event.isFormer ? 'idle' : 'waiting', lines })
               missing.add(event.machineId)
-            } else if (!missing.delete(event.machineId))
-              report({}, [
-                marker(`The log of ${machine} has stopped: ${reason}. It goes on when that machine is back.`),
-              ])
+            } else if (!missing.delete(event.machineId)) {
+              const lines = [
+                `The log of ${machine} has stopped: ${reason}.`,
+                'No line has come from it since. It goes on by itself when that machine is back.',
+              ]
+              silent.set(event.machineId, { tone: 'waiting', lines })
+              report({ notices: allNotices() })
+            }
             break
           }
           case 'missing':
             notices.push({ tone: 'waiting', lines: [`Output is missing: ${cluster.withLabels(event.message)}.`] })
             break
           case 'synced':
-            reportPast({ state: isOpenEnded ? 'live' : 'ended', notices })
+            reportPast({ state: isOpenEnded ? 'live' : 'ended', notices: allNotices() })
             if (!isOpenEnded) return 'complete'
             break
           case 'disconnected':
@@ -176,7 +182,7 @@ function createLogReader({ clock, signal, pauseSignal }: ViewContext, report: Re
       throw error
     } finally {
       // The filter has seen these lines, so the next stream would not bring them again.
-      if (past !== undefined && past.rows.length > 0) reportPast({})
+      if (past !== undefined && past.rows.length > 0) reportPast({}, wanted)
       reading.abort()
     }
   }

@@ -31,7 +31,8 @@ type LogFiltersProps = {
 export function LogFilters({ name, search: { machine, grep, priority, since, until }, onChange }: LogFiltersProps) {
   const machines = useView('logSources', { name }).value?.machines ?? []
   const [wantsCustom, setWantsCustom] = useState(false)
-  const isCustom = wantsCustom || until !== undefined || !ranges.some(([value]) => value === (since ?? ''))
+  const isPreset = ranges.some(([value]) => value === (since ?? ''))
+  const isCustom = wantsCustom || until !== undefined || !isPreset
   return (
     <>
       <FilterField
@@ -57,7 +58,7 @@ export function LogFilters({ name, search: { machine, grep, priority, since, unt
       <Select
         label="Time range"
         options={[...ranges, ['custom', 'Custom range']]}
-        value={isCustom ? 'custom' : since}
+        value={isCustom && !(since && isPreset) ? 'custom' : since}
         onChange={(next) => {
           setWantsCustom(next === 'custom')
           if (next !== 'custom') onChange({ since: next, until: undefined })

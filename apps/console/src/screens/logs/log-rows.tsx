@@ -1,7 +1,7 @@
 /** The lines of a log. Only those in sight are drawn, and new ones are followed only while the reader is at the end. */
 import { formatCount, type LogBuffer, type LogRow } from '@cluster/cluster-view'
 import { useVirtualizer } from '@tanstack/react-virtual'
-import { type CSSProperties, memo, useCallback, useLayoutEffect, useMemo, useRef, useState } from 'react'
+import { type CSSProperties, memo, useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'react'
 import { timeFormat } from '../../ui/format-time.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { LongName } from '../../ui/long-name.tsx'
@@ -42,11 +42,12 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
     element.scrollTop = element.scrollHeight
     pinnedTop.current = element.scrollTop
   })
+  // The virtualizer never forgets the height of a row, and a log may be followed for days.
+  useEffect(() => {
+    for (const key of virtualizer.itemSizeCache.keys()) if (Number(key) < dropped) virtualizer.itemSizeCache.delete(key)
+  }, [virtualizer, dropped])
   const { widths, hasSeveralMachines, hasSeveralDays } = useMemo(() => measure(rows), [rows])
   const unseen = log.dropped + log.rows.length - dropped - rows.length
-  const times = rows.flatMap((row, index) =>
-    row.kind === 'line' && (index < 2 || index === rows.length - 1) ? row.timeMs : [],
-  )
   return (
     <div className="log-rows" data-wrap={isWrapped} style={widths}>
       <section
@@ -62,7 +63,7 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
       >
         <div style={{ height }}>
           {hasEarlier && (
-            <button type="button" className="button log-earlier" onClick={() => onEarlier(earlierEnd(times))}>
+            <button type="button" className="button log-earlier" onClick={() => onEarlier(earlierEnd(rows))}>
               Show earlier lines
             </button>
           )}
@@ -109,7 +110,8 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
 }
 
 /** The earlier page ends with the first line of this one, unless all lines have one time and it would be the same page. */
-function earlierEnd(times: readonly number[]): number {
+function earlierEnd(rows: readonly LogRow[]): number {
+  const times = rows.flatMap((row) => (row.kind === 'line' ? row.timeMs : []))
   const [first = 0, last = 0] = [times[0], times.at(-1)]
   return Math.ceil(first) < Math.ceil(last) ? Math.ceil(first) : Math.floor(first) - 1
 }

@@ -4,11 +4,10 @@ import { Icon } from '../../ui/icon.tsx'
 
 type ChartProps = { readonly chart: UsageChart }
 
-export function UsageCard({
-  title,
-  chart,
-  minutes,
-}: ChartProps & { readonly title: string; readonly minutes: number }) {
+/** `note` stands beside the value if nothing is reserved. */
+type UsageCardProps = ChartProps & { readonly title: string; readonly minutes: number; readonly note: string }
+
+export function UsageCard({ title, chart, minutes, note }: UsageCardProps) {
   const { text, peak, reserved, capacity, isHigh } = chart
   const facts = [reserved && `${reserved.text} reserved`, capacity && `${capacity} capacity`].filter(Boolean)
   return (
@@ -24,9 +23,7 @@ export function UsageCard({
       </div>
       <p>
         <b>{text ?? '–'}</b>
-        <span className="faint">
-          {facts.join(' · ') || (title === 'Restarts' ? 'by Restart=' : 'nothing reserved')}
-        </span>
+        <span className="faint">{facts.join(' · ') || note}</span>
       </p>
       <Drawing chart={chart} />
       <div className="usage-axis">

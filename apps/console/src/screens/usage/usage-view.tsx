@@ -43,13 +43,13 @@ export function UsageBody({ value, error, sort, hasOneMachine = false }: UsageBo
       <Notices notices={notices} />
       {total ? (
         <div className="usage-cards">
-          <UsageCard title="CPU" chart={total.cpu} minutes={minutes} />
-          <UsageCard title="Memory" chart={total.memory} minutes={minutes} />
-          <UsageCard title="Restarts" chart={total.restarts} minutes={minutes} />
+          <UsageCard title="CPU" chart={total.cpu} minutes={minutes} note="nothing reserved" />
+          <UsageCard title="Memory" chart={total.memory} minutes={minutes} note="nothing reserved" />
+          <UsageCard title="Restarts" chart={total.restarts} minutes={minutes} note="automatic" />
         </div>
       ) : (
         notices.length === 0 && (
-          <Empty title="There is nothing to measure" text="Only services that are on a machine use something." />
+          <Empty title="There is nothing to measure" text="Only services on a machine that is up are measured." />
         )
       )}
       {hasTable && (
@@ -66,7 +66,8 @@ export function UsageBody({ value, error, sort, hasOneMachine = false }: UsageBo
       {total && (
         <p className="note">
           The history begins when you open this, and goes back five minutes. For a longer one, use Prometheus. The
-          dashed line is what CPU= and Memory= reserve for placement; it is not a limit.
+          dashed line is what CPU= and Memory= reserve for placement; it is not a limit. “–” means that a unit does not
+          run, or that its machine does not count this.
         </p>
       )}
     </div>
@@ -79,6 +80,7 @@ function UsageTable({ rows, hasMachines }: Pick<Usage, 'rows'> & { readonly hasM
   return (
     <PlainTable
       label="Usage"
+      widths={hasUnits ? ['19%'] : []}
       columns={[...names, 'CPU', 'CPU reserved', 'Memory', 'Memory reserved', 'Restarts']}
       rows={rows.map(({ key, unit, machine, cpu, memory, restarts, wasOutOfMemory }) => ({
         key,
