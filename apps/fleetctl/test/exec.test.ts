@@ -6,7 +6,11 @@ import { fleetctlIn, worldAround } from './world.ts'
 let cluster: Awaited<ReturnType<typeof createStreamCluster>>
 beforeAll(async () => {
   cluster = await createStreamCluster()
+  await cluster.startOn(1, 'web@0.service')
   await cluster.startOn(1, 'web@1.service')
+  // The first instance stays launched, so the choice among the instances must go by their status.
+  cluster.machine(1).systemd.crash('web@0.service', { kind: 'exited', status: 1 })
+  await cluster.clock.advance(1000)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

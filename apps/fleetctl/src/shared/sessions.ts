@@ -1,7 +1,7 @@
 /** What `exec` and `run` have in common. */
 import { booleanFlag, type FlagValues, stringFlag } from '@cluster/cli'
 import type { ExecRequest } from '@cluster/fleet-api'
-import { findUpMachine, readKnownMachines, requireOneUnit, resolveName } from '@cluster/fleet-ops/internal'
+import { chooseUnit, findUpMachine, readKnownMachines } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { printStderr, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
@@ -32,7 +32,8 @@ export async function runSession(
   { name, command, isTask, machine, noTty }: Session,
 ): Promise<number> {
   const { io, host, fleet, signal } = context
-  const unit = await chooseUnit(context, name)
+  const { name: unit, isChosen } = await chooseUnit(context, name)
+  if (isChosen) printStderr(context, `Using ${unit}`)
   const machineId =
     machine === ''
       ? undefined
@@ -69,13 +70,4 @@ export async function runSession(
     if (reader.gone.aborted) return brokenPipeExitCode
     throw error
   }
-}
-
-/** Any instance of a template will do, and one that runs is preferred. */
-async function chooseUnit(context: FleetContext, typed: string): Promise<string> {
-  const { kind, units } = await resolveName(context, typed)
-  const instance = units.find(({ currentState }) => currentState === 'launched') ?? units[0]
-  if (kind !== 'template' || instance === undefined) return (await requireOneUnit(context, typed)).name
-  printStderr(context, `Using ${instance.name}`)
-  return instance.name
 }
