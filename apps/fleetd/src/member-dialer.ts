@@ -3,7 +3,6 @@ import { stat } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
 import { linkPath } from '@cluster/fleet/internal'
 import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
-import { systemClock } from '@cluster/prelude/system'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { siblingUrl } from '@cluster/trust/internal/ports'
 import type { FleetdConfig } from './config.ts'
@@ -20,20 +19,23 @@ export async function openMemberDialer(
   { onClose, signal: stopping }: LifecycleAndLoggers,
 ): Promise<FleetOptions['memberDialer']> {
   const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(trustDir)
-  const tls = { ...(await readReloadableTlsFiles({ certFile, keyFile, caFile, crlFile })), sourceAddress }
-  const client = createHttpClient({ tls })
+  const openClient = async () =>
+    createHttpClient({
+      tls: { ...(await readReloadableTlsFiles({ certFile, keyFile, caFile, crlFile })), sourceAddress },
+    })
+  const client = await openClient()
   onClose('streams', async () => client[Symbol.asyncDispose]())
   const changedAtMs = async () => (await stat(certFile)).mtimeMs
   let presentedMs = await changedAtMs()
   /** A member ends a link when its certificate expires, unless it has seen the renewed one on any connection. */
   async function presentRenewedCertificate(urls: readonly string[]): Promise<void> {
-    const before = presentedMs
-    presentedMs = await changedAtMs()
-    if (presentedMs === before) return
-    // The client looks at its files once a second.
-    await systemClock.sleep(1000, stopping)
-    await Promise.all(
-      urls.map(async (url) => (await client.fetch({ url: url + linkPath, signal: stopping })).discard()),
+    const renewedMs = await changedAtMs()
+    if (renewedMs === presentedMs) return
+    // A new client has the files as they are now, whereas `client` may have looked at them just before the renewal.
+    await using renewed = await openClient()
+    presentedMs = renewedMs
+    await Promise.allSettled(
+      urls.map(async (url) => (await renewed.fetch({ url: url + linkPath, signal: stopping })).discard()),
     )
   }
   return {
