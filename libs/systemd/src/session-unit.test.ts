@@ -1,8 +1,12 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { relaxedEscapeWordSyntax, wordsUntilError } from '@cluster/unit-file/internal'
 import type { UnitSessionRequest } from '@cluster/unit-manager'
 import { readServiceOptions } from '@cluster/unit-manager/internal'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { renderSessionUnit } from './session-unit.ts'
 
 type Given = Partial<UnitSessionRequest> & { readonly start?: readonly string[]; readonly flags?: readonly string[] }
@@ -11,7 +15,7 @@ function render({ start = ['/bin/db'], flags = [], ...request }: Given): readonl
   const options = readServiceOptions('[Service]\nUser=db\nProtectHome=yes\nRestart=always\nExecStop=/bin/stop\n')
   const unit = { name: 'db.service', options, properties: { ExecStartEx: [[start[0], start, flags]] } }
   const whole = { unit: unit.name, command: ['psql'], mode: 'exec', ...request } as const
-  return renderSessionUnit(unit, whole, 'ID', { sockets: ['/0', '/1', '/2'] }).split('\n')
+  return renderSessionUnit(unit, whole, '1d', { sockets: ['/0', '/1', '/2'] }).split('\n')
 }
 
 /** The words of `ExecStart=`, with `$$` and `%%` as they are. */
@@ -40,47 +44,43 @@ it('no word of a command can add a setting, a command, a specifier or a variable
   )
 })
 
-const podman = ['/usr/bin/podman', '--log-level', 'info', 'run']
-const mark = '-i -e FLEET_SESSION=ID'
+const mark = '-i -e FLEET_SESSION=1d'
+const withLimit = `/bin/sh -c ulimit -m ${2 ** 40 + 0x1d}; exec "$@" fleetctl`
 
-it.each<[string, Given, string]>([
-  [
-    'a named container',
-    { start: [...podman, '$FLEET_DNS', '--name', 'db', 'pg'] },
-    `/usr/bin/podman --log-level info exec ${mark} db psql`,
-  ],
-  [
-    'one in a script',
-    { start: ['/bin/sh', '-c', 'exec docker run $FLEET_DNS --name=db pg'] },
-    `docker exec ${mark} db psql`,
-  ],
-  [
-    'a privileged client',
-    { start: ['docker', 'run', '--name=db', 'pg'], flags: ['privileged'] },
-    `+docker exec ${mark} db psql`,
-  ],
-  [
-    'a second container without the name and the ports of the first',
-    {
-      mode: 'task',
-      start: [
-        'docker',
-        'run',
-        ...`--label=fleet.unit=db $FLEET_DNS --name db -d --rm -p 1:1 -p2:2 --publish=3:3 -v a:/b -e A=\${A} --pid host pg serve`.split(
-          ' ',
-        ),
-      ],
-    },
-    `docker run --rm --name fleet-task-ID ${mark} $FLEET_DNS -v a:/b -e A=\${A} --pid host pg psql`,
-  ],
-])('runs the command in %s', (_, given, line) => {
-  expect(wordsOf(given).join(' ')).toBe(line)
+describe('exec in a container', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'session-unit-'))
+  const docker = join(folder, 'docker')
+  // The probe for a shell has no -i, and fails in the container `bare`.
+  const client = 'case "$*" in ps*) echo found;; *" -i "*) echo "$*";; *bare*) exit 127;; esac'
+  beforeAll(() => writeFileSync(docker, `#!/bin/sh\n${client}`, { mode: 0o755 }))
+  afterAll(() => rmSync(folder, { recursive: true }))
+  const run = (given: Given) => {
+    const [shell = '', ...args] = wordsOf(given).map((word) => word.replaceAll('$$', '$'))
+    return spawnSync(shell.replace('+', ''), args, { env: { PATH: folder }, encoding: 'utf8' }).stdout.trim()
+  }
+
+  it.each<[string, readonly string[], string]>([
+    [
+      'by its name',
+      [docker, '--log-level', 'info', 'run', '$FLEET_DNS', '--name', 'db', 'pg'],
+      `--log-level info exec ${mark} db ${withLimit} psql`,
+    ],
+    ['in a script', ['/bin/sh', '-c', 'exec docker run $FLEET_DNS --name=db pg'], `exec ${mark} db ${withLimit} psql`],
+    ['by its label', [docker, 'run', '--label=fleet.unit=db', 'pg'], `exec ${mark} found ${withLimit} psql`],
+    ['without a shell', [docker, 'run', '--name=bare', 'pg'], `exec ${mark} bare psql`],
+  ])('finds it %s', (_, start, line) => expect(run({ start })).toBe(line))
+
+  it("does not look for a privileged client by the unit's PATH", () => {
+    const given = { start: ['/bin/sh', '-c', 'docker run --name=db pg'], flags: ['privileged'] }
+    expect([wordsOf(given)[0], run(given)]).toEqual(['+/bin/sh', ''])
+  })
 })
 
-it('finds a container without a name by its label, but not with a privileged shell', () => {
-  const start = ['docker', 'run', '--label=fleet.unit=db', 'pg']
-  expect(wordsOf({ start }).slice(-3)).toEqual(['docker', 'label=fleet.unit=db', 'psql'])
-  expect(() => render({ start, flags: ['privileged'] })).toThrow('cannot be found')
+it('a task gets a second container without the name and the ports of the first', () => {
+  const options = `--label=fleet.unit=db $FLEET_DNS --name db -d --rm -p 1:1 -p2:2 --publish=3:3 -v a:/b -e A=\${A} --pid host`
+  expect(wordsOf({ mode: 'task', start: `docker run ${options} pg serve`.split(' ') }).join(' ')).toBe(
+    `docker run --rm --name fleet-task-1d ${mark} $FLEET_DNS -v a:/b -e A=\${A} --pid host pg psql`,
+  )
 })
 
 it.each([[['/bin/sh', '-c', 'docker run pg']], [['docker', 'run', '$OPTIONS', 'pg']]])(

@@ -7,13 +7,11 @@ import {
 } from '@cluster/unit-file/internal'
 import type { UnitSessionRequest } from '@cluster/unit-manager'
 import { companionRefusal, escapePercent, inheritedSettings, type LoadedService } from './companion-unit.ts'
+import { type SessionMarks, sessionMarks } from './session-marks.ts'
 import { dbusArrayItems } from './systemd-bus.ts'
 
 /** The terminal of a session, or the sockets of its input, output and errors. */
 export type SessionFiles = { readonly tty: string } | { readonly sockets: readonly string[] }
-
-/** A variable that marks the processes of a session in a container. They are not in the companion's cgroup. */
-export const containerMark = (id: string): string => `FLEET_SESSION=${id}`
 
 /** A word of `Exec…=` in which systemd still expands variables. No byte of it can end the word or the line. */
 const quote = (word: string): string =>
@@ -60,19 +58,31 @@ function findContainerStart({ properties }: LoadedService): ContainerStart | und
 /** Whether the session's command runs in a container. */
 export const runsContainer = (unit: LoadedService): boolean => findContainerStart(unit) !== undefined
 
+/** Where systemd looks for a program. A privileged shell must not use a `PATH` that the service may control. */
+const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+/** A script that runs the command in the unit's container, with the mark of a limit if the image has a shell to set it. */
 function execInContainer(
-  { run, client, prefix }: ContainerStart,
+  { run, client, args, prefix }: ContainerStart,
+  { rssLimitKib }: SessionMarks,
   options: readonly string[],
   command: readonly string[],
 ) {
   const name = containerRunOptionValue(run, 'name')
-  if (name !== undefined) return [...client, 'exec', ...options, name, ...command]
-  const label = run.options.find((word) => word.startsWith('--label=fleet.unit='))?.slice(2)
-  // A privileged shell would find the client by a `PATH` that the service may control.
-  if (label === undefined || prefix !== '')
+  const container = name ?? run.options.find((word) => word.startsWith('--label=fleet.unit='))?.slice(2)
+  if (container === undefined)
     throw companionRefusal('session', 'the container of the unit cannot be found', 'give it a --name')
-  const script = `client=$1 label=$2; shift 2; exec "$client" exec ${options.join(' ')} "$("$client" ps -q --filter "$label" | head -n 1)" "$@"`
-  return ['/bin/sh', '-c', literal(script), 'fleetctl', run.client, label, ...command]
+  const call = ['"$program"', ...client.slice(1).map((_, at) => `"$word${at}"`)].join(' ')
+  const setLimit = `ulimit -m ${rssLimitKib}`
+  const script = [
+    // A script of the unit finds its client by the unit's `PATH`.
+    `program=$(${args === undefined && prefix === '' ? '' : `PATH=${systemPath}; `}command -v "$1") || exit 127; shift`,
+    ...client.slice(1).map((_, at) => `word${at}=$1; shift`),
+    `container=${name === undefined ? `$(${call} ps -q --latest --filter status=running --filter "$1")` : '$1'}; shift`,
+    `${call} exec "$container" /bin/sh -c '${setLimit}' </dev/null >/dev/null 2>&1 && set -- /bin/sh -c '${setLimit}; exec "$@"' fleetctl "$@"`,
+    `exec ${call} exec ${options.join(' ')} "$container" "$@"`,
+  ]
+  return ['/bin/sh', '-c', literal(script.join('; ')), 'fleetctl', ...client, container, ...command]
 }
 
 /** The options of `run` that only one container can have, or that tie it to the service. */
@@ -104,9 +114,10 @@ function commandLines(unit: LoadedService, request: UnitSessionRequest, id: stri
     '-i',
     ...(terminal ? ['-t', '-e', `TERM=${terminal.name.replace(/[^\w.+-]/g, '')}`] : []),
     '-e',
-    containerMark(id),
+    sessionMarks(id).variable,
   ]
-  if (mode === 'exec') return [line(`ExecStart=${start.prefix}`, execInContainer(start, options, command))]
+  if (mode === 'exec')
+    return [line(`ExecStart=${start.prefix}`, execInContainer(start, sessionMarks(id), options, command))]
   const name = `fleet-task-${id}`
   return [
     line('ExecStart=', [

@@ -11,16 +11,17 @@ import { companionName, requireSameSettings } from './companion-unit.ts'
 import { linkPath, readService } from './loaded-service.ts'
 import { runAsTransientUnit } from './run-as-unit.ts'
 import { openSessionSockets, openSessionTerminal } from './session-io.ts'
-import { containerMark, renderSessionUnit, runsContainer } from './session-unit.ts'
+import { sessionMarks, signalCommand } from './session-marks.ts'
+import { renderSessionUnit, runsContainer } from './session-unit.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
-/** Sends the signal `$2` to the processes with the variable `$1`. `docker exec` and `podman exec` pass none on. */
-const signalMarked = 'for pid in $(grep -lszxF "$1" /proc/[0-9]*/environ | cut -d/ -f3); do kill -s "$2" "$pid"; done'
-
-/** Ends a session when its input closes, so also when fleetd dies: `KillMode=process` leaves this shell running. */
-const guardScript = `unit=$1 link=$2 file=$3 path=$4 mark=$5 signal_marked=$6; read -r _
+/**
+ * Ends a session when its input closes, so also when fleetd dies: `KillMode=process` leaves this shell running. Further
+ * arguments are the command that kills the processes in a container.
+ */
+const guardScript = `unit=$1 link=$2 file=$3 path=$4; shift 4; read -r _
 systemctl stop "$unit"
-[ -z "$mark" ] || systemd-run --quiet --collect --wait /bin/sh -c "$signal_marked; true" sh "$mark" KILL
+[ $# = 0 ] || systemd-run --quiet --collect --wait "$@"
 systemctl reset-failed "$unit"; rm -f "$link" "$file" "$path".[012]`
 
 /** Resolves to whether systemctl has succeeded. */
@@ -44,10 +45,11 @@ export async function openSession(
   const id = randomBytes(8).toString('hex')
   const name = companionName(unit.name, id, 'session')
   const [link, file, path] = [linkPath(name, systemd), join(folder, name), join(folder, id)]
-  const mark = runsContainer(unit) ? containerMark(id) : ''
+  const marks = runsContainer(unit) ? sessionMarks(id) : undefined
   ensureDirectory(folder, 0o700)
   const io = await (request.terminal ? openSessionTerminal(request.terminal) : openSessionSockets(path))
-  const words = [name, link, file, path, mark, signalMarked.replaceAll('$', () => '$$')]
+  const killAll = marks === undefined ? [] : signalCommand(marks, 'KILL')
+  const words = [name, link, file, path, ...killAll.map((word) => word.replaceAll('$', () => '$$'))]
   const guard = spawn('/bin/sh', ['-c', guardScript, 'sh', ...words], { stdio: ['pipe', 'ignore', 'ignore'] })
   const guardEnded = once(guard, 'close').catch(() => undefined)
   // The terminal is closed last, because systemd resets the owner of its path, which the next session may get.
@@ -88,8 +90,8 @@ export async function openSession(
       pending.add(given)
       void enqueue(async () => {
         pending.delete(given)
-        if (mark === '') await systemctl(['kill', `--signal=${given}`, '--', name])
-        else await runAsTransientUnit(['/bin/sh', '-c', signalMarked, 'sh', mark, given.slice('SIG'.length)])
+        if (marks === undefined) await systemctl(['kill', `--signal=${given}`, '--', name])
+        else await runAsTransientUnit(signalCommand(marks, given.slice('SIG'.length)))
       })
     },
   }

@@ -67,9 +67,9 @@ beforeAll(async () => {
 }, 600_000)
 afterAll(() => guideLab?.[Symbol.asyncDispose]())
 
-/** Starts a command that ignores the signals of a stop and has a child, and waits until it runs. */
+/** Starts a command that ignores the signals of a stop, has a child and an orphan without its environment, and waits until it runs. */
 async function startStubborn(verb: string, unit: string): Promise<void> {
-  const command = `fleetctl ${verb} ${unit} -- sh -c 'trap "" HUP TERM; sleep 98765 & echo up; wait'`
+  const command = `fleetctl ${verb} ${unit} -- sh -c 'trap "" HUP TERM; (env -i setsid /bin/sleep 98765 &); sleep 98765 & echo up; wait'`
   await onLaptop(
     `rm -f status; : >output; (set +e; ${command} & echo $! >pid; wait $!; echo $? >status) >output 2>&1 &`,
   )
