@@ -39,12 +39,17 @@ export async function benchLogs(
     await sh(member, 'fleetctl cluster init && systemctl enable --now fleetd')
     await sh(agent, await sh(member, 'fleetctl token create | tail -n 1'))
     await sh(member, 'fleetctl cordon node1; fleetctl auth login-line bench --role admin | tail -n 1 | bash')
-    const delayMs = await measureDelay(sh)
+    const [delayMs, journalctlDelayMs] = await measureDelays(sh)
     const [own, journalctl] = await measureRates(sh, rounds)
     return table(
       ['', 'fleetctl logs', 'journalctl on the machine', 'ratio'],
       [
-        ['a new line arrives after', `${delayMs.toFixed(0)} ms`, '', ''],
+        [
+          'a new line arrives after',
+          `${delayMs.toFixed(0)} ms`,
+          `${journalctlDelayMs.toFixed(0)} ms`,
+          (delayMs / journalctlDelayMs).toFixed(2),
+        ],
         ['lines a second, as JSON', own.toFixed(0), journalctl.toFixed(0), (own / journalctl).toFixed(2)],
       ],
     )
@@ -54,15 +59,23 @@ export async function benchLogs(
   }
 }
 
-/** The median time from a unit's `echo` to the reader of fleetctl's output. The machines share the host's clock. */
-async function measureDelay(sh: Shell): Promise<number> {
+/**
+ * The median time from a unit's `echo` to the reader of fleetctl's output, and of journalctl's. The machines share the
+ * host's clock. journalctl comes first, because it also gets lines sooner while fleetd follows the journal.
+ */
+async function measureDelays(sh: Shell): Promise<readonly [number, number]> {
   await sh(member, start('clock', 'while sleep 0.0$$((RANDOM %% 9 + 1)); do echo $$EPOCHREALTIME; done'))
   const reader = `head -n ${sampleCount} | while read -r at; do echo "$at $EPOCHREALTIME"; done`
-  const pairs = await sh(member, `fleetctl logs -f -n 0 -o cat clock | stdbuf -oL ${reader}`)
+  const delayOf = async (machine: string, command: string): Promise<number> => {
+    const pairs = await sh(machine, `${command} | stdbuf -oL ${reader}`)
+    return median(
+      Array.from(pairs.matchAll(/^([\d.]+) ([\d.]+)$/gm), ([, from, to]) => 1000 * (Number(to) - Number(from))),
+    )
+  }
+  const journalctl = await delayOf(agent, 'journalctl -f -n 0 -o cat -u clock')
+  const own = await delayOf(member, 'fleetctl logs -f -n 0 -o cat clock')
   await sh(member, 'fleetctl destroy --yes clock')
-  return median(
-    Array.from(pairs.matchAll(/^([\d.]+) ([\d.]+)$/gm), ([, from, to]) => 1000 * (Number(to) - Number(from))),
-  )
+  return [own, journalctl]
 }
 
 /** The median lines a second of fleetctl and of journalctl, in turns. */
