@@ -126,6 +126,7 @@ export const systemSuites = [
     'data-faults',
     'docker',
     'exec',
+    'failures',
     'files',
     'name-docker',
     'name-podman',

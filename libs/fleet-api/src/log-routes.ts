@@ -45,7 +45,7 @@ const logsQuery = wireObject({
   application: text('In place of "unit": the units of this application'),
   machineId: withWireName('machineID', v.optional(machineIdSchema()), 'Only from this machine'),
   invocation: withOpenApiDescription(
-    "Only the lines of the run with this invocation ID, and systemd's lines about it",
+    "Only the lines of the run with this invocation ID, and systemd's lines about it. Not with follow",
     v.optional(v.pipe(limitedString(32), v.regex(invocationPattern, '"invocation" has 32 hexadecimal digits'))),
   ),
   lines: numberParameter('lines', /^\d{1,9}$/, 'a number', 'Only the last N lines of all units together'),

@@ -1,14 +1,16 @@
 /** Reads and follows a unit's journal through `journalctl --output=json`. */
 
-import { spawn } from 'node:child_process'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { execFile, spawn } from 'node:child_process'
+import { coalesceCalls, tryOrUndefined } from '@cluster/prelude/internal'
 import { type JournalEntry, type JournalScan, SystemdError } from '@cluster/unit-manager'
-import { lastLogLines, requireManageableName, searchLimits } from '@cluster/unit-manager/internal'
+import { isQuotable, lastLogLines, requireManageableName, searchLimits } from '@cluster/unit-manager/internal'
+import { wakeJournalFollowers } from './journal-wakeups.ts'
+import { journalLagMs, selectRun } from './run-entries.ts'
 
 /** Which journal entries `readJournal` yields. Only `unit` is required. */
 export type JournalQuery = {
   readonly unit: string
-  /** Limits the result to the output of this invocation, and systemd's messages about it. */
+  /** Limits the result to the output of this invocation, and systemd's messages about it. `follow` is then ignored. */
   readonly invocationId?: string | undefined
   /** The number of most recent entries to return. Default: all. */
   readonly lines?: number | undefined
@@ -40,17 +42,26 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
   const { unit, invocationId, lines, follow = false, signal, sinceMs } = query
   const options = [
     `--unit=${unit}`,
-    ...invocationMatches(invocationId),
     `--lines=${lines ?? 'all'}`,
     ...timeOption('since', sinceMs),
     ...(follow ? followOptions : []),
   ]
-  for await (const entries of runJournalctl([unit], options, query)) {
+  const batches =
+    invocationId === undefined ? runJournalctl([unit], options, query) : [await readEndOfRun(query, invocationId)]
+  for await (const entries of batches) {
     for (const entry of entries) {
       yield entry
       if (signal?.aborted) return
     }
   }
+}
+
+async function readEndOfRun(query: JournalQuery, invocation: string): Promise<readonly JournalEntry[]> {
+  const { unit, sinceMs, lines = Number.POSITIVE_INFINITY } = query
+  const entries: JournalEntry[] = []
+  for await (const batch of scanRun({ units: [unit], invocation, sinceMs, order: 'newest-first' }, query))
+    if (entries.push(...batch) >= lines) break
+  return entries.slice(0, lines).reverse()
 }
 
 /**
@@ -59,32 +70,59 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
  * @throws the errors of {@link readJournal}
  */
 export function scanJournal(scan: JournalScan, signal: AbortSignal, journalctl?: string) {
-  const { units, invocation, sinceMs, untilMs, order } = scan
-  const options = [
-    ...units.map((unit) => `--unit=${unit}`),
-    ...invocationMatches(invocation),
-    ...timeOption('since', sinceMs),
-    ...timeOption('until', untilMs),
-    ...{ 'oldest-first': [], 'newest-first': ['--reverse'], follow: ['--lines=all', ...followOptions] }[order],
-  ]
-  return runJournalctl(units, options, { signal, journalctl })
+  const { invocation } = scan
+  return invocation === undefined
+    ? runJournalctl(scan.units, scanOptions(scan), { signal, journalctl })
+    : scanRun({ ...scan, invocation }, { signal, journalctl })
 }
 
+const scanOptions = ({ units, sinceMs, untilMs, order }: JournalScan): readonly string[] => [
+  ...units.map((unit) => `--unit=${unit}`),
+  ...timeOption('since', sinceMs),
+  ...timeOption('until', untilMs),
+  ...{ 'oldest-first': [], 'newest-first': ['--reverse'], follow: ['--lines=all', ...followOptions] }[order],
+]
+
 /** The `lastLines` of `UnitManager`. It reads backwards, so that long lines take no more memory than short ones. */
-export async function readLastLines(unit: string, invocationId: string): Promise<readonly string[]> {
+export async function readLastLines(unit: string, invocation: string): Promise<readonly string[]> {
   const entries: JournalEntry[] = []
   let length = 0
-  for await (const batch of runJournalctl([unit], [`_SYSTEMD_INVOCATION_ID=${invocationId}`, '--reverse'], {})) {
-    entries.push(...batch)
+  for await (const batch of scanRun({ units: [unit], invocation, order: 'newest-first' }, {}, [
+    `--user-unit=${unit}`,
+  ])) {
+    entries.push(...batch.filter(isQuotable))
     for (const { message } of batch) length += message.length
     if (entries.length >= searchLimits.linesMax || length > searchLimits.lengthMax) break
   }
   return lastLogLines(entries.reverse())
 }
 
-/** journalctl combines these with `--unit`, so an ID never selects the lines of another unit. */
-const invocationMatches = (id: string | undefined): readonly string[] =>
-  id === undefined ? [] : [`_SYSTEMD_INVOCATION_ID=${id}`, '+', `INVOCATION_ID=${id}`]
+/** Finds the run by the journal's index, and then reads the unit from shortly before it. */
+async function* scanRun(
+  scan: JournalScan & { readonly invocation: string },
+  reader: Pick<JournalQuery, 'signal' | 'journalctl'>,
+  moreUnits: readonly string[] = [],
+): AsyncGenerator<readonly JournalEntry[]> {
+  const { units, invocation, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = scan
+  await syncJournal()
+  // journalctl combines these matches with `--unit`, so an ID never selects the lines of another unit.
+  const matches = [...moreUnits, `_SYSTEMD_INVOCATION_ID=${invocation}`, '+', `INVOCATION_ID=${invocation}`]
+  let edgeMs: number | undefined
+  for await (const [first] of runJournalctl(units, [...scanOptions({ units, order }), ...matches], reader)) {
+    edgeMs = first?.timeMs
+    if (edgeMs !== undefined) break
+  }
+  if (edgeMs === undefined) return
+  const range = order === 'newest-first' ? { untilMs: edgeMs + journalLagMs } : { sinceMs: edgeMs - journalLagMs }
+  const batches = runJournalctl(units, [...scanOptions({ units, order, ...range }), ...moreUnits], reader)
+  for await (const batch of selectRun(batches, invocation))
+    yield batch.filter(({ timeMs }) => timeMs >= sinceMs && timeMs <= untilMs)
+}
+
+/** Waits until journald has stored what it has got. The error is often the last of many lines, and those come late. */
+const syncJournal = coalesceCalls(
+  () => new Promise<void>((resolve) => void execFile('journalctl', ['--sync'], { timeout: 1000 }, () => resolve())),
+)
 
 /** Without `--merge`, `--follow` keeps to the current boot, whose ID is wrong in a sandbox within a system container. */
 const followOptions = ['--merge', '--follow']
@@ -100,6 +138,7 @@ async function* runJournalctl(
   for (const unit of units) requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true
   if (stopped()) return
+  using _wakeups = options.includes('--follow') ? wakeJournalFollowers() : undefined
   // Without --all, journalctl prints long and binary fields as null.
   const format = ['--output=json', `--output-fields=${outputFields}`, '--all', '--quiet', '--no-pager']
   const child = spawn(journalctl, [...format, ...options], { stdio: ['ignore', 'pipe', 'pipe'] })

@@ -25,7 +25,14 @@ export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
-export { lastLogLines, mainLogLine, searchLimits, selectPublishedLines, toPublishedLine } from './log-tail.ts'
+export {
+  isQuotable,
+  lastLogLines,
+  mainLogLine,
+  searchLimits,
+  selectPublishedLines,
+  toPublishedLine,
+} from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export { canReload, unitReloadError } from './reload.ts'
 export { hasKnownTimeZone, nextCalendarTime } from './rules/calendar.ts'

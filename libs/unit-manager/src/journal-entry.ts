@@ -18,7 +18,7 @@ export type JournalEntry = {
 /** Selects the entries of several units in a range of time. Both ends are inclusive, in ms since the Unix epoch. */
 export type JournalScan = {
   readonly units: readonly string[]
-  /** Only the entries of the run with this invocation ID, and those of systemd about it. */
+  /** Only the entries of the run with this invocation ID, and those of systemd about it. Not with `follow`. */
   readonly invocation?: string | undefined
   readonly sinceMs?: number | undefined
   readonly untilMs?: number | undefined

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { lastLogLines, mainLogLine, selectPublishedLines, toPublishedLine } from './log-tail.ts'
+import { isQuotable, lastLogLines, mainLogLine, selectPublishedLines, toPublishedLine } from './log-tail.ts'
 
 const linesOf = (...messages: readonly string[]) =>
   selectPublishedLines(
@@ -9,6 +9,7 @@ const linesOf = (...messages: readonly string[]) =>
 it('keeps the last three non-empty lines', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])
   expect(linesOf()).toEqual([])
+  expect(linesOf('one', 'c0'.repeat(32))).toEqual(['one'])
 })
 
 it.each([
@@ -48,6 +49,11 @@ it('searches a limited length, but always the last line', () => {
 it('keeps the last lines if they have the error', () => {
   const lines = linesOf('error: early', 'one', 'FATAL: wrong password', 'two', 'three')
   expect([lines, mainLogLine(lines)]).toEqual([['FATAL: wrong password', 'two', 'three'], 'three'])
+})
+
+it("quotes none of systemd's lines, except that of a kill for lack of memory", () => {
+  const messages = ["Failed with result 'exit-code'.", 'A process of this unit has been killed by the OOM killer.']
+  expect(messages.map((message) => isQuotable({ program: 'systemd', message }))).toEqual([false, true])
 })
 
 it('strips escape sequences and control characters', () => {

@@ -6,6 +6,13 @@ export const searchLimits = { linesMax: 10_000, lengthMax: 256 * 1024 } as const
 const publishedLinesMax = 3
 const lineLengthMax = 200
 
+/**
+ * Whether an entry may be quoted. "Started …" and "Failed with result …" would take the place of the program's own error.
+ * With `OOMPolicy=continue`, the default for containers, only systemd's line tells of a kill for lack of memory.
+ */
+export const isQuotable = ({ program, message }: Pick<JournalEntry, 'program' | 'message'>): boolean =>
+  (program !== 'systemd' && program !== 'supervisor') || message.includes('OOM killer')
+
 /** The last non-empty lines, oldest first. They are not shortened, so that a secret in them can still be masked. */
 export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
   const lines = entries.flatMap(({ message }) => message.split('\n')).filter((line) => plainText(line) !== '')
@@ -24,7 +31,7 @@ const errorWords =
   /\b(?:\w*(?:error|exception)|fatal|panic(?:ked)?|emerg|crit|fail(?:ed|ure)|cannot|could not|unable)\b/i
 /** The usual causes. A wrapper such as npm, or a handler of the error, often prints an error without the cause after them. */
 const causeWords =
-  /already in use|(?:permission|access) denied|connection refused|ECONNREFUSED|authentication failed|WRONGPASS|out of memory|cannot (?:find|load|allocate|open shared)|no module named|no such (?:file|host)|(?::|command) not found|no space left/i
+  /already in use|(?:permission|access) denied|connection refused|ECONNREFUSED|authentication failed|WRONGPASS|out of memory|OOM killer|cannot (?:find|load|allocate|open shared)|no module named|no such (?:file|host)|(?::|command) not found|no space left/i
 /**
  * The frames of a stack trace in Node, Java, Python, Ruby and Go, and what Node prints around one: the source line and the
  * fields of the error. They often have one of those words.
@@ -44,7 +51,9 @@ export const mainLogLine = (log: readonly string[] = []): string | undefined =>
  * The lines to publish: the last three, if they have the last error and the last of the usual causes. Otherwise those two
  * and the last line, with `logGap` between them.
  */
-export function selectPublishedLines(lines: readonly string[]): readonly string[] {
+export function selectPublishedLines(all: readonly string[]): readonly string[] {
+  // `podman run --detach` prints the ID of its container, often after all that the container has printed.
+  const lines = all.filter((line) => !/^[0-9a-f]{64}$/.test(line))
   const found = [findLine(lines, causeWords), findLine(lines, errorWords)].filter((at) => at >= 0)
   if (found.every((at) => at >= lines.length - publishedLinesMax)) return lines.slice(-publishedLinesMax)
   const chosen = [...new Set([...found, lines.length - 1])].sort((one, other) => one - other)

@@ -104,20 +104,6 @@ it('a unit that floods its log, and a reader that never reads, leave the machine
   await until(readers, { what: 'the end of journalctl', is: (count) => count === '0' })
 })
 
-it('a revision that was rolled back names the missing module, and its printed command gives the whole log', async () => {
-  const { sh } = guideLab
-  const unit = (script: string) =>
-    `[Service]\nExecStart=/usr/lib/cluster/node/bin/node --input-type=module -e "${script}"\n[X-Fleet]\nReplicas=1\nMaxSurge=1\nMinReadySec=3`
-  await write('greeter/greeter@.service', unit('setInterval(() => {}, 1000)'))
-  await sh(laptop, 'fleetctl apply --yes greeter/')
-  await write('greeter/greeter@.service', unit("import 'left-pad'"))
-  const printed = await sh(laptop, '! fleetctl apply --yes greeter/ 2>&1')
-  for (const text of [printed, await sh(laptop, 'fleetctl history greeter/ 2')])
-    expect(text).toContain("Cannot find package 'left-pad'")
-  expect(await sh(laptop, /all of its log: (.*)/.exec(printed)?.[1] ?? 'false')).toMatch(/left-pad.*at .*Node\.js v/s)
-  await sh(laptop, 'fleetctl destroy --yes greeter/')
-})
-
 it('top and the metrics show what a unit on the agent uses', async () => {
   const { sh } = guideLab
   await write(

@@ -2,11 +2,10 @@
  * Adds the failed run and its last log lines to the failure of an update. An agent publishes them only for a process that
  * has ended, and a spare that never gets ready is gone by the time an operator looks.
  */
-import type { FleetLogLine } from '@cluster/fleet-api'
 import { invocationPattern } from '@cluster/fleet-api/internal'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { UpdateFailure, Write } from '@cluster/rollout'
-import { lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
+import { isQuotable, lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
 import { readRecentLines } from '../../streams/recent-lines.ts'
@@ -14,8 +13,8 @@ import { withTimeLimit } from '../../time-limit.ts'
 import type { LeaderContext } from '../context.ts'
 
 const lines = 1000
-/** The rollback waits for the log, so a machine that does not answer must not take long. */
-const timeoutMs = 1500
+/** The rollback waits for the log, so a machine that does not answer must not take long. A busy one needs seconds. */
+const timeoutMs = { stream: 5000, store: 1500 }
 
 /** The write with the log in its new failure. Any other write, and one whose log cannot be read, is returned as it is. */
 export async function withLogTail(context: LeaderContext, view: ClusterView, write: Write): Promise<Write> {
@@ -32,7 +31,7 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 }
 
 async function complete(
-  { logs, streams, registry, clock, signal }: LeaderContext,
+  { logs, streams, registry, observed, clock, signal }: LeaderContext,
   { states, machines }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
@@ -47,12 +46,13 @@ async function complete(
   const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
     readRecentLines(reader, machine, { unit, invocation, lines, follow: false }, AbortSignal.any([limit, signal]))
-  const found = (await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)) ?? []
+  const limitMs = streams.reaches(machine) ? timeoutMs.stream : timeoutMs.store
+  const found = (await withTimeLimit(clock, limitMs, read).catch(() => undefined)) ?? []
+  // A slow journal makes the agent publish a failure before its lines. They are the better ones, because it searches more.
+  const late = observed.view()?.states.get(unit)?.get(machine)?.report?.reason
+  if (late?.log !== undefined && late.invocation === run) return { ...failure, log: late.log, invocation }
   // The machine has masked the lines.
-  const output = lastLogLines(found.filter((line) => !isOfManager(line))).map((line) => toPublishedLine(line, String))
+  const output = lastLogLines(found.filter(isQuotable)).map((line) => toPublishedLine(line, String))
   const log = selectPublishedLines(output).map(sanitizeLine)
   return { ...failure, log: log.length === 0 ? undefined : log, invocation }
 }
-
-/** "Started …" and "Failed with result …" would take the place of the program's own error. */
-const isOfManager = ({ program }: FleetLogLine): boolean => program === 'systemd' || program === 'supervisor'
