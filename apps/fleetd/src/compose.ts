@@ -43,7 +43,7 @@ import type { OverlayOptions } from './overlay.ts'
 import { writeProbe } from './probe-write.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
-import { createCheckpointFile, createDurableFile } from './record-file.ts'
+import { createCheckpointFile, createDurableFile, createPrivateDurableFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
@@ -188,6 +188,7 @@ async function startFleetd(
     ),
     zoneFile: createDurableFile(zonePath(config)),
     versionFile: createDurableFile(join(dirname(zonePath(config)), 'cluster-version')),
+    secretHistoryFile: openSecretHistoryFile(config),
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
@@ -390,3 +391,11 @@ const publishedAddress = ({ reportedIp, localIp, overlayNeedsIpv4 }: MachineAddr
 
 const userBus = (environment: FleetdEnvironment['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`
+
+/** The history must last as long as the logs. The units of a user's systemd get no secrets. */
+function openSecretHistoryFile({ unitManager, processDir, systemdUser }: FleetdConfig) {
+  if (unitManager !== 'process' && systemdUser) return undefined
+  return createPrivateDurableFile(
+    join(unitManager === 'process' ? processDir : dirname(zoneFilePath), 'secret-history.json'),
+  )
+}

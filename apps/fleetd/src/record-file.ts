@@ -13,6 +13,10 @@ export const createCheckpointFile = (path: string): CheckpointStorage => createS
 export const createDurableFile = (path: string): CheckpointStorage =>
   createStateFile(path, { mode: 0o644, fsync: true })
 
+/** The same for a file that only fleetd reads. */
+export const createPrivateDurableFile = (path: string): CheckpointStorage =>
+  createStateFile(path, { mode: 0o600, fsync: true })
+
 function createStateFile(path: string, options: Parameters<typeof writeFileAtomic>[2]): CheckpointStorage {
   return {
     read: () =>

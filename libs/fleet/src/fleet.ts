@@ -105,6 +105,8 @@ export type FleetOptions = Pick<
   readonly age?: AgePort | undefined
   /** Holds the secrets of units, in memory. Without it, a unit with `Secret=` does not start on this machine. */
   readonly secretSetStorage?: SecretSetStorage | undefined
+  /** Records which units have had secrets. Without it, a restart forgets which old log lines must be withheld. */
+  readonly secretHistoryFile?: CheckpointStorage | undefined
   /** Runs restic for backups, moves with data and restores. Without it, these fail on this machine. */
   readonly dataJobs?: DataJobs | undefined
   readonly machine: FleetMachine
@@ -315,7 +317,12 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   })
   const readBackupKeys = async () => parseIdentities((await options.authority?.backupKey()) ?? '')
   const openGrant = createGrantOpener(registry, id, age)
-  const secretSets = createSecretSets({ ...shared, storage: options.secretSetStorage, openGrant })
+  const secretSets = createSecretSets({
+    ...shared,
+    storage: options.secretSetStorage,
+    historyFile: options.secretHistoryFile,
+    openGrant,
+  })
   return {
     ...shared,
     vault:

@@ -216,7 +216,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
       await kv.put(keyspace.logQuestion(from, id), question, { ttlSeconds: logTtlSeconds })
       const untilMs = clock.monotonicMs() + answerTimeoutMs + (waitMs ?? 0)
       for (let polls = 1; clock.monotonicMs() < untilMs && !signal.aborted; polls++) {
-        if (waitMs !== undefined && hasStopped) return JSON.stringify({ lines: [], isOneRun: true })
+        if (waitMs !== undefined && hasStopped) return JSON.stringify({ lines: [] })
         await clock.sleep(waitMs ? Math.min(polls * pollIntervalMs, heldPollIntervalMs) : pollIntervalMs, signal)
         const found = await kv.get(keyspace.logAnswer(id), signal)
         if (found !== undefined) return found.value

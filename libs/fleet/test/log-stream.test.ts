@@ -206,6 +206,27 @@ it('a followed log ends when its user is revoked', async () => {
   expect(world.journals[1].followers.size).toBe(0)
 })
 
+it('lines whose secrets can no longer be masked go only to an admin, and never through the store', async () => {
+  const history = { unknownUntilMs: 0, uses: [{ set: 'gone', units: ['web@1.service', 'web@2.service'], untilMs: 5 }] }
+  const secretHistoryFile = { read: async () => JSON.stringify(history), write: async () => undefined }
+  await using world = await createStreamCluster({ secretHistoryFile, unlinked: 2 })
+  for (const index of [1, 2] as const) {
+    await world.startOn(index, `web@${index}.service`)
+    world.say(index, `web@${index}.service`, 'hunter22', { timeMs: index, program: 'hunter22' })
+    world.say(index, `web@${index}.service`, 'later', { timeMs: 5 + index })
+  }
+  await world.client.setRoles('ann', ['deployer'])
+  const { client } = world.remoteClient((await world.client.newToken('ann')).token)
+  const readAs = (reader: FleetClient, grep?: string) =>
+    read({ ...world, client: reader }, { unit: 'web@.service', grep })
+  const withheld = expect.stringContaining('withheld')
+  expect((await readAs(world.client)).messages()).toEqual(['hunter22', withheld, 'later', 'later'])
+  const { messages, lines } = await readAs(client)
+  expect(messages()).toEqual([withheld, withheld, 'later', 'later'])
+  expect((await readAs(client, 'hunter')).messages()).toEqual([])
+  expect(JSON.stringify([lines(), await client.readLog('web@1.service')])).not.toContain('hunter')
+})
+
 it('a user reads at most twelve logs at once', async () => {
   await using world = await createStreamCluster()
   await world.startOn(1, 'a.service')

@@ -93,10 +93,11 @@ type StreamClusterOptions = {
   /** The machine with this index is like one of the previous release: it opens no link. */
   readonly unlinked?: number
   readonly audit?: FleetOptions['audit']
+  readonly secretHistoryFile?: FleetOptions['secretHistoryFile']
 }
 
 /** Three machines. The first is the member, and serves the cluster's client. */
-export async function createStreamCluster({ unlinked, audit }: StreamClusterOptions = {}) {
+export async function createStreamCluster({ unlinked, audit, secretHistoryFile }: StreamClusterOptions = {}) {
   const journals = [createJournal(), createJournal(), createJournal()] as const
   const sessions = [createSessions(), createSessions(), createSessions()] as const
   /** What each machine reports. A test replaces the entries. */
@@ -121,6 +122,7 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
       ports: {
         readLog,
         audit,
+        secretHistoryFile,
         streamPorts: {
           scanLog,
           readUsage: () => usages[index]?.() ?? Promise.reject(),

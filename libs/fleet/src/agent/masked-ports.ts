@@ -2,6 +2,7 @@
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ReadLog } from '../remote-logs.ts'
+import { withheldText } from './secret-mask.ts'
 import type { SecretSets } from './secret-sets.ts'
 
 type Masking = Pick<SecretSets, 'masker'>
@@ -22,12 +23,17 @@ export const withMaskedFailures =
     return failure && toPublishedLine(failure, await masker(probe.unit))
   }
 
-/** The logs that the API serves, and that other machines ask for. */
-export const withMaskedMessages = (readLog: ReadLog, { masker }: Masking): ReadLog =>
+/** The logs that go through the store. Lines that cannot be masked are withheld whoever asks, because it keeps them. */
+export const withMaskedMessages = (
+  readLog: ReadLog,
+  { masker, unmaskedUntilMs }: Masking & Pick<SecretSets, 'unmaskedUntilMs'>,
+): ReadLog =>
   async function* (query) {
     for await (const entry of readLog(query)) {
       // The log of a slice has the lines of all units in it.
-      const mask = await masker(query.unit.endsWith('.slice') ? entry.unit : query.unit)
-      yield { ...entry, message: mask(entry.message), program: entry.program && mask(entry.program) }
+      const writer = query.unit.endsWith('.slice') ? entry.unit : query.unit
+      const mask = await masker(writer)
+      if (entry.timeMs < (await unmaskedUntilMs(writer))) yield { ...entry, message: withheldText, program: undefined }
+      else yield { ...entry, message: mask(entry.message), program: entry.program && mask(entry.program) }
     }
   }

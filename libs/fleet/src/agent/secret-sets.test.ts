@@ -1,5 +1,6 @@
 import { createManualClock } from '@cluster/testing'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import type { CheckpointStorage } from './checkpoint.ts'
 import { createSecretSets, type SecretSetStorage } from './secret-sets.ts'
 
 type Values = ReadonlyMap<string, Uint8Array>
@@ -9,9 +10,15 @@ const needs = { sha256: 'set', names: ['password', 'token'] }
 const complete = valuesOf(...needs.names)
 const { signal } = new AbortController()
 
+type Start = {
+  readonly found?: Values
+  readonly grant?: Values
+  readonly historyFile?: CheckpointStorage
+  readonly clock?: ReturnType<typeof createManualClock>
+}
+
 /** The secret sets of a fleetd that starts with `found` in memory, and with `grant` in the store. */
-function start({ found, grant }: { readonly found?: Values; readonly grant?: Values }) {
-  const clock = createManualClock()
+function start({ found, grant, historyFile, clock = createManualClock() }: Start) {
   const stored = new Map<string, Values>(found && [[needs.sha256, found]])
   const faults = { isBusy: false }
   const storage: SecretSetStorage = {
@@ -24,7 +31,7 @@ function start({ found, grant }: { readonly found?: Values; readonly grant?: Val
     },
   }
   const events = { agentFailed: () => undefined }
-  const sets = createSecretSets({ storage, openGrant: async () => grant, events, clock })
+  const sets = createSecretSets({ storage, historyFile, openGrant: async () => grant, events, clock })
   const collectAll = async (): Promise<void> => {
     sets.collect(() => new Set())
     await clock.advance(1)
@@ -97,4 +104,58 @@ it('a value is masked only for the units of its application, also after they hav
   await collectAll()
   const shown = await Promise.all(users.map(async ({ unit }) => (await sets.masker(unit))('value of token')))
   expect(shown).toEqual(['[secret]', '[secret]', 'value of token', 'value of token'])
+})
+
+describe('after a restart of fleetd', () => {
+  /** A fleetd that has given `db.service` its set, and the function that starts the next fleetd a minute later. */
+  async function startWithUnit() {
+    const texts: string[] = []
+    const historyFile = { read: async () => texts.at(-1), write: async (text: string) => void texts.push(text) }
+    const first = start({ grant: complete, historyFile })
+    const { clock, sets } = first
+    const startedMs = clock.nowMs()
+    const assign = () => sets.assign([{ unit: 'db.service', application: 'shop', sets: [needs.sha256] }])
+    assign()
+    await sets.install(needs, signal)
+    const restart = async (given: Start = {}) => {
+      await clock.advance(60_000)
+      return start({ ...given, historyFile, clock }).sets
+    }
+    return { ...first, texts, startedMs, assign, restart }
+  }
+
+  it('the lines of a unit that has left count as unmasked up to its end, and no others', async () => {
+    const { sets, collectAll, restart, startedMs, texts } = await startWithUnit()
+    await collectAll()
+    expect(await sets.unmaskedUntilMs('db.service')).toBe(startedMs)
+    const next = await restart()
+    expect(await next.unmaskedUntilMs('db.service')).toBe(startedMs + 10_000)
+    expect(await next.unmaskedUntilMs('blog.service')).toBe(startedMs)
+    expect(texts.join()).not.toContain('value of')
+  })
+
+  it('the lines of a set that a reboot has taken count as unmasked until it is granted again', async () => {
+    const { restart, startedMs } = await startWithUnit()
+    const next = await restart({ grant: complete })
+    expect(await next.unmaskedUntilMs('db.service')).toBe(startedMs + 60_000)
+    next.assign([{ unit: 'other.service', application: 'shop', sets: [needs.sha256] }])
+    await next.install(needs, signal)
+    expect(await next.unmaskedUntilMs('db.service')).toBe(startedMs)
+    expect((await next.masker('db.service'))('value of token')).toBe('[secret]')
+  })
+
+  it('all earlier lines count as unmasked if the history is damaged', async () => {
+    const { restart, startedMs, texts } = await startWithUnit()
+    texts.push('{')
+    expect(await (await restart()).unmaskedUntilMs('blog.service')).toBe(startedMs + 60_000)
+  })
+
+  it('the history is not written while nothing changes', async () => {
+    const { assign, restart, texts, clock } = await startWithUnit()
+    const count = texts.length
+    assign()
+    ;(await restart({ found: complete })).assign([])
+    await clock.advance(1)
+    expect(texts).toHaveLength(count)
+  })
 })

@@ -5,6 +5,8 @@ import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
+import type { CheckpointStorage } from './checkpoint.ts'
+import { createSecretHistory } from './secret-history.ts'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'
 
 type Values = ReadonlyMap<string, Uint8Array>
@@ -45,6 +47,8 @@ type SecretSetUser = {
 export type SecretSetsOptions = {
   /** Absent: units with secrets cannot run on this machine. */
   readonly storage: SecretSetStorage | undefined
+  /** Keeps the history of the sets across restarts. */
+  readonly historyFile?: CheckpointStorage | undefined
   /** Resolves to `undefined` while the store has no grant for this machine's present key. */
   readonly openGrant: (sha256: string, signal: AbortSignal) => Promise<Values | undefined>
   readonly events: Pick<FleetEvents, 'agentFailed'>
@@ -60,7 +64,8 @@ const pollMs = { min: 25, max: 1000 }
 /** The journal keeps the lines of a unit that has left, so its values stay masked, up to so many characters in all. */
 const maskedLengthMax = 4_000_000
 
-export function createSecretSets({ storage, openGrant, events, clock }: SecretSetsOptions) {
+export function createSecretSets({ storage, historyFile, openGrant, events, clock }: SecretSetsOptions) {
+  const history = createSecretHistory({ file: historyFile, nowMs: clock.nowMs, onError: events.agentFailed })
   const enqueue = createKeyedSerialQueue()
   /** The sets that the storage may have. */
   const present = new Set<string>()
@@ -90,7 +95,22 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
   }
   let adoption: Promise<void> | undefined
   const adopted = (): Promise<void> =>
-    (adoption ??= storage ? adopt(storage).catch(events.agentFailed) : Promise.resolve())
+    (adoption ??= (storage ? adopt(storage).catch(events.agentFailed) : Promise.resolve()).then(() =>
+      history.load(present),
+    ))
+
+  async function saveHistory(): Promise<void> {
+    await adopted()
+    for (const set of present) history.add(set, maskedUnits.get(set) ?? [])
+    await history.save()
+  }
+
+  async function masker(unit: string, also?: string): Promise<(text: string) => string> {
+    await adopted()
+    const isOfUnit = (set: string): boolean => (maskedUnits.get(set)?.has(unit) ?? true) || history.hasHad(unit, set)
+    const sets = [...maskedTexts.keys()].filter((set) => set === also || isOfUnit(set))
+    return getOrCreate(masks, sets.join(), () => createSecretMask(sets.flatMap((set) => maskedTexts.get(set) ?? [])))
+  }
 
   async function has({ sha256, names }: SecretSetNeeds): Promise<boolean> {
     const values = await storage?.read(sha256).catch(() => undefined)
@@ -130,6 +150,8 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
         signal.throwIfAborted()
         present.add(sha256)
         addToMask(sha256, values)
+        // The history comes first, so that a crash cannot leave lines in the journal that it does not know of.
+        await saveHistory()
         await storage.write(sha256, values).catch((cause: unknown) => {
           throw new FleetError('fleet/unit-secrets', `the secret ${names.join(' and ')} cannot be kept in memory`, {
             hint: `mount ${secretSetsDirectory} on that machine: systemctl restart run-fleet-secrets.mount`,
@@ -146,32 +168,40 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
       for (const sha256 of present) {
         if (used.has(sha256)) continue
         present.delete(sha256)
+        history.end(sha256)
         enqueue(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
           present.add(sha256)
           events.agentFailed(error)
         })
       }
+      void saveHistory()
     },
     /** Notes which application each set belongs to. Call it in every round with all units, before their sets are installed. */
     assign(users: readonly SecretSetUser[]): void {
       const named = new Set(users.flatMap(({ sets }) => sets))
       for (const set of maskedUnits.keys()) if (!named.has(set) && !maskedTexts.has(set)) maskedUnits.delete(set)
-      if (named.size === 0) return
-      for (const group of groupBy(users, ({ unit, application }) => application ?? `/${unit}`).values()) {
+      const groups =
+        named.size === 0 ? [] : groupBy(users, ({ unit, application }) => application ?? `/${unit}`).values()
+      for (const group of groups) {
         for (const set of new Set(group.flatMap(({ sets }) => sets))) {
           for (const { unit } of group) getOrCreate(maskedUnits, set, () => new Set()).add(unit)
         }
       }
+      void saveHistory()
     },
     /**
      * Resolves to the mask for a unit's output. It has the values of the unit's application that this machine has had since
      * fleetd started. A set that an earlier fleetd has left counts for all units until it is assigned.
      * @param also a set to mask in any case, for a unit that is not on this machine
      */
-    async masker(unit: string, also?: string): Promise<(text: string) => string> {
+    masker,
+    /**
+     * Resolves to the time up to which a unit's lines may have values that `masker` no longer knows, as after a restart
+     * of fleetd. It is `-Infinity` if there are none.
+     */
+    async unmaskedUntilMs(unit: string): Promise<number> {
       await adopted()
-      const sets = [...maskedTexts.keys()].filter((set) => set === also || (maskedUnits.get(set)?.has(unit) ?? true))
-      return getOrCreate(masks, sets.join(), () => createSecretMask(sets.flatMap((set) => maskedTexts.get(set) ?? [])))
+      return history.unmaskedUntilMs(unit, (set) => maskedTexts.has(set))
     },
   }
 }

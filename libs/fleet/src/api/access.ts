@@ -3,7 +3,14 @@
  * on the unix socket has all rights, unless it is a web proxy. The authorization rules are `fleetAccessRules` in `@cluster/auth`.
  */
 
-import { type FleetAccess, type Principal, parseAuthorization, validateFleetRole } from '@cluster/auth'
+import {
+  decideAccess,
+  type FleetAccess,
+  fleetAccessRules,
+  type Principal,
+  parseAuthorization,
+  validateFleetRole,
+} from '@cluster/auth'
 import { getHeader, type HttpRequest } from '@cluster/http/internal/portable'
 import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import { coalesceCalls } from '@cluster/prelude/internal'
@@ -20,6 +27,10 @@ import { type ErrorReply, errorReply } from './reply.ts'
 type Caller = Principal & { readonly waitMs?: number }
 
 const admin = (name: string): Principal => ({ kind: 'user', name, roles: ['admin'] })
+
+/** Whether a caller may manage the whole cluster. Such a caller can give itself every secret. */
+export const isAdmin = ({ user, roles }: { readonly user: string; readonly roles: readonly string[] }): boolean =>
+  decideAccess({ kind: 'user', name: user, roles }, { action: 'manage' }, fleetAccessRules).kind === 'allow'
 
 export const agentPrincipal = (machine: string): Principal => ({
   kind: 'user',

@@ -3,6 +3,7 @@ import { logMachinesMax, type RouteInput, type Routes } from '@cluster/fleet-api
 import { createChannel } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
 import { followLogs, type LogPlaces, overlapMs, type SendLogEvent, sendPastLogs } from '../streams/merge-logs.ts'
+import { isAdmin } from './access.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { findCurrentPlaces, findPlaces, singleUnitOf } from './log-places.ts'
 import { untilAccessEnds } from './reauthorize.ts'
@@ -23,7 +24,8 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
   if (logs === undefined || streams === undefined) return errorReply(404, '')
   if ((query.unit === undefined) === (query.application === undefined))
     return errorReply(400, 'expect either "unit" or "application"')
-  if (query.follow && query.untilMs !== undefined) return errorReply(400, '"follow" cannot have "until"')
+  if (query.follow && (query.untilMs ?? query.invocation) !== undefined)
+    return errorReply(400, '"follow" cannot have "until" or "invocation"')
   const { current, all } = await findPlaces(context, query, call.signal)
   const machines = [...all.keys()]
   if (machines.length === 0 && query.resume === undefined)
@@ -52,7 +54,14 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
       event.kind === 'gap' && current.size > 0 && all.has(event.machineId) && !current.has(event.machineId)
     return output.send(`data: ${JSON.stringify(isFormer ? { ...event, isFormer } : event)}\n\n`)
   }
-  const reader = { ...context, logs, streams: { ...streams, open: admitted.open }, user, nextTurn }
+  const reader = {
+    ...context,
+    logs,
+    streams: { ...streams, open: admitted.open },
+    user,
+    isAdmin: isAdmin(call),
+    nextTurn,
+  }
 
   const seen = new Set<string>()
   /** Leaves out the machines that the caller may not read or that are too many, and says so once for each. */
@@ -71,11 +80,16 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
 
   async function produce(): Promise<void> {
     const { lines, sinceMs, untilMs, grep, priority, invocation, resume } = query
-    const filter = { grep, priority, invocation }
     const startedMs = Math.floor(context.nowMs())
     const starts = resume
       ? new Map(resume.map(({ machineId, atMs }) => [machineId, atMs]))
-      : await sendPastLogs(reader, permitted(all), { ...filter, lines, sinceMs, untilMs }, send, signal)
+      : await sendPastLogs(
+          reader,
+          permitted(all),
+          { lines, sinceMs, untilMs, grep, priority, invocation },
+          send,
+          signal,
+        )
     // A client that has `synced` can resume, so it gets the positions first.
     for (const [machineId, resumeMs] of query.follow ? starts : [])
       await send({ kind: 'position', machineId, resumeMs })
@@ -83,7 +97,7 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
     if (!query.follow) return
     const startOf = (machine: string): number =>
       starts.get(machine) ?? Math.max(0, ((resume && sinceMs) ?? startedMs) - overlapMs)
-    const add = followLogs(reader, { ...filter, startOf }, send, signal)
+    const add = followLogs(reader, { grep, priority, startOf }, send, signal)
     // While a client was away, units may have come and gone.
     add(permitted(resume ? all : current))
     await followPlaces(context, query, (places) => add(permitted(places)), signal)

@@ -3,6 +3,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { logLinesMax } from '../remote-logs.ts'
 import { readRecentLines } from '../streams/recent-lines.ts'
+import { isAdmin } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, unitNotFoundReply } from './units.ts'
@@ -26,7 +27,7 @@ export const readLog: RouteHandler<'readLog'> = async (context, call) => {
   }
   try {
     const query = { unit: name, lines: Math.min(lines, logLinesMax), afterMs }
-    const reader = { ...context, logs, streams, user, nextTurn: call.nextTurn }
+    const reader = { ...context, logs, streams, user, isAdmin: isAdmin(call), nextTurn: call.nextTurn }
     const reading = readRecentLines(reader, machine, { ...query, follow }, signal)
     return { machineId: machine, lines: await call.whileIdle(reading) }
   } catch (error) {

@@ -17,6 +17,8 @@ export type LogReader = {
   readonly clock: Pick<Clock, 'sleep'>
   readonly nowMs: () => number
   readonly user: string
+  /** Whether the user may read lines whose secrets can no longer be masked. */
+  readonly isAdmin?: boolean
   /** Awaited before each batch. */
   readonly nextTurn: () => Promise<void>
 }
@@ -45,7 +47,7 @@ export async function readPastLines(
   signal: AbortSignal,
 ): Promise<PastLines> {
   if (!reader.streams.reaches(machine)) return await readThroughStore(reader, machine, query, signal)
-  const socket = await reader.streams.open(machine, { kind: 'read-log', ...query }, signal)
+  const socket = await reader.streams.open(machine, { kind: 'read-log', ...query, isAdmin: reader.isAdmin }, signal)
   try {
     const start = await receiveReply(socket, logReplySchema)
     if (start.kind !== 'start') throw new FleetError('fleet/stream', 'its fleetd has sent an invalid message')
@@ -65,7 +67,7 @@ export async function* followLines(
   signal: AbortSignal,
 ): Batches {
   if (!reader.streams.reaches(machine)) return yield* followThroughStore(reader, machine, query, signal)
-  const socket = await reader.streams.open(machine, { kind: 'follow-log', ...query }, signal)
+  const socket = await reader.streams.open(machine, { kind: 'follow-log', ...query, isAdmin: reader.isAdmin }, signal)
   yield* receiveLines(reader, machine, query.units, socket)
 }
 
@@ -136,8 +138,7 @@ async function* followThroughStore(
   const poll = async (unit: string): Promise<void> => {
     let afterMs = (query.sinceMs ?? 0) - epsilonMs
     for (; !signal.aborted && !streams.reaches(machineId); await clock.sleep(storePauseMs, signal)) {
-      const request = { unit, invocation: query.invocation, lines: logLinesMax, afterMs }
-      const lines = await logs.follow(machineId, request, user, signal)
+      const lines = await logs.follow(machineId, { unit, lines: logLinesMax, afterMs }, user, signal)
       afterMs = lines.at(-1)?.timeMs ?? afterMs
       await batches.send(lines.filter(isWanted).map((line) => ({ ...line, unit, machineId })))
     }

@@ -89,7 +89,7 @@ function takeOldest(sources: readonly { readonly lines: readonly MergedLogLine[]
  */
 export function followLogs(
   reader: LogReader,
-  query: Pick<RequestOf<'follow-log'>, 'grep' | 'priority' | 'invocation'> & {
+  query: Pick<RequestOf<'follow-log'>, 'grep' | 'priority'> & {
     readonly startOf: (machine: string) => number
   },
   send: SendLogEvent,

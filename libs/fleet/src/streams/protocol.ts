@@ -18,14 +18,21 @@ export const streamIdPattern = /^[0-9a-f]{32}$/
 const time = v.optional(v.pipe(v.number(), v.finite()))
 const logSelection = {
   units: v.pipe(v.array(v.string()), v.nonEmpty()),
-  invocation: v.optional(v.pipe(v.string(), v.regex(invocationPattern))),
   sinceMs: time,
   grep: v.optional(v.string()),
   priority: v.optional(v.number()),
+  /** The reader also gets lines whose secrets the machine can no longer mask. */
+  isAdmin: v.optional(v.boolean()),
 }
 
 export const streamRequestSchema = v.variant('kind', [
-  v.object({ kind: v.literal('read-log'), ...logSelection, untilMs: time, lines: v.optional(v.number()) }),
+  v.object({
+    kind: v.literal('read-log'),
+    ...logSelection,
+    invocation: v.optional(v.pipe(v.string(), v.regex(invocationPattern))),
+    untilMs: time,
+    lines: v.optional(v.number()),
+  }),
   v.object({ kind: v.literal('usage') }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({

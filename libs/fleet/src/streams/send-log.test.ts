@@ -10,6 +10,7 @@ async function sent(messages: readonly string[], grep?: string): Promise<readonl
   const context = {
     clock: systemClock,
     masker: async () => createSecretMask(['hunter22']),
+    unmaskedUntilMs: async () => 0,
     nextTurn: async () => undefined,
     async *scanLog() {
       yield messages.map((message) => ({ timeMs: 1, unit: 'a.service', message }))

@@ -2,14 +2,19 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
+import { withheldText } from '../agent/secret-mask.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'
 
 /** Reads this machine's journal in batches. It stops when the signal fires. */
 export type ScanLog = (scan: JournalScan, signal: AbortSignal) => AsyncIterable<readonly JournalEntry[]>
 
-/** `masker` resolves to the function that masks the secrets in a unit's output. */
-export type Masking = { readonly masker: (unit: string) => Promise<(text: string) => string> }
+export type Masking = {
+  /** Resolves to the function that masks the secrets in a unit's output. */
+  readonly masker: (unit: string) => Promise<(text: string) => string>
+  /** Resolves to the time before which a unit's lines may have secrets that this function does not know. */
+  readonly unmaskedUntilMs: (unit: string) => Promise<number>
+}
 
 type LogContext = Masking & {
   readonly scanLog: ScanLog
@@ -55,8 +60,8 @@ async function findTail(context: LogContext, range: RequestOf<'read-log'>, wante
 }
 
 async function* selectLines(
-  { scanLog, masker, nextTurn }: LogContext,
-  query: JournalScan & Pick<RequestOf<'read-log'>, 'grep' | 'priority'>,
+  { scanLog, masker, unmaskedUntilMs, nextTurn }: LogContext,
+  query: JournalScan & Pick<RequestOf<'read-log'>, 'grep' | 'priority' | 'isAdmin'>,
   signal: AbortSignal,
 ): AsyncGenerator<readonly UnitLine[]> {
   const isWanted = compileLogFilter(query)
@@ -65,13 +70,18 @@ async function* selectLines(
   const slice = query.units.find((unit) => unit.endsWith('.slice'))
   for await (const entries of scanLog(query, signal)) {
     await nextTurn(signal)
-    const masks = new Map<string, (text: string) => string>()
+    const masks = new Map<string, readonly [mask: (text: string) => string, withheldUntilMs: number]>()
     const lines: UnitLine[] = []
     for (const { timeMs, unit: writer, message, program, pid, priority } of entries) {
       const unit = asked.has(writer) ? writer : slice
       if (unit === undefined) continue
-      const mask = masks.get(writer) ?? (await masker(writer))
-      masks.set(writer, mask)
+      const found = masks.get(writer) ?? [await masker(writer), query.isAdmin ? 0 : await unmaskedUntilMs(writer)]
+      masks.set(writer, found)
+      const [mask, withheldUntilMs] = found
+      if (timeMs < withheldUntilMs) {
+        lines.push({ timeMs, unit, message: withheldText, priority })
+        continue
+      }
       // Masking comes first: a search of the plain text would reveal a secret, one character at a time.
       const shown = mask(message).slice(0, batchLimits.messageLengthMax)
       lines.push({

@@ -24,14 +24,14 @@ const logStreamsMax = 48
 const sessionsMax = 32
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, { masker }: Masking, clock: Clock) {
+export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs }: Masking, clock: Clock) {
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
   const nextTurn = async (signal: AbortSignal): Promise<void> => {
     await turns.acquire(signal)
     await yieldToEventLoop().then(turns.release)
   }
-  const logs = { scanLog: ports.scanLog, masker, clock, nextTurn }
+  const logs = { scanLog: ports.scanLog, masker, unmaskedUntilMs, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
   const asSession = createLimit(sessionsMax, 'sessions')
 

@@ -128,4 +128,22 @@ export const streamBugs: readonly PlantedBug[] = [
     replace: 'word',
     test: ['libs/systemd/src/session-unit.test.ts', 'no word of a command'],
   },
+  {
+    name: 'stream-shows-unmaskable',
+    about: 'A viewer reads lines whose secrets can no longer be masked',
+    promise: ['docs/security.md', '[^stream-withheld]'],
+    file: 'libs/fleet/src/streams/send-log.ts',
+    find: 'timeMs < withheldUntilMs',
+    replace: 'timeMs < 0',
+    test: ['libs/fleet/test/log-stream.test.ts', 'go only to an admin'],
+  },
+  {
+    name: 'exec-spares-descendants',
+    about: 'A process in a container that has cleared its environment outlives its session',
+    promise: ['docs/security.md', '[^exec-marks]'],
+    file: 'libs/systemd/src/session-marks.ts',
+    find: 'n < 999',
+    replace: 'n < 0',
+    test: ['libs/systemd/src/session-marks.test.ts', 'a child without any mark'],
+  },
 ]
