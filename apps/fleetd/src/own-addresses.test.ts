@@ -13,3 +13,8 @@ it.each([
   for (const addresses of history) answers.push(await hasLostAddress('10.0.0.1', seen, () => addresses))
   expect([answers[0], answers.at(-1)]).toEqual([false, isLost])
 })
+
+it('a loopback address is never lost', async () => {
+  const seen = { read: async () => '127.0.0.103', write: async () => undefined }
+  expect(await hasLostAddress('127.0.0.103', seen, () => ['127.0.0.1'])).toBe(false)
+})

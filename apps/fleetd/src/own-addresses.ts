@@ -1,6 +1,7 @@
 /** Whether this machine has lost the address in its certificate. */
 import { ownAddresses } from '@cluster/daemon/system'
 import type { CheckpointStorage } from '@cluster/fleet'
+import { ipAddressScope } from '@cluster/prelude/internal'
 
 /**
  * Whether this machine has had the address, and no longer has it. An agent behind NAT never has the address in its
@@ -11,6 +12,8 @@ export async function hasLostAddress(
   seen: Pick<CheckpointStorage, 'read' | 'write'>,
   listAddresses = ownAddresses,
 ): Promise<boolean> {
+  // A machine has all of 127.0.0.0/8, although its interface lists only one of them.
+  if (ipAddressScope(address) === 'host') return false
   try {
     const hasHadIt = (await seen.read()) === address
     if (!listAddresses().includes(address)) return hasHadIt
