@@ -166,8 +166,10 @@ it('reports a drain as done only when its units have stopped on the machine, and
     expect(await test.latest()).toMatchObject({ word: 'Requested' })
     return from
   }
-  test.cluster.machine(await drain()).systemd.finishStop('web.service')
+  const drained = await drain()
+  test.cluster.machine(drained).systemd.finishStop('web.service')
   expect(await test.latest()).toMatchObject({ word: 'Done' })
+  expect(await test.read('machine', { machine: test.idOf(drained) })).toMatchObject({ status: { word: 'Drained' } })
 
   await test.cluster.client.uncordon(test.idOf(await drain()))
   expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was cancelled'] })

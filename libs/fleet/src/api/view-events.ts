@@ -184,8 +184,12 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
         [unit, old].some((each) => each?.requirements.global || (mayAllocate && each?.needs !== undefined))
       )
     }
+    // A draining machine becomes `drained` when the state of its last unit goes.
+    const mayEndDrain = (name: string): boolean =>
+      view.cordons.size > 0 &&
+      changedKeys(before?.states.get(name), view.states.get(name)).some((id) => view.cordons.get(id)?.drain)
     if (
-      [...units].some(mayCount) ||
+      [...units].some((name) => mayCount(name) || mayEndDrain(name)) ||
       hasChanged('machineRecord', 'rebootRequest', 'rebootSlots') ||
       machineParts.some((part) => view[part] !== before?.[part])
     )
