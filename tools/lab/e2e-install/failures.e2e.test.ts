@@ -1,6 +1,8 @@
-/** Deployments that fail on packaged machines, and what fleetctl says about each after its rollback. */
-import { afterAll, beforeAll, expect, it } from 'vitest'
+/** Deployments that fail on packaged machines, and what fleetctl and the console say about each after its rollback. */
+import { readFileSync } from 'node:fs'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { until } from '../src/until.ts'
+import { launchChromium, openTab, startConsole } from '../test/live-console.ts'
 import {
   deployFailure,
   type FailingDeployment,
@@ -32,6 +34,24 @@ it.concurrent.for(failingDeployments)(
   'apply, status and history name the cause of $name, and give all output',
   expectCause,
 )
+
+it('the console names each cause one click from its first screen, and gives all output', async () => {
+  const endpoint = `unix://${guideLab.lab.pathInto('m1', '/run/fleet.sock')}`
+  const { link } = await startConsole(['console', '--no-open'], { FLEETCTL_ENDPOINT: endpoint })
+  const browser = await launchChromium()
+  onTestFinished(() => browser.close())
+  const page = await openTab(browser, link)
+  for (const { name, cause, detail } of failingDeployments) {
+    await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click()
+    await page.getByRole('button', { name: /^Show \d+ more/ }).click()
+    await page.getByRole('link', { name: `Review ${name}` }).click()
+    expect(await page.locator('.update-failure').innerText()).toMatch(cause)
+    await page.getByRole('link', { name: 'Show all output' }).click()
+    const downloading = page.waitForEvent('download')
+    await page.getByRole('button', { name: 'Download' }).click()
+    expect(readFileSync(await (await downloading).path(), 'utf8')).toMatch(detail)
+  }
+})
 
 it('a kill by the kernel for lack of memory is named as such', async ({ skip }) => {
   const controllers = await guideLab.sh('m2', 'cat /sys/fs/cgroup/cgroup.controllers')
