@@ -24,6 +24,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/diagnose/container-errors.ts': 10,
   'libs/unit-manager/src/diagnose/diagnose.ts': 8,
   // The lines of units' logs.
+  'libs/cluster-view/src/log-row.ts': 2,
   'libs/fleet-ops/src/logs/journal-formats.ts': 1,
   'libs/fleet/src/streams/log-lines.ts': 1,
   // restic 0.14, which has no exit codes for its failures, and `volume inspect`.
