@@ -50,6 +50,9 @@ export type ReadLog = (query: {
 
 export type RemoteLogs = ReturnType<typeof createRemoteLogs>
 
+/** What stands in the place of a line that may have a secret which the machine no longer knows. */
+export const withheldText = '[withheld: it may show a secret that can no longer be masked]'
+
 export const logLinesMax = 1000
 /** Longer messages are truncated. If the reply would exceed `linesBytesMax`, the oldest lines are dropped. */
 export const messageLengthMax = 4096

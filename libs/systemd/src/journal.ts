@@ -23,6 +23,7 @@ export type JournalQuery = {
   readonly journalctl?: string | undefined
 }
 
+const defaultJournalctl = 'journalctl'
 /** How much of journalctl's stderr is kept for the error message. */
 const stderrLengthMax = 2000
 /** A longer entry is not parsed. journald splits a stream's lines at 48 KiB, and JSON takes up to 4 bytes for each. */
@@ -72,7 +73,7 @@ async function readEndOfRun(query: JournalQuery, invocation: string): Promise<re
 export function scanJournal(scan: JournalScan, signal: AbortSignal, journalctl?: string) {
   const { invocation } = scan
   return invocation === undefined
-    ? runJournalctl(scan.units, scanOptions(scan), { signal, journalctl })
+    ? runJournalctl(scan.units, scanOptions(scan), { signal, journalctl, follow: scan.order === 'follow' })
     : scanRun({ ...scan, invocation }, { signal, journalctl })
 }
 
@@ -121,7 +122,8 @@ async function* scanRun(
 
 /** Waits until journald has stored what it has got. The error is often the last of many lines, and those come late. */
 const syncJournal = coalesceCalls(
-  () => new Promise<void>((resolve) => void execFile('journalctl', ['--sync'], { timeout: 1000 }, () => resolve())),
+  () =>
+    new Promise<void>((resolve) => void execFile(defaultJournalctl, ['--sync'], { timeout: 1000 }, () => resolve())),
 )
 
 /** Without `--merge`, `--follow` keeps to the current boot, whose ID is wrong in a sandbox within a system container. */
@@ -133,12 +135,12 @@ const timeOption = (name: string, atMs: number | undefined): readonly string[] =
 async function* runJournalctl(
   units: readonly string[],
   options: readonly string[],
-  { signal, journalctl = 'journalctl' }: Pick<JournalQuery, 'signal' | 'journalctl'>,
+  { signal, follow, journalctl = defaultJournalctl }: Pick<JournalQuery, 'signal' | 'follow' | 'journalctl'>,
 ): AsyncGenerator<readonly JournalEntry[]> {
   for (const unit of units) requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true
   if (stopped()) return
-  using _wakeups = options.includes('--follow') ? wakeJournalFollowers() : undefined
+  using _wakeups = follow ? wakeJournalFollowers() : undefined
   // Without --all, journalctl prints long and binary fields as null.
   const format = ['--output=json', `--output-fields=${outputFields}`, '--all', '--quiet', '--no-pager']
   const child = spawn(journalctl, [...format, ...options], { stdio: ['ignore', 'pipe', 'pipe'] })

@@ -51,11 +51,11 @@ describe('exec in a container', () => {
   const folder = mkdtempSync(join(tmpdir(), 'session-unit-'))
   const docker = join(folder, 'docker')
   // The probe for a shell has no -i, and fails in the container `bare`.
-  const client = 'case "$*" in ps*) echo found;; *" -i "*) echo "$*";; *bare*) exit 127;; esac'
+  const client = 'case "$*" in ps*) echo c0; echo c1;; *" -i "*) echo "$*";; *bare*) exit 127;; esac'
   beforeAll(() => writeFileSync(docker, `#!/bin/sh\n${client}`, { mode: 0o755 }))
   afterAll(() => rmSync(folder, { recursive: true }))
   const run = (given: Given) => {
-    const [shell = '', ...args] = wordsOf(given).map((word) => word.replaceAll('$$', '$'))
+    const [shell = '', ...args] = wordsOf(given).map((word) => word.replace(/([$%])\1/g, '$1'))
     return spawnSync(shell.replace('+', ''), args, { env: { PATH: folder }, encoding: 'utf8' }).stdout.trim()
   }
 
@@ -66,7 +66,7 @@ describe('exec in a container', () => {
       `--log-level info exec ${mark} db ${withLimit} psql`,
     ],
     ['in a script', ['/bin/sh', '-c', 'exec docker run $FLEET_DNS --name=db pg'], `exec ${mark} db ${withLimit} psql`],
-    ['by its label', [docker, 'run', '--label=fleet.unit=db', 'pg'], `exec ${mark} found ${withLimit} psql`],
+    ['by its label', [docker, 'run', '--label=fleet.unit=db', 'pg'], `exec ${mark} c0 ${withLimit} psql`],
     ['without a shell', [docker, 'run', '--name=bare', 'pg'], `exec ${mark} bare psql`],
   ])('finds it %s', (_, start, line) => expect(run({ start })).toBe(line))
 

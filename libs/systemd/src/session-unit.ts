@@ -78,7 +78,9 @@ function execInContainer(
     // A script of the unit finds its client by the unit's `PATH`.
     `program=$(${args === undefined && prefix === '' ? '' : `PATH=${systemPath}; `}command -v "$1") || exit 127; shift`,
     ...client.slice(1).map((_, at) => `word${at}=$1; shift`),
-    `container=${name === undefined ? `$(${call} ps -q --latest --filter status=running --filter "$1")` : '$1'}; shift`,
+    // The first ID, without `head`, which the shell would look for in the unit's `PATH`.
+    name === undefined ? `ids=$(${call} ps -q --filter "$1"); container=\${ids%%[!0-9a-f]*}` : 'container=$1',
+    'shift',
     `${call} exec "$container" /bin/sh -c '${setLimit}' </dev/null >/dev/null 2>&1 && set -- /bin/sh -c '${setLimit}; exec "$@"' fleetctl "$@"`,
     `exec ${call} exec ${options.join(' ')} "$container" "$@"`,
   ]

@@ -15,13 +15,16 @@ export const isQuotable = ({ program, message }: Pick<JournalEntry, 'program' | 
 
 /** The last non-empty lines, oldest first. They are not shortened, so that a secret in them can still be masked. */
 export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
-  const lines = entries.flatMap(({ message }) => message.split('\n')).filter((line) => plainText(line) !== '')
   let length = 0
-  const first = lines.findLastIndex((line) => {
-    length += line.length
+  const first = entries.findLastIndex(({ message }) => {
+    length += message.length
     return length > searchLimits.lengthMax
   })
-  return lines.slice(Math.max(0, first)).slice(-searchLimits.linesMax)
+  return entries
+    .slice(Math.max(0, first))
+    .flatMap(({ message }) => message.split('\n'))
+    .slice(-searchLimits.linesMax)
+    .filter((line) => plainText(line) !== '')
 }
 
 /** Stands for the lines that are left out between two published ones. */

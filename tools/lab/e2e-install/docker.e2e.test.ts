@@ -20,8 +20,11 @@ it('a member and an agent each serve the page of their container, in which comma
   expect(await sh('m1', 'echo input | fleetctl exec web@1 -- sh -c "cat; ls /.dockerenv"')).toBe('input\n/.dockerenv\n')
   expect(await sh('m1', 'fleetctl run web@2 -- ls /.dockerenv </dev/null')).toBe('/.dockerenv\n')
   expect(await sh('m1', 'fleetctl logs web@')).toMatch(/web@1.*web@2|web@2.*web@1/s)
-  expect(await sh('m1', 'fleetctl top web@')).toMatch(/web@1.service +node.*web@2.service +node/s)
-  await sh('m1', 'fleetctl exec web@1 -- env -i sh -c "setsid sleep 98765 >/dev/null 2>&1 &" </dev/null')
+  expect(await sh('m1', 'fleetctl top web@')).toMatch(/web@1.service\s+node.*web@2.service\s+node/s)
+  await sh(
+    'm1',
+    'fleetctl exec web@1 -- env -i sh -c "setsid sleep 98765 >/dev/null 2>&1 & until pidof sleep; do :; done" </dev/null',
+  )
   expect(await sh('m1', 'fleetctl exec web@1 -- ps </dev/null')).not.toContain('98765')
   await sh('m1', 'fleetctl destroy web@1 web@2')
   await until(() => sh('m2', 'docker ps -q'), { what: 'no container on the agent', is: (list) => list === '' })

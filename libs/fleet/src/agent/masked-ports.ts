@@ -1,8 +1,7 @@
 /** Masks secrets at the three ports through which the output of units enters fleetd, so that none of it reaches the store. */
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
-import type { ReadLog } from '../remote-logs.ts'
-import { withheldText } from './secret-mask.ts'
+import { type ReadLog, withheldText } from '../remote-logs.ts'
 import type { SecretSets } from './secret-sets.ts'
 
 type Masking = Pick<SecretSets, 'masker'>

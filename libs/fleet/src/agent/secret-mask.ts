@@ -75,6 +75,3 @@ export function createSecretMask(secretTexts: Iterable<string>): (text: string) 
     return masked
   }
 }
-
-/** What stands in the place of a line that may have a value which the machine no longer knows. */
-export const withheldText = '[withheld: it may show a secret that can no longer be masked]'

@@ -2,7 +2,7 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
-import { withheldText } from '../agent/secret-mask.ts'
+import { withheldText } from '../remote-logs.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'
 
