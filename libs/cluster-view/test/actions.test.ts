@@ -169,7 +169,7 @@ it('reports a drain as done only when its units have stopped on the machine, and
   const drained = await drain()
   test.cluster.machine(drained).systemd.finishStop('web.service')
   expect(await test.latest()).toMatchObject({ word: 'Done' })
-  expect(await test.read('machine', { machine: test.idOf(drained) })).toMatchObject({ status: { word: 'Drained' } })
+  expect(await test.read('machine', { machine: test.idOf(drained) })).toMatchObject({ headline: 'm0 is drained' })
 
   await test.cluster.client.uncordon(test.idOf(await drain()))
   expect(await test.latest()).toMatchObject({ word: 'Cancelled', lines: ['The drain was cancelled'] })

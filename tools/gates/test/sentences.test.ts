@@ -51,6 +51,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/unit-ports.ts': 1,
   'tools/simulate/src/oracle/restores.ts': 1,
   // Typography, redaction and the user's search, which work with any wording.
+  'apps/console/src/screens/logs/log-spans.tsx': 1,
   'apps/console/src/ui/event-list.tsx': 2,
   'apps/fleetctl/src/print/lint-report.ts': 1,
   'libs/cluster-view/src/text.ts': 1,
