@@ -134,6 +134,7 @@ export const systemSuites = [
     'quadlet-folders',
     'writing-units',
   ].map((name) => installed(name, 'containers')),
+  { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
   { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
   cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),

@@ -21,7 +21,11 @@ import { trustFiles } from '@cluster/machine-setup/layout'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
-import { processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor/internal'
+import {
+  createProcessStreamPorts,
+  processFileSetsDirectory,
+  processSecretSetsDirectory,
+} from '@cluster/supervisor/internal'
 import { type DbusUnitManager, openDbusUnitManager, readJournal } from '@cluster/systemd'
 import { createDataJobs, scanJournal, stopOrphanedContainers } from '@cluster/systemd/internal'
 import type { FencedStore } from '@cluster/trust/internal'
@@ -43,7 +47,7 @@ import type { OverlayOptions } from './overlay.ts'
 import { writeProbe } from './probe-write.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
-import { createCheckpointFile, createDurableFile } from './record-file.ts'
+import { createCheckpointFile, createDurableFile, createPrivateDurableFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
@@ -188,6 +192,7 @@ async function startFleetd(
     ),
     zoneFile: createDurableFile(zonePath(config)),
     versionFile: createDurableFile(join(dirname(zonePath(config)), 'cluster-version')),
+    secretHistoryFile: openSecretHistoryFile(config),
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
@@ -204,7 +209,12 @@ async function startFleetd(
       config.unitManager === 'process'
         ? readProcessJournal({ ...query, directory: config.processDir })
         : readJournal(query),
-    streamPorts: isSystemManager && 'openSession' in units ? { ...units, scanLog: scanJournal } : undefined,
+    streamPorts:
+      config.unitManager === 'process'
+        ? createProcessStreamPorts(config.processDir, units)
+        : isSystemManager && 'openSession' in units
+          ? { ...units, scanLog: scanJournal }
+          : undefined,
     memberDialer:
       trust &&
       (await (
@@ -390,3 +400,11 @@ const publishedAddress = ({ reportedIp, localIp, overlayNeedsIpv4 }: MachineAddr
 
 const userBus = (environment: FleetdEnvironment['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`
+
+/** The history must last as long as the logs. The units of a user's systemd get no secrets. */
+function openSecretHistoryFile({ unitManager, processDir, systemdUser }: FleetdConfig) {
+  if (unitManager !== 'process' && systemdUser) return undefined
+  return createPrivateDurableFile(
+    join(unitManager === 'process' ? processDir : dirname(zoneFilePath), 'secret-history.json'),
+  )
+}

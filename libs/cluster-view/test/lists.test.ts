@@ -144,7 +144,7 @@ it('shows commands that are quoted, name the right unit and do not start it, and
   const { client, machine, wait } = test.cluster
   await wait(client.putUnit('web.service', { text: service(), targetState: 'loaded' }))
   const name = 'x; reboot #'
-  expect((await test.read('application', { name })).command).toBe("fleetctl status 'x; reboot #/'")
+  expect((await test.read('application', { name })).commands.overview).toBe("fleetctl status 'x; reboot #/'")
   expect((await test.read('editor', { name: 'web', isNew: false }, 0)).command).toBe(
     'fleetctl load --replace ./web.service',
   )
@@ -153,4 +153,10 @@ it('shows commands that are quoted, name the right unit and do not start it, and
   expect(await wait(test.session.act({ kind: 'label', machine: machine(0).id, labels }))).toMatchObject({
     kind: 'refused',
   })
+})
+
+it('the editor opens on a name that no unit has', async () => {
+  await using test = await openTestSession({ machines: 1 })
+  await test.start('hello.service')
+  expect(await test.read('editor', { isNew: true })).toMatchObject({ name: 'hello-2.service', maySave: true })
 })

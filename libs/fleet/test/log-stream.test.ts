@@ -41,6 +41,7 @@ describe.each([
       world.say(index, `web@${index}.service`, `${timeMs % 2 ? 'Odd' : 'even'} ${timeMs}`, {
         timeMs,
         priority: timeMs % 8,
+        invocationId: `${timeMs % 2}`.repeat(32),
       })
     }
     for (let count = 0; count < burst; count++) world.say(1, 'burst.service', `${count}`, { timeMs: 10 })
@@ -60,6 +61,7 @@ describe.each([
     [{ grep: 'Even' }, []],
     [{ grep: '.' }, []],
     [{ priority: 1 }, [0, 1, 8]],
+    [{ invocation: '1'.repeat(32) }, [1, 3, 5, 7]],
     [{ unit: 'w*@[12]' }, [1, 2, 4, 5, 7, 8]],
     [{ unit: 'web@2.service' }, [2, 5, 8]],
   ])('are merged by time, also those of a destroyed unit, for %j', async (query, times) => {
@@ -202,6 +204,27 @@ it('a followed log ends when its user is revoked', async () => {
   await world.client.setRoles('ann', [])
   await expect(world.wait(stream.ended)).rejects.toMatchObject({ answer: { status: 401 } })
   expect(world.journals[1].followers.size).toBe(0)
+})
+
+it('lines whose secrets can no longer be masked go only to an admin, and never through the store', async () => {
+  const history = { unknownUntilMs: 0, uses: [{ set: 'gone', units: ['web@1.service', 'web@2.service'], untilMs: 5 }] }
+  const secretHistoryFile = { read: async () => JSON.stringify(history), write: async () => undefined }
+  await using world = await createStreamCluster({ secretHistoryFile, unlinked: 2 })
+  for (const index of [1, 2] as const) {
+    await world.startOn(index, `web@${index}.service`)
+    world.say(index, `web@${index}.service`, 'hunter22', { timeMs: index, program: 'hunter22' })
+    world.say(index, `web@${index}.service`, 'later', { timeMs: 5 + index })
+  }
+  await world.client.setRoles('ann', ['deployer'])
+  const { client } = world.remoteClient((await world.client.newToken('ann')).token)
+  const readAs = (reader: FleetClient, grep?: string) =>
+    read({ ...world, client: reader }, { unit: 'web@.service', grep })
+  const withheld = expect.stringContaining('withheld')
+  expect((await readAs(world.client)).messages()).toEqual(['hunter22', withheld, 'later', 'later'])
+  const { messages, lines } = await readAs(client)
+  expect(messages()).toEqual([withheld, withheld, 'later', 'later'])
+  expect((await readAs(client, 'hunter')).messages()).toEqual([])
+  expect(JSON.stringify([lines(), await client.readLog('web@1.service')])).not.toContain('hunter')
 })
 
 it('a user reads at most twelve logs at once', async () => {

@@ -10,13 +10,16 @@ import { createApiRequest } from './api-cluster.ts'
 
 type StreamPorts = NonNullable<FleetOptions['streamPorts']>
 
+const isOfRun = ({ invocationId }: JournalEntry, wanted = invocationId): boolean => invocationId === wanted
+
 /** The journal of one machine. `followers` has an entry for each open `journalctl --follow`. */
 function createJournal() {
   const entries: JournalEntry[] = []
   const followers = new Set<(entry: JournalEntry) => void>()
-  const scanLog: StreamPorts['scanLog'] = async function* ({ units, order, sinceMs = 0, untilMs = Infinity }, signal) {
-    const isSelected = ({ unit, timeMs }: JournalEntry) =>
-      units.includes(unit) && timeMs >= sinceMs && timeMs <= untilMs
+  const scanLog: StreamPorts['scanLog'] = async function* (scan, signal) {
+    const { units, invocation, order, sinceMs = 0, untilMs = Infinity } = scan
+    const isSelected = (entry: JournalEntry) =>
+      units.includes(entry.unit) && isOfRun(entry, invocation) && entry.timeMs >= sinceMs && entry.timeMs <= untilMs
     const past = order === 'newest-first' ? entries.toReversed() : [...entries]
     const news = createChannel<JournalEntry>()
     if (order === 'follow') followers.add(news.send)
@@ -29,8 +32,8 @@ function createJournal() {
       followers.delete(news.send)
     }
   }
-  const readLog: FleetOptions['readLog'] = async function* ({ unit, lines }) {
-    yield* entries.filter((entry) => entry.unit === unit).slice(-lines)
+  const readLog: FleetOptions['readLog'] = async function* ({ unit, invocationId, lines }) {
+    yield* entries.filter((entry) => entry.unit === unit && isOfRun(entry, invocationId)).slice(-lines)
   }
   const write = (entry: JournalEntry): void => {
     entries.push(entry)
@@ -90,10 +93,11 @@ type StreamClusterOptions = {
   /** The machine with this index is like one of the previous release: it opens no link. */
   readonly unlinked?: number
   readonly audit?: FleetOptions['audit']
+  readonly secretHistoryFile?: FleetOptions['secretHistoryFile']
 }
 
 /** Three machines. The first is the member, and serves the cluster's client. */
-export async function createStreamCluster({ unlinked, audit }: StreamClusterOptions = {}) {
+export async function createStreamCluster({ unlinked, audit, secretHistoryFile }: StreamClusterOptions = {}) {
   const journals = [createJournal(), createJournal(), createJournal()] as const
   const sessions = [createSessions(), createSessions(), createSessions()] as const
   /** What each machine reports. A test replaces the entries. */
@@ -118,6 +122,7 @@ export async function createStreamCluster({ unlinked, audit }: StreamClusterOpti
       ports: {
         readLog,
         audit,
+        secretHistoryFile,
         streamPorts: {
           scanLog,
           readUsage: () => usages[index]?.() ?? Promise.reject(),

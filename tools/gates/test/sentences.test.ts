@@ -24,6 +24,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/diagnose/container-errors.ts': 10,
   'libs/unit-manager/src/diagnose/diagnose.ts': 8,
   // The lines of units' logs.
+  'libs/cluster-view/src/log-row.ts': 2,
   'libs/fleet-ops/src/logs/journal-formats.ts': 1,
   'libs/fleet/src/streams/log-lines.ts': 1,
   // restic 0.14, which has no exit codes for its failures, and `volume inspect`.
@@ -50,6 +51,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/unit-ports.ts': 1,
   'tools/simulate/src/oracle/restores.ts': 1,
   // Typography, redaction and the user's search, which work with any wording.
+  'apps/console/src/screens/logs/log-spans.tsx': 1,
   'apps/console/src/ui/event-list.tsx': 2,
   'apps/fleetctl/src/print/lint-report.ts': 1,
   'libs/cluster-view/src/text.ts': 1,
@@ -60,7 +62,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/fleet-ops/src/doctor/check-network.ts': 1,
   'libs/rollout/src/build/read-units.ts': 2,
   'libs/testing/src/playground/menus.ts': 1,
-  'libs/unit-manager/src/log-tail.ts': 2,
+  'libs/unit-manager/src/log-tail.ts': 4,
   // A test of wording: no hint advises deleting data that may be needed.
   'tools/simulate/src/store/machine.ts': 1,
 }

@@ -17,6 +17,8 @@ export type LogReader = {
   readonly clock: Pick<Clock, 'sleep'>
   readonly nowMs: () => number
   readonly user: string
+  /** Whether the user may read lines whose secrets can no longer be masked. */
+  readonly isAdmin?: boolean
   /** Awaited before each batch. */
   readonly nextTurn: () => Promise<void>
 }
@@ -45,7 +47,7 @@ export async function readPastLines(
   signal: AbortSignal,
 ): Promise<PastLines> {
   if (!reader.streams.reaches(machine)) return await readThroughStore(reader, machine, query, signal)
-  const socket = await reader.streams.open(machine, { kind: 'read-log', ...query }, signal)
+  const socket = await reader.streams.open(machine, { kind: 'read-log', ...query, isAdmin: reader.isAdmin }, signal)
   try {
     const start = await receiveReply(socket, logReplySchema)
     if (start.kind !== 'start') throw new FleetError('fleet/stream', 'its fleetd has sent an invalid message')
@@ -65,7 +67,7 @@ export async function* followLines(
   signal: AbortSignal,
 ): Batches {
   if (!reader.streams.reaches(machine)) return yield* followThroughStore(reader, machine, query, signal)
-  const socket = await reader.streams.open(machine, { kind: 'follow-log', ...query }, signal)
+  const socket = await reader.streams.open(machine, { kind: 'follow-log', ...query, isAdmin: reader.isAdmin }, signal)
   yield* receiveLines(reader, machine, query.units, socket)
 }
 
@@ -95,14 +97,14 @@ async function readThroughStore(
   signal: AbortSignal,
 ): Promise<PastLines> {
   await requireUp(reader, machineId, signal)
-  const { units, sinceMs, untilMs, grep, priority, lines: wanted = Number.POSITIVE_INFINITY } = query
+  const { units, invocation, sinceMs, untilMs, grep, priority, lines: wanted = Number.POSITIVE_INFINITY } = query
   const askedAtMs = reader.nowMs()
   const isFiltered = [untilMs, grep, priority].some((filter) => filter !== undefined)
   // At least one line, because its time tells where new lines begin.
   const lines = isFiltered ? logLinesMax : Math.min(Math.max(wanted, 1), logLinesMax)
   const afterMs = sinceMs === undefined ? undefined : sinceMs - epsilonMs
   const read = async (unit: string) =>
-    (await reader.logs.read(machineId, { unit, lines, afterMs }, reader.user, signal)).map((line) => ({
+    (await reader.logs.read(machineId, { unit, invocation, lines, afterMs }, reader.user, signal)).map((line) => ({
       ...line,
       unit,
       machineId,

@@ -3,6 +3,7 @@
  * *link*, to every member. The member sends a random ID on it, and the machine opens another WebSocket for that ID: the
  * *stream*. Its first message is the member's request.
  */
+import { invocationPattern } from '@cluster/fleet-api/internal'
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import { describeError } from '@cluster/prelude'
 import * as v from 'valibot'
@@ -20,10 +21,18 @@ const logSelection = {
   sinceMs: time,
   grep: v.optional(v.string()),
   priority: v.optional(v.number()),
+  /** The reader also gets lines whose secrets the machine can no longer mask. */
+  isAdmin: v.optional(v.boolean()),
 }
 
 export const streamRequestSchema = v.variant('kind', [
-  v.object({ kind: v.literal('read-log'), ...logSelection, untilMs: time, lines: v.optional(v.number()) }),
+  v.object({
+    kind: v.literal('read-log'),
+    ...logSelection,
+    invocation: v.optional(v.pipe(v.string(), v.regex(invocationPattern))),
+    untilMs: time,
+    lines: v.optional(v.number()),
+  }),
   v.object({ kind: v.literal('usage') }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({

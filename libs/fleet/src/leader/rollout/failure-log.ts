@@ -1,18 +1,20 @@
 /**
- * Adds a unit's last log lines to the failure of an update. An agent publishes them only for a process that has ended, and
- * a spare that never gets ready is gone by the time an operator looks.
+ * Adds the failed run and its last log lines to the failure of an update. An agent publishes them only for a process that
+ * has ended, and a spare that never gets ready is gone by the time an operator looks.
  */
+import { invocationPattern } from '@cluster/fleet-api/internal'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { UpdateFailure, Write } from '@cluster/rollout'
+import { isQuotable, lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
 import { readRecentLines } from '../../streams/recent-lines.ts'
 import { withTimeLimit } from '../../time-limit.ts'
 import type { LeaderContext } from '../context.ts'
 
-const lines = 5
-/** The rollback waits for the log, so a machine that does not answer must not take long. */
-const timeoutMs = 1500
+const lines = 1000
+/** The rollback waits for the log, so a machine that does not answer must not take long. A busy one needs seconds. */
+const timeoutMs = { stream: 5000, store: 1500 }
 
 /** The write with the log in its new failure. Any other write, and one whose log cannot be read, is returned as it is. */
 export async function withLogTail(context: LeaderContext, view: ClusterView, write: Write): Promise<Write> {
@@ -29,18 +31,28 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 }
 
 async function complete(
-  { logs, streams, registry, clock, signal }: LeaderContext,
-  { states }: ClusterView,
+  { logs, streams, registry, observed, clock, signal }: LeaderContext,
+  { states, machines }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report
   if (logs === undefined || streams === undefined || machine === undefined || failure.log !== undefined) return failure
   // Without a run, the log has only the lines of earlier texts.
-  if (report?.invocation === undefined || report.fetch) return failure
+  const run = failure.invocation ?? (report?.fetch ? undefined : report?.invocation)
+  if (run === undefined) return failure
+  // The previous release cannot select the lines of one run.
+  const invocation = machines.get(machine)?.clusterVersion && invocationPattern.test(run) ? run : undefined
   const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
-    readRecentLines(reader, machine, { unit, lines, follow: false }, AbortSignal.any([limit, signal]))
-  const found = await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)
-  return found?.length ? { ...failure, log: found.map(({ message }) => sanitizeLine(message.slice(0, 300))) } : failure
+    readRecentLines(reader, machine, { unit, invocation, lines, follow: false }, AbortSignal.any([limit, signal]))
+  const limitMs = streams.reaches(machine) ? timeoutMs.stream : timeoutMs.store
+  const found = (await withTimeLimit(clock, limitMs, read).catch(() => undefined)) ?? []
+  // A slow journal makes the agent publish a failure before its lines. They are the better ones, because it searches more.
+  const late = observed.view()?.states.get(unit)?.get(machine)?.report?.reason
+  if (late?.log !== undefined && late.invocation === run) return { ...failure, log: late.log, invocation }
+  // The machine has masked the lines.
+  const output = lastLogLines(found.filter(isQuotable)).map((line) => toPublishedLine(line, String))
+  const log = selectPublishedLines(output).map(sanitizeLine)
+  return { ...failure, log: log.length === 0 ? undefined : log, invocation }
 }
