@@ -41,6 +41,7 @@ it('prints one line for each entry, in JSON with its unit and machine', async ()
 
 it.each([
   ['--since soon web@', 2, '--since is "soon"'],
+  ['--since 1h --until 2h web@', 2, 'is later than --until'],
   ['-p loud web@', 2, '--priority is "loud"'],
   ['-f --until 1h web@', 2, 'not both'],
   ['--sudo --grep a web@1', 2, 'without --sudo'],

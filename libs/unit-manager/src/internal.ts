@@ -29,9 +29,11 @@ export {
   isQuotable,
   lastLogLines,
   mainLogLine,
+  maskLogLine,
   searchLimits,
   selectPublishedLines,
   toPublishedLine,
+  withoutEscapeSequences,
 } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export { canReload, unitReloadError } from './reload.ts'

@@ -41,6 +41,23 @@ it('keeps the cause, and the error of a wrapper after it', () => {
   expect(lines).toEqual(["Error: Cannot find module 'pg'", '…', 'npm error command failed', '…', 'e'])
 })
 
+it('does not take an error that the program has long survived for the cause', () => {
+  const lines = linesOf('db: connection refused, retrying', 'GET / 200\n'.repeat(101), 'FATAL: bad migration')
+  expect([lines, mainLogLine(lines)]).toEqual([
+    ['GET / 200', 'GET / 200', 'FATAL: bad migration'],
+    'FATAL: bad migration',
+  ])
+})
+
+it('finds the cause in the middle of a long line in JSON, and no error in an empty field', () => {
+  const message = 'password authentication failed for user shop'
+  const failure = JSON.stringify({ host: 'x'.repeat(150), message, stack: 'y'.repeat(300) })
+  const last = '{"msg":"closing","error":null}'
+  const lines = linesOf(failure, '{"msg":"flushing","error":""}', 'a\nb\nc', last)
+  expect(lines).toEqual([expect.stringContaining(message), '…', last])
+  expect(lines[0]).toHaveLength(200)
+})
+
 it('searches a limited length, but always the last line', () => {
   const messages = ['error: early', 'x'.repeat(300_000)]
   expect(lastLogLines(messages.map((message) => ({ message })))).toEqual(messages.slice(1))

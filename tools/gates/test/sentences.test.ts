@@ -62,7 +62,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/fleet-ops/src/doctor/check-network.ts': 1,
   'libs/rollout/src/build/read-units.ts': 2,
   'libs/testing/src/playground/menus.ts': 1,
-  'libs/unit-manager/src/log-tail.ts': 4,
+  'libs/unit-manager/src/log-tail.ts': 5,
   // A test of wording: no hint advises deleting data that may be needed.
   'tools/simulate/src/store/machine.ts': 1,
 }

@@ -31,6 +31,8 @@ export function parseLogFilter(flags: FlagValues<typeof logFilterFlags>, nowMs: 
       return err(`--${name} is "${flags[name]}": expected today, yesterday, 2h, 02:10 or "2026-01-02 02:10"`)
     filter[`${name}Ms`] = Math.max(0, Math.floor(atMs))
   }
+  if ((filter.sinceMs ?? 0) > (filter.untilMs ?? Number.POSITIVE_INFINITY))
+    return err(`--since "${flags.since}" is later than --until "${flags.until}": swap them`)
   if (flags.priority === '') return ok(filter)
   const priority = parseLogPriority(flags.priority)
   if (priority === undefined)

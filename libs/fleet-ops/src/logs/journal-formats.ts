@@ -34,7 +34,9 @@ export function formatJournalShort(
   const two = (value: number): string => String(value).padStart(2, '0')
   const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')
   const who = pid === undefined ? program : `${program}[${pid}]`
-  return `${months[time.getMonth()]} ${two(time.getDate())} ${clock} ${host} ${shown(who).replaceAll('\n', ' ')}: ${shown(message)}`
+  const head = `${months[time.getMonth()]} ${two(time.getDate())} ${clock} ${host} ${shown(who).replaceAll('\n', ' ')}: `
+  // Further lines of a message are indented, so that they cannot pass for entries of another unit.
+  return head + shown(message).replaceAll('\n', '\n    ')
 }
 
 /** journalctl's `json` format, with the field names of systemd.journal-fields(7). */

@@ -1,6 +1,6 @@
 /** Masks secrets at the three ports through which the output of units enters fleetd, so that none of it reaches the store. */
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
-import { selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
+import { maskLogLine, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
 import { type ReadLog, withheldText } from '../remote-logs.ts'
 import type { SecretSets } from './secret-sets.ts'
 
@@ -33,6 +33,6 @@ export const withMaskedMessages = (
       const writer = query.unit.endsWith('.slice') ? entry.unit : query.unit
       const mask = await masker(writer)
       if (entry.timeMs < (await unmaskedUntilMs(writer))) yield { ...entry, message: withheldText, program: undefined }
-      else yield { ...entry, message: mask(entry.message), program: entry.program && mask(entry.program) }
+      else yield { ...entry, message: maskLogLine(entry.message, mask), program: entry.program && mask(entry.program) }
     }
   }

@@ -1,5 +1,6 @@
 /** The messages of a log stream, and the filter of its lines. Pure. */
 import type { FleetLogLine } from '@cluster/fleet-api'
+import { withoutEscapeSequences } from '@cluster/unit-manager/internal'
 import * as v from 'valibot'
 import type { RequestOf } from './protocol.ts'
 
@@ -47,13 +48,17 @@ export type LogReply = v.InferOutput<typeof logReplySchema>
 /** The priority of a line that has none: `info`. */
 const defaultPriority = 6
 
-/** `grep` is plain text, because a regular expression of a viewer could keep the thread busy for ever. */
+/**
+ * `grep` is plain text, because a regular expression of a viewer could keep the thread busy for ever. It searches what a
+ * reader sees: the line without its colours.
+ */
 export function compileLogFilter(query: Omit<RequestOf<'read-log'>, 'units'>): (line: FleetLogLine) => boolean {
   const { grep = '', priority = 7, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = query
   const ignoresCase = grep !== '' && grep === grep.toLowerCase()
+  const hasText = (message: string): boolean => (ignoresCase ? message.toLowerCase() : message).includes(grep)
   return (line) =>
     line.timeMs >= sinceMs &&
     line.timeMs <= untilMs &&
     (line.priority ?? defaultPriority) <= priority &&
-    (ignoresCase ? line.message.toLowerCase() : line.message).includes(grep)
+    (grep === '' || hasText(withoutEscapeSequences(line.message)))
 }

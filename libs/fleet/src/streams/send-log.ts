@@ -2,6 +2,7 @@
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
+import { maskLogLine } from '@cluster/unit-manager/internal'
 import { withheldText } from '../remote-logs.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'
@@ -64,6 +65,8 @@ async function* selectLines(
   query: JournalScan & Pick<RequestOf<'read-log'>, 'grep' | 'priority' | 'isAdmin'>,
   signal: AbortSignal,
 ): AsyncGenerator<readonly UnitLine[]> {
+  // journalctl refuses an empty range, which a reader whose clock is ahead gets with `--since now`.
+  if ((query.sinceMs ?? 0) > (query.untilMs ?? Number.POSITIVE_INFINITY)) return
   const isWanted = compileLogFilter(query)
   const asked = new Set(query.units)
   // The log of a slice has the lines of all units in it.
@@ -83,7 +86,7 @@ async function* selectLines(
         continue
       }
       // Masking comes first: a search of the plain text would reveal a secret, one character at a time.
-      const shown = mask(message).slice(0, batchLimits.messageLengthMax)
+      const shown = maskLogLine(message, mask).slice(0, batchLimits.messageLengthMax)
       lines.push({
         timeMs,
         unit,

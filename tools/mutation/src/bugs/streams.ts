@@ -34,7 +34,7 @@ export const streamBugs: readonly PlantedBug[] = [
     about: 'Streamed lines are not masked.',
     promise: ['docs/security.md', '[^stream-search]'],
     file: 'libs/fleet/src/streams/send-log.ts',
-    find: 'mask(message)',
+    find: 'maskLogLine(message, mask)',
     replace: 'message',
     test: ['libs/fleet/src/streams/send-log.test.ts', 'masks secrets before it searches'],
   },
