@@ -87,6 +87,12 @@ describe('through a fleetd of the previous release, without ssh', () => {
     await fleetctlIn(world, ['journal', flag, 'b'])
     expect(world.programs[0]?.[0]).toBe('ssh')
   })
+
+  it('journal names the formats that need no ssh if that fails', async () => {
+    const world = await readOnlyClusterWithLog()
+    world.runProgram = () => 255
+    expect((await fleetctlIn(world, ['journal', '--output=verbose', 'b'])).stderr).toContain('one of short, ')
+  })
 })
 
 describe('status', () => {

@@ -41,6 +41,9 @@ it('lists what units use beside what they have reserved, and believes a machine 
   expect([exit, stderr]).toEqual([0, expect.stringMatching(/^No usage of \S+: it has no stream connection/)])
 })
 
+it('says why its list is empty', async () =>
+  expect((await top('other')).stderr).toContain('No machine that is up reports such a service'))
+
 it('selects units by name, and lists machines', async () => {
   const machine = cluster.machine(1).id
   expect(JSON.parse((await top('--json', 'web')).stdout)).toEqual([

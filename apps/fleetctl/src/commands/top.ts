@@ -38,7 +38,9 @@ export const command = defineFleetCommand({
       const machines = withCpuRates(earlier, later)
       earlier = later
       if (flags.watch) io.stdout.clear?.()
-      printList(context, flags, flags.machines ? machineTable(machines) : unitTable(machines, names))
+      const table = flags.machines ? machineTable(machines) : unitTable(machines, names)
+      printList(context, flags, table)
+      if (table.rows.length === 0) printStderr(context, 'No machine that is up reports such a service: fleetctl status')
       for (const machine of machines)
         if (machine.problem !== undefined) printStderr(context, `No usage of ${nameOf(machine)}: ${machine.problem}`)
     } while (flags.watch)

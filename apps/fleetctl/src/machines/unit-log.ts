@@ -24,6 +24,8 @@ export type LogRequest = {
   readonly sshPort: number
 }
 
+const formatsHint = `Use --output with one of ${[...journalFormats.keys()].join(', ')}.`
+
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
 export async function printUnitLog(context: FleetContext, place: LogLocation, request: LogRequest): Promise<number> {
   const folder = await findSupervisorDir(context, place.machineId)
@@ -35,7 +37,10 @@ export async function printUnitLog(context: FleetContext, place: LogLocation, re
   if (sinceMs !== undefined) options.push('--since', `@${Math.floor(sinceMs / 1000)}`)
   if (follow) options.push('-f')
   const journalctl = ['journalctl', ...options] as const
-  return await runOnMachine(context, place.machineId, sudo ? ['sudo', ...journalctl] : journalctl, sshPort)
+  const exitCode = await runOnMachine(context, place.machineId, sudo ? ['sudo', ...journalctl] : journalctl, sshPort)
+  if (exitCode !== exitCodes.done && !context.signal.aborted && !journalFormats.has(output))
+    context.io.stderr.write(`--output ${output} needs journalctl on the machine. ${formatsHint}\n`)
+  return exitCode
 }
 
 async function printSupervisorLog(
@@ -47,7 +52,7 @@ async function printSupervisorLog(
   const render = journalFormats.get(output)
   if (render === undefined) {
     const message = `The log of ${unit} cannot be printed as "${output}": its fleetd runs units as processes`
-    return printErrorLines({ io }, message, `Use --output with one of ${[...journalFormats.keys()].join(', ')}.`)
+    return printErrorLines({ io }, message, formatsHint)
   }
   const machine = findLogHost(machineId, await fleet.listMachines(signal))
   for await (const entry of host.readProcessLog({ ...query, directory, unit, signal })) {
