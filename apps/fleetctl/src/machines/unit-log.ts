@@ -9,7 +9,7 @@ import { findLogHost, journalFormats, type LogLocation } from '@cluster/fleet-op
 import type { FleetContext } from '../context.ts'
 import { printErrorLines, printStderr } from '../print/messages.ts'
 import { findSupervisorDir } from './published-status.ts'
-import { runOnMachine } from './run-on-machine.ts'
+import { runOnMachine, sshFailedExitCode } from './run-on-machine.ts'
 
 export type LogRequest = {
   /** The number of latest lines; absent: all lines since `sinceMs`. */
@@ -38,8 +38,8 @@ export async function printUnitLog(context: FleetContext, place: LogLocation, re
   if (follow) options.push('-f')
   const journalctl = ['journalctl', ...options] as const
   const exitCode = await runOnMachine(context, place.machineId, sudo ? ['sudo', ...journalctl] : journalctl, sshPort)
-  if (exitCode !== exitCodes.done && !context.signal.aborted && !journalFormats.has(output))
-    context.io.stderr.write(`--output ${output} needs journalctl on the machine. ${formatsHint}\n`)
+  if (exitCode === sshFailedExitCode && !journalFormats.has(output))
+    context.io.stderr.write(`--output ${output} needs SSH. ${formatsHint}\n`)
   return exitCode
 }
 
