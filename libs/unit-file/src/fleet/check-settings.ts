@@ -94,6 +94,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   CPU: 'write a percentage of one core, such as 50% or 200%',
   Resource: 'write NAME=AMOUNT with a whole number, such as gpu=1; for memory and CPU, write Memory= and CPU=',
   CompanionPorts: generated,
+  CreateHostPath: 'write absolute paths, without "." and ".."',
   OnFileChange: 'write restart or reload',
   RestartGeneration: generated,
   MinReadySec: duration,

@@ -115,6 +115,7 @@ const keys = {
   Secret: { parse: parseSecretReference, isList: true, isApplyOnly: true },
   SecretSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
   SecretOnly: { parse: matching(/^[^\s=]+=\S+$/), isList: true, isApplyOnly: true },
+  CreateHostPath: { parse: matching(/^(?!.*\/\.\.?(?:\/|$))\//), isList: true, isApplyOnly: true },
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
   // Written by `apply --restart`, so that the text differs from the one that the instances run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
