@@ -102,3 +102,19 @@ it('refuses a directory whose links form a loop', async () => {
   for (const name of ['one', 'two']) symlinkSync('.', join(root, 'app/site', name))
   expect((await read('Volume=./site:/site')).problems).toMatchObject([{ severity: 'error' }, { severity: 'error' }])
 })
+
+it('ships the file of each instance for a path with %i, and refuses an instance that has none', async () => {
+  put('tp@.container', '[Container]\nImage=docker.io/library/nginx\nEnvironmentFile=./%i.env\n')
+  for (const name of ['a.env', 'b.env']) put(name, `FROM=${name}`)
+  const start = (instance: string) =>
+    expandQuadletArguments([`app/tp@${instance}.container`], createFileReader(root), 'start', {
+      cluster: new Map(),
+      owners: new Map(),
+    })
+  const [a, b] = [await start('a'), await start('b')]
+  expect(a.problems).toEqual([])
+  expect(await a.files.read('app/tp-files@.service')).toEqual(await b.files.read('app/tp-files@.service'))
+  expect((await start('c')).problems).toMatchObject([{ message: 'c.env is not in the folder' }])
+  put('web.service.d/env', '')
+  expect((await read('EnvironmentFile=./%n.d/env')).entries).toContain('./web.service.d/env 644')
+})

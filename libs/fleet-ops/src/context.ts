@@ -36,3 +36,8 @@ export function conflictReason(error: unknown): string {
 export function undefinedIfNotFound(error: unknown): undefined {
   if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
 }
+
+/** For a request that only a member answers. @throws any other error */
+export function undefinedOnAgent(error: unknown): undefined {
+  if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+}

@@ -24,6 +24,8 @@ export type QuadletFileSet = {
   readonly only?: string | undefined
   /** The cluster's units. With them, the files may name the networks, volumes and pods of other directories. */
   readonly cluster?: ClusterUnits | undefined
+  /** The names of the secrets that the cluster has for the application `name`. */
+  readonly secrets?: readonly string[] | undefined
 }
 
 /** A generated unit and its source file. The unit that writes the local files has no `path`. */
@@ -50,7 +52,8 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const sources = selectUnitSources(set.files)
   const standIns = standInsFor(sources, cluster, set.name)
   const files = [...sources, ...standIns].map(({ path, text }) => ({ path: `${place}/${path}`, text }))
-  const translated = translateQuadlet(files, { oldestPodman: '4.3', isRootful: true })
+  const secrets = set.secrets && { application: set.name, names: set.secrets }
+  const translated = translateQuadlet(files, { oldestPodman: '4.3', isRootful: true, secrets })
   const generated = translated.services.map((service) => ({ ...service, path: fromFolder(service.path) }))
   const copies = generated.filter(
     (service) => service.path !== set.only && isCopyOfSharedNetwork(service, cluster, set.name),

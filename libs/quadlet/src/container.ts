@@ -35,7 +35,7 @@ import {
   resolveReference,
   volumeMapping,
 } from './references.ts'
-import { secretMapping } from './secrets.ts'
+import { declareApplicationSecrets, secretLauncherOf, secretMapping } from './secrets.ts'
 
 /** Maps the keys of `[Container]` to `podman run` flags. The rows are in the order of the generated arguments. */
 const table: readonly FlagMapping[] = [
@@ -110,6 +110,7 @@ function write(unit: Quadlet): void {
   addSetting(unit, 'Service', 'Delegate', 'yes')
   addServiceTypeNotify(unit)
   addServiceDefault(unit, 'SyslogIdentifier', '%N')
+  declareApplicationSecrets(unit)
   const options = buildPodmanArguments(unit, table)
   const command = [
     'run',
@@ -121,7 +122,7 @@ function write(unit: Quadlet): void {
     ...source,
     ...lastCommandArgsOfKey(unit, 'Exec'),
   ]
-  addSetting(unit, 'Service', 'ExecStart', renderPodmanCommand(unit, command))
+  addSetting(unit, 'Service', 'ExecStart', secretLauncherOf(unit) + renderPodmanCommand(unit, command))
 }
 
 function imageOrRootfs(unit: Quadlet): readonly string[] {

@@ -41,6 +41,8 @@ export type QuadletWarningKind =
   | 'newer-podman'
   /** The line is written for rootless podman, and root runs the service. */
   | 'rootless'
+  /** The application lacks a secret of this name, so podman must have one on the machine. */
+  | 'podman-secret'
 
 /** An error or warning with its position and remedy. */
 export type QuadletProblem = {

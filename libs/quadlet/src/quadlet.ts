@@ -17,6 +17,8 @@ export type TranslateOptions = {
   readonly isRootful?: boolean | undefined
   /** Whether the machine has an optional device (`AddDevice=-…`). If absent, optional devices are left out. */
   readonly hasDevice?: ((path: string) => boolean) | undefined
+  /** The secrets that the application has in the cluster. `Secret=` of `[Container]` means these, and not podman's. */
+  readonly secrets?: { readonly application: string; readonly names: readonly string[] } | undefined
 }
 
 /** A type of Quadlet file. */
@@ -139,7 +141,12 @@ function placeOf(unit: Quadlet, at: string | QuadletLine): { readonly path: stri
 // Building the service
 
 /** Adds an assignment at the end of a section. */
-export const addSetting = (unit: Quadlet, section: 'Unit' | 'Service', key: string, value: string): void => {
+export const addSetting = (
+  unit: Quadlet,
+  section: 'Unit' | 'Service' | 'X-Fleet',
+  key: string,
+  value: string,
+): void => {
   ensureSection(unit.sections, section).lines.push({ key, value, path: unit.path, line: 1 })
 }
 

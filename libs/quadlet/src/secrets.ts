@@ -1,54 +1,84 @@
-/** `Secret=` of `[Container]`. */
+/**
+ * `Secret=` of `[Container]`. A secret that `[X-Fleet]` names too, or that the application has, is the cluster's. It does
+ * not become a podman secret, because podman would keep a copy on the disk. Any other one is a podman secret of the machine.
+ */
 import { readFleetSettings } from '@cluster/unit-file'
-import { secretsPlaceholder } from '@cluster/unit-file/internal'
+import { renderSecretLauncher, secretsPlaceholder } from '@cluster/unit-file/internal'
 import type { FlagMapping } from './flag-mappings.ts'
-import { addError, addWarning, argsOf, assignmentsSinceReset, type Quadlet } from './quadlet.ts'
+import { addError, addSetting, addWarning, argsOf, assignmentsSinceReset, type Quadlet } from './quadlet.ts'
 import { findSection, type QuadletLine } from './sections.ts'
 
-/**
- * A secret that `[X-Fleet]` names too is the cluster's, and becomes a read-only mount, because podman would keep its own
- * copies on the disk in clear. Any other one is a podman secret of the machine.
- */
-export const secretMapping: FlagMapping = {
-  keys: ['Secret'],
-  words(unit) {
-    const options = assignmentsSinceReset(findSection(unit.sections, 'X-Fleet'), 'Secret').map(({ value }) => ({
-      section: 'X-Fleet',
-      name: 'Secret',
-      value,
-    }))
-    const names = readFleetSettings('', options).secrets.map(({ name }) => name)
-    return assignmentsSinceReset(unit.own, 'Secret').flatMap((line) =>
-      argsOf(unit, line).flatMap((value) => {
-        const fields = parseFields(value)
-        const name = fields.get('source') ?? ''
-        return names.includes(name) ? mountSecret(unit, line, name, fields) : ['--secret', value]
-      }),
-    )
-  },
+/** One word of `Secret=`: `NAME[,KEY=VALUE…]`. */
+type Secret = {
+  readonly line: QuadletLine
+  readonly word: string
+  readonly name: string
+  readonly type: string
+  readonly target: string
+  readonly otherKeys: readonly string[]
 }
 
-/** Parses `NAME[,KEY=VALUE…]`. A field without a key is the source. */
-const parseFields = (value: string): ReadonlyMap<string, string> =>
-  new Map(
-    value.split(',').map((field) => {
+const secretsOf = (unit: Quadlet): readonly Secret[] =>
+  assignmentsSinceReset(unit.own, 'Secret').flatMap((line) => argsOf(unit, line).map((word) => parseSecret(line, word)))
+
+function parseSecret(line: QuadletLine, word: string): Secret {
+  const fields = new Map(
+    word.split(',').map((field) => {
       const equals = field.indexOf('=')
       return [equals === -1 ? 'source' : field.slice(0, equals), field.slice(equals + 1)]
     }),
   )
+  const name = fields.get('source') ?? ''
+  const otherKeys = [...fields.keys()].filter((key) => !['source', 'type', 'target'].includes(key))
+  return { line, word, name, type: fields.get('type') ?? 'mount', target: fields.get('target') || name, otherKeys }
+}
 
-function mountSecret(unit: Quadlet, line: QuadletLine, name: string, fields: ReadonlyMap<string, string>) {
-  const [type = 'mount', target = name] = [fields.get('type'), fields.get('target')]
-  if (type !== 'mount') {
-    const message = `a secret of the cluster cannot have type=${type}: podman would write it to the disk in plain text`
-    const remedy = `write Secret=${name}, and let the program read /run/secrets/${name}, as with POSTGRES_PASSWORD_FILE`
-    addError(unit, 'bad-value', line, message, remedy)
+/** Whether `[X-Fleet]` names the secret. */
+function isDeclared(unit: Quadlet, { name }: Secret): boolean {
+  const lines = assignmentsSinceReset(findSection(unit.sections, 'X-Fleet'), 'Secret')
+  const options = lines.map(({ value }) => ({ section: 'X-Fleet', name: 'Secret', value }))
+  return readFleetSettings('', options).secrets.some((secret) => secret.name === name)
+}
+
+/** Names in `[X-Fleet]` the secrets of `[Container]` that the application has, and warns of the others. */
+export function declareApplicationSecrets(unit: Quadlet): void {
+  const { application, names } = unit.options.secrets ?? {}
+  if (names === undefined) return
+  for (const secret of secretsOf(unit)) {
+    if (isDeclared(unit, secret)) continue
+    const { name, line } = secret
+    const message = `${application}/ has no secret ${name}, so the machine needs a podman secret of that name`
+    const remedy = `to use the cluster's: fleetctl secret set ${application}/${name}, and apply again`
+    if (names.includes(name)) addSetting(unit, 'X-Fleet', 'Secret', name)
+    else addWarning(unit, 'podman-secret', line, message, remedy)
   }
-  const ignored = [...fields.keys()].filter((key) => !['source', 'type', 'target'].includes(key))
-  if (ignored.length > 0) {
-    const message = `${ignored.join('=, ')}= is ignored: a secret of the cluster belongs to root and has the mode 0444`
+}
+
+export const secretMapping: FlagMapping = {
+  keys: ['Secret'],
+  words: (unit) =>
+    secretsOf(unit).flatMap((secret) =>
+      isDeclared(unit, secret) ? clusterSecretWords(unit, secret) : ['--secret', secret.word],
+    ),
+}
+
+/** The words before `podman` that give it the values of the cluster's secrets with `type=env`. */
+export function secretLauncherOf(unit: Quadlet): string {
+  const secrets = secretsOf(unit).filter((secret) => secret.type === 'env' && isDeclared(unit, secret))
+  return renderSecretLauncher(new Map(secrets.map(({ name, target }) => [target, `${secretsPlaceholder}/${name}`])))
+}
+
+function clusterSecretWords(unit: Quadlet, { line, name, type, target, otherKeys }: Secret): readonly string[] {
+  if (otherKeys.length > 0) {
+    const message = `${otherKeys.join('=, ')}= is ignored: a secret of the cluster belongs to root and has the mode 0444`
     addWarning(unit, 'dropped-value', line, message, 'remove it')
   }
-  const destination = target.startsWith('/') ? target : `/run/secrets/${target || name}`
+  if (type === 'env') {
+    const remedy = 'name the variable with letters, digits and "_", such as target=DB_PASSWORD'
+    if (!/^[A-Za-z_]\w*$/.test(target)) addError(unit, 'bad-value', line, `${target} cannot be a variable`, remedy)
+    return ['--env', target]
+  }
+  if (type !== 'mount') addError(unit, 'bad-value', line, `a secret cannot have type=${type}`, 'write mount or env')
+  const destination = target.startsWith('/') ? target : `/run/secrets/${target}`
   return ['--mount', `type=bind,source=${secretsPlaceholder}/${name},destination=${destination},ro=true`]
 }

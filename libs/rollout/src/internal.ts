@@ -8,7 +8,8 @@ export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.ts'
 export { isResolvedByApply } from './build/lint-units.ts'
 export { errorAt, warningAt } from './build/problem.ts'
-export { readUnitSources } from './build/read-units.ts'
+export { findHiddenUnitDirectory, readUnitSources } from './build/read-units.ts'
+export { expandUnitPath } from './build/unit-paths.ts'
 export {
   downgradeCommand,
   historyLength,

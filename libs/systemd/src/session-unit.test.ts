@@ -89,3 +89,11 @@ it.each([[['/bin/sh', '-c', 'docker run pg']], [['docker', 'run', '$OPTIONS', 'p
     expect(() => render({ start, mode: 'task' })).toThrow('cannot be copied')
   },
 )
+
+it('a task gets the secrets that the container has as variables', () => {
+  const launcher = ['/bin/sh', '-c', 'exec "$$@"', 'fleet-secrets', '/run/db:PW', '--']
+  const start = [...launcher, ...'podman run --name db --env PW pg'.split(' ')]
+  expect(wordsOf({ mode: 'task', start }).join(' ')).toBe(
+    `${launcher.join(' ')} podman run --rm --name fleet-task-1d ${mark} --env PW pg psql`,
+  )
+})

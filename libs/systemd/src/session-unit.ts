@@ -2,6 +2,7 @@
 import {
   containerRunOptionValue,
   countArgsBeforeImage,
+  countSecretLauncherWords,
   findContainerRunCommands,
   isContainerClient,
 } from '@cluster/unit-file/internal'
@@ -32,6 +33,8 @@ type ContainerStart = {
   /** The client with its global options, and the words after `run`. The latter are absent within a script. */
   readonly client: readonly string[]
   readonly args: readonly string[] | undefined
+  /** The words before the client that give it secrets as variables. */
+  readonly launcher?: readonly string[]
   /** `+` or `!` if the client runs with more rights than the unit. */
   readonly prefix: string
 }
@@ -43,14 +46,16 @@ function findContainerStart({ properties }: LoadedService): ContainerStart | und
   for (const command of dbusArrayItems(properties['ExecStartEx']).toReversed()) {
     const [, given, flags] = dbusArrayItems(command)
     const has = (flag: string): boolean => dbusArrayItems(flags).includes(flag)
-    const argv = dbusArrayItems(given).map((word) => (has('no-env-expand') ? literal(String(word)) : String(word)))
+    const words = dbusArrayItems(given).map((word) => (has('no-env-expand') ? literal(String(word)) : String(word)))
+    const launcher = words.slice(0, countSecretLauncherWords(words))
+    const argv = words.slice(launcher.length)
     const line = argv.map((word) => JSON.stringify(word.replaceAll(` ${dnsWord}`, '')))
     const run = findContainerRunCommands(line.filter((word) => word !== `"${dnsWord}"`).join(' ')).at(-1)
     if (run === undefined) continue
     const prefix = has('privileged') ? '+' : has('no-setuid') ? '!' : ''
     if (!isContainerClient(argv[0] ?? '')) return { run, client: [run.client], args: undefined, prefix }
     const at = argv.indexOf('run')
-    return { run, client: argv.slice(0, at), args: argv.slice(at + 1), prefix }
+    return { run, client: argv.slice(0, at), args: argv.slice(at + 1), launcher, prefix }
   }
   return undefined
 }
@@ -123,6 +128,7 @@ function commandLines(unit: LoadedService, request: UnitSessionRequest, id: stri
   const name = `fleet-task-${id}`
   return [
     line('ExecStart=', [
+      ...(start.launcher ?? []),
       ...start.client,
       'run',
       '--rm',

@@ -57,6 +57,7 @@ export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
 export { type CatalogueEntry, quadletCatalogue } from './lint/catalogue.ts'
 export { describeOmittedFindings } from './lint/omission-text.ts'
+export { isPlainSecret } from './lint/value-rules.ts'
 export {
   escapeBusLabel,
   goEscapeName,
@@ -104,3 +105,4 @@ export {
   parseUnsigned,
   signalNames,
 } from './values/scalars.ts'
+export { countSecretLauncherWords, renderSecretLauncher, withoutSecretLauncher } from './values/secret-launcher.ts'

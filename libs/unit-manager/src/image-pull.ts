@@ -3,7 +3,7 @@
  * unit would be reported as active during the download, or hit its start timeout.
  */
 import type { UnitOption } from '@cluster/unit-file'
-import { type ContainerRunCommand, findContainerRunCommands } from '@cluster/unit-file/internal'
+import { type ContainerRunCommand, findContainerRunCommands, withoutSecretLauncher } from '@cluster/unit-file/internal'
 import { scriptPrograms } from './confinement.ts'
 
 /** Whether a command line fetches an image. */
@@ -27,7 +27,7 @@ const pullTimeoutSeconds = 3600
 export function imagePullUnitLines(options: readonly UnitOption[]): readonly string[] {
   const values = (key: RegExp): readonly string[] =>
     options.flatMap(({ section, name, value }) => (section === 'Service' && key.test(name) ? [value] : []))
-  const [start = '', ...others] = values(/^ExecStart$/)
+  const [start = '', ...others] = values(/^ExecStart$/).map(withoutSecretLauncher)
   const [run] = /^[\w/][\w./-]* +run\s/.test(start) ? findContainerRunCommands(start.replaceAll('\\\n', ' ')) : []
   if (run === undefined || !start.startsWith(run.client) || others.length > 0 || !canPrePull(run)) return []
   const canAskForTime = values(/^NotifyAccess$/).at(-1) === 'all'

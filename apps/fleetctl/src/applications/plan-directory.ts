@@ -35,9 +35,14 @@ export type PlannedDirectory = {
 }
 
 /** Builds the revision of a directory or a file, and prints its warnings and errors. */
-export async function readDirectory(context: FleetContext, path: string, name?: string) {
+export async function readDirectory(
+  context: FleetContext,
+  path: string,
+  name?: string,
+  secrets?: CommitOptions['secrets'],
+) {
   const { readApplication } = await import('../files/quadlet-files.ts')
-  const read = await readApplication(context.files, path, { ...(await readRevisionFacts(context)), name })
+  const read = await readApplication(context.files, path, { ...(await readRevisionFacts(context, secrets)), name })
   printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
   return read
 }
@@ -49,7 +54,7 @@ export async function planDirectory(
   { name, ...options }: CommitOptions & { readonly name: string },
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
   const { fleet, signal } = context
-  const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined)
+  const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined, options.secrets)
   if (!read.ok) return err(read.error)
   const { name: application, revision, blobs, directory, locate } = read.value
   const request = fleet.planApplication(

@@ -30,7 +30,10 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
     const listed = directory && listFilesToLint(directory)
     if (listed?.isDropInDirectory === false) directories.push(join(path, '_').slice(0, -1))
     if (listed?.paths.length === 0) {
-      const remedy = `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
+      const remedy =
+        listed.hidden === undefined
+          ? `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
+          : `hidden directories are not searched: name ${join(path, listed.hidden)}/`
       unreadable.push({ path, why: 'there is no unit file in this folder or below it', remedy })
     }
     for (const { message: why, remedy, ...at } of listed?.unusable ?? [])

@@ -22,7 +22,11 @@ export async function commitFiles(
   files: ApplicationFiles,
   options: CommitOptions,
 ): Promise<ApplicationPlan> {
-  const built = buildRevision({ name, files: createSourceTree(files), ...(await readRevisionFacts(context)) })
+  const built = buildRevision({
+    name,
+    files: createSourceTree(files),
+    ...(await readRevisionFacts(context, options.secrets)),
+  })
   if (!built.ok) {
     const errors = built.error.filter(({ severity }) => severity === 'error')
     const lines = errors.map(({ path, line, message }) => `${path === '' ? name : `${path}:${line}`}: ${message}`)

@@ -21,7 +21,7 @@ import {
   type SourceLineFinder,
 } from '@cluster/quadlet/internal'
 import type { SourceProblem } from '@cluster/rollout'
-import { isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
+import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
 import { type LintFile, type LintFinding, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { readApplication } from './read-application.ts'
@@ -74,7 +74,8 @@ export function listFilesToLint({ name, tree }: LocalDirectory) {
   const taken = new Set([...sources, ...findIgnoredUnitFiles(paths)].map(({ path }) => path))
   const isLinted = (path: string): boolean => taken.has(path) || isForDropIns(`/${name}/${directoryOf(path)}`)
   const files = paths.filter((path) => tree.get(path)?.kind === 'file' && isLinted(path))
-  return { paths: files.sort(), unusable, isDropInDirectory: isForDropIns(`/${name}/`) }
+  const hidden = files.length === 0 ? findHiddenUnitDirectory(tree) : undefined
+  return { paths: files.sort(), unusable, hidden, isDropInDirectory: isForDropIns(`/${name}/`) }
 }
 
 export async function readDirectoriesForLint(input: DirectoryLintInput): Promise<DirectoryLint> {

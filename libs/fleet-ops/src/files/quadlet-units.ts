@@ -123,7 +123,7 @@ async function expandFile(
   }
   // Commands such as `stop` need only unit names, so the files that the units refer to are not read.
   const { units, problems } = isSubmitting(use)
-    ? buildForSubmission(tree, draft, cluster)
+    ? buildForSubmission(tree, draft, cluster, instance)
     : buildClusterUnits(draft, new Map(draft.beside.map((path) => [path, { kind: 'folder' }])), cluster)
   const isMeant = (unit: QuadletUnit): boolean => {
     if (use === 'submit' || unit.path === only) return true

@@ -1,9 +1,9 @@
 /** Builds the units of a single Quadlet file with the local files that come along. The rules are those of `apply`. */
 
 import { buildClusterUnits, type ClusterUnits, type LocalFile, type TranslatedQuadletSet } from '@cluster/quadlet'
-import { checkGeneratedUnits, placeOf, shippedOwner } from '@cluster/quadlet/internal'
+import { checkGeneratedUnits, localPathsOf, placeOf, shippedOwner } from '@cluster/quadlet/internal'
 import type { SourceProblem, SourceTree } from '@cluster/rollout'
-import { attributesOf, readShareable, walkShippedPath } from '@cluster/rollout/internal'
+import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { findLocalData } from '@cluster/unit-file/internal'
 import { quadletSuffix } from './quadlet-types.ts'
@@ -18,8 +18,23 @@ const tooMuch = {
   remedy: 'put data into an image, or on the machines',
 } as const
 
-/** Builds the units of a translated set, and finds all that refuses them. */
-export function buildForSubmission(tree: SourceTree, draft: TranslatedQuadletSet, cluster?: ClusterUnits) {
+/**
+ * Builds the units of a translated set, and finds all that refuses them. A template gets the files of all its instances,
+ * so that its text is the same for each; those of `instance` must exist.
+ */
+export function buildForSubmission(
+  tree: SourceTree,
+  translated: TranslatedQuadletSet,
+  cluster?: ClusterUnits,
+  instance = '',
+) {
+  const instances = { required: instance === '' ? [] : [instance], optional: /./ }
+  const beside = translated.services.flatMap((service) =>
+    localPathsOf(service, placeOf(translated.set)).flatMap((path) =>
+      expandUnitPath(tree, service.name, path, instances),
+    ),
+  )
+  const draft = { ...translated, beside: [...new Set(beside)].sort() }
   const { units, problems } = buildClusterUnits(draft, readShippedFiles(tree, draft), cluster)
   // The `Environment=` lines of a private Quadlet file may hold passwords.
   const exposed = draft.services.flatMap(({ path }): readonly SourceProblem[] => {

@@ -17,7 +17,7 @@ import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
-import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound } from '../context.ts'
+import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound, undefinedOnAgent } from '../context.ts'
 
 /** A request that failed. `subject` completes "cannot read …". */
 export type UnansweredQuestion = { readonly subject: string; readonly error: string }
@@ -100,10 +100,6 @@ export async function readClusterFacts(
     note('the machines and units', error)
     return { store, unanswered: unanswered.slice(-1) }
   }
-}
-
-function undefinedOnAgent(error: unknown): undefined {
-  if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
 }
 
 /** `Promise.all` for the fields of an object. */

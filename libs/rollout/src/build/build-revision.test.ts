@@ -442,8 +442,12 @@ describe('refusals', () => {
   const megabyte = (fill: number) => new Uint8Array(2 ** 20).fill(fill)
 
   it.each<[string, Files, string]>([
-    ['a lint error', { 'a.service': service('', 'Restart=on-fail') }, 'a.service:3: '],
-    ['a lint error in a Quadlet file', { 'a.container': container('[Service]\nRestart=on-fail') }, 'a.container:4: '],
+    ['a lint error', { 'a.service': service('', 'DynamicUser=maybe') }, 'a.service:3: '],
+    [
+      'a lint error in a Quadlet file',
+      { 'a.container': container('[Service]\nWorkingDirectory=here') },
+      'a.container:4: ',
+    ],
     [
       'a lint error in a drop-in',
       { 'a.service': service(), 'a.service.d/1.conf': '[X-Fleet]\nSticky=ja\n' },
@@ -515,7 +519,7 @@ describe('refusals', () => {
   })
 
   it('reports all problems at once', () => {
-    const files = { 'a.service': service('File=x y', 'Restart=on-fail'), 'b.container': container('Imag=x') }
+    const files = { 'a.service': service('File=x y', 'DynamicUser=maybe'), 'b.container': container('Imag=x') }
     expect(errorsOf(files, { name: 'my shop' }).map((error) => error.split(': ')[0])).toEqual([
       ':1',
       'a.service:3',
@@ -703,4 +707,57 @@ it.each([
 ])("systemd's default deadline does not kill the start of a unit with data: %j, %j", (fleet, lines, expected) => {
   const [group] = build({ 'db.service': service(fleet, lines) }).revision.groups
   expect(group?.text.match(/^TimeoutStartSec=.*/gm)?.join() ?? '').toBe(expected)
+})
+
+it.each([
+  '[Service]\nRestart=unless-stopped',
+  '[Service]\nTimeoutStopSec=soon',
+  '[Service]\nMemoryMax=2gigs',
+  '[Unit]\nWants=db',
+  '[Unit]\nAfter=a.service',
+])('%j, which systemd ignores, is only a warning', (lines) => {
+  const text = container(lines)
+  expect(build({ 'a.container': text }).warnings).toMatchObject([{ path: 'a.container', line: 4 }])
+  expect(build({ 'a.service': `[Service]\nExecStart=/bin/a\n${lines}\n` }).warnings).toMatchObject([{ line: 4 }])
+})
+
+it.each(['.config/containers/systemd', 'linkding/.config/containers/systemd', '.deploy'])(
+  'a directory whose units are in %s is refused with that name',
+  (hidden) => {
+    const files = { [`${hidden}/a.container`]: container(), '.git/a.service': '', '.cache/x': '', 'README.md': '' }
+    expect(errorsOf(files)).toEqual([expect.stringContaining(`in the hidden directory ${hidden}/,`)])
+  },
+)
+
+describe('specifiers in the path of a file', () => {
+  const pathsOf = (built: BuiltRevision, unit: string) => fileSetOf(built, unit).files.map(({ path }) => path)
+  const template = container('EnvironmentFile=./%i.env\nPublishPort=${PORT}:80\n[X-Fleet]\nReplicas=2')
+
+  it.each([
+    ['web.container', container('EnvironmentFile=./%n.d/env'), 'web.service.d/env'],
+    ['web.container', container('Volume=./%N.conf:/a:ro'), 'web.conf'],
+    ['web.service', service('File=conf/%p'), 'conf/web'],
+  ])('are expanded for %s', (name, text, path) => {
+    expect(pathsOf(build({ [name]: text, [path]: '', 'conf/other': '' }), 'web.service')).toEqual([path])
+  })
+
+  it('give a template the files of its replicas and of later ones, and no spare', () => {
+    const built = build({ 'a@.container': template, '1.env': '', '2.env': '', '7.env': '', 'prod.env': '' })
+    expect(pathsOf(built, 'a@.service')).toEqual(['1.env', '2.env', '7.env'])
+    expect(textOf(built, 'a@.service')).toContain(`${fileSetDirectory(fileSetHashOf(built, 'a@.service'))}/%i.env`)
+    expect(textOf(built, 'a@.service')).not.toContain('MaxSurge')
+  })
+
+  it('need the file of each instance', () => {
+    const named = container('EnvironmentFile=./%i.env')
+    expect(errorsOf({ 'a@.container': template, '1.env': '' })).toEqual([
+      'a@.container:3: 2.env is not in the directory',
+    ])
+    expect(errorsOf({ 'a@.container': named, 'a@eu.container': named, 'eu.env': '' })).toEqual([])
+  })
+
+  it('seed a writable mount', () => {
+    const built = build({ 'web.container': container('Volume=./%N:/data'), 'web/seed': 'a' })
+    expect(Object.values(built.revision.sources).map(({ path }) => path)).toContain('web/seed')
+  })
 })

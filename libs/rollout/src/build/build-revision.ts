@@ -24,8 +24,8 @@ import { encodeRevision, sortedBy } from './encoding.ts'
 import { attachFiles, createBlobCollector } from './file-sets.ts'
 import { type PlacedDraft, placeDrafts } from './placement.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
-import { readUnits } from './read-units.ts'
-import { checkSecretNames, withCredentials } from './secrets.ts'
+import { findHiddenUnitDirectory, readUnits } from './read-units.ts'
+import { checkSecretNames, checkVariables, withCredentials } from './secrets.ts'
 import type { SourceTree } from './source-tree.ts'
 
 /** The input of `buildRevision`: a directory of unit files, and facts about the cluster. */
@@ -47,6 +47,8 @@ export type RevisionSource = {
   readonly outdatedMachine?: string | undefined
   /** A machine has yet to be upgraded, so units with data get the defaults that the previous version can lead. */
   readonly isMixed?: boolean | undefined
+  /** The names of an application's secrets, with those that come with this revision. Absent if they are unknown. */
+  readonly secretsOf?: ((application: string) => readonly string[]) | undefined
   /** Leaves out the findings of lint, for a caller that lints the units with its own options. */
   readonly skipsLint?: boolean | undefined
 }
@@ -70,7 +72,8 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const { name, files: tree, only, cluster = new Map() } = source
   const nameProblems = checkName(name)
   const usableName = nameProblems.length === 0 ? name : 'app'
-  const read = readUnits({ name: usableName, files: tree, only, cluster, skipsLint: source.skipsLint })
+  const secrets = source.secretsOf?.(name)
+  const read = readUnits({ name: usableName, files: tree, only, cluster, secrets, skipsLint: source.skipsLint })
   const problems = [...nameProblems, ...read.problems]
   const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
   const collector = createBlobCollector(problems)
@@ -79,8 +82,10 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
     if (entry?.kind === 'file') collector.addSource({ path, entry }, { path, line: 1 })
   }
   problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))
-  problems.push(...read.drafts.flatMap((draft) => checkSecretNames(draft, lineOf)))
-  if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(only))
+  problems.push(
+    ...read.drafts.flatMap((draft) => [...checkSecretNames(draft, lineOf), ...checkVariables(draft, lineOf)]),
+  )
+  if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(source))
 
   const owned = read.drafts
     .map(withCredentials)
@@ -129,7 +134,12 @@ function checkName(name: string): readonly SourceProblem[] {
 
 const applicationNamePattern = /^[A-Za-z0-9][\w.-]{0,62}$/
 
-function noUnits(only: string | undefined): SourceProblem {
+function noUnits({ name, files, only }: RevisionSource): SourceProblem {
+  const hidden = only === undefined ? findHiddenUnitDirectory(files) : undefined
+  if (hidden !== undefined) {
+    const message = `the unit files are in the hidden directory ${hidden}/, which is not searched`
+    return errorAt(wholeDirectory, message, `name that directory instead, with --name ${name}`)
+  }
   const remedy =
     'unit files end in .service, .timer, .socket, .path or .mount; Quadlet files in .container, .pod or .kube'
   return only === undefined

@@ -1,9 +1,17 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
 import { hasFleetKey } from '@cluster/quadlet/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import { findImpliedNeeds, findLocalData, readAtMostOne, readRequirements } from '@cluster/unit-file/internal'
+import {
+  fileSetsDirectory,
+  findImpliedNeeds,
+  findLocalData,
+  readAtMostOne,
+  readRequirements,
+} from '@cluster/unit-file/internal'
 import { type Draft, isFleetKey, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
+
+const instanceFile = new RegExp(`${fileSetsDirectory}/[^\\s:,]*%[inN]`)
 
 /** Adds the settings for updates and recovery that the unit does not have itself. `isMixed`: see `RevisionSource`. */
 export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined, isMixed = false): Draft {
@@ -15,8 +23,11 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     ({ name, value }) =>
       /^(?:(?:X-Condition)?MachineOf|Requires|Requisite|BindsTo)$/.test(name) && /@%[iI]/.test(value),
   )
+  // It would also lack its file, such as `%i.env`.
+  const needsFile = options.some(({ value }) => instanceFile.test(value))
   const isSingular = keepsData || sticky === true || readAtMostOne(name, options) !== undefined
-  const canHaveSpare = replicas !== undefined && ports.length > 0 && !(global || isSingular || needsInstance)
+  const canHaveSpare =
+    replicas !== undefined && ports.length > 0 && !(global || isSingular || needsInstance || needsFile)
   // A global unit is never sticky, but has its data on each of its machines.
   const hasData = keepsData || (global && sticky !== false && findLocalData(options).length > 0)
   const defaults = {

@@ -3,14 +3,23 @@
 import { err } from '@cluster/prelude'
 import { isPathWithin } from '@cluster/prelude/internal'
 import { isQuadletFile, type LocalFile } from '@cluster/quadlet'
-import { holdsPrivateKey, localPathsOf, renderSeedScript, shippedOwner } from '@cluster/quadlet/internal'
+import {
+  holdsPrivateKey,
+  isUnitSourcePath,
+  localPathsOf,
+  renderSeedScript,
+  shippedOwner,
+} from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { filesPlaceholder, findLocalData } from '@cluster/unit-file/internal'
+import { decodeBytes, filesPlaceholder, findLocalData, parseFleetName } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
+import { groupOf } from '../steps.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet, sha256Hex } from './encoding.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
+import { checkEnvironmentFile, secretFileRemedy } from './secrets.ts'
 import { type FileContent, type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
+import { expandUnitPath, type ShippedInstances } from './unit-paths.ts'
 
 /** The blobs of a revision, and the user's files that they came from. */
 export function createBlobCollector(problems: SourceProblem[]) {
@@ -59,13 +68,15 @@ export function readContent(entry: SourceEntry): FileContent {
 export function readShareable(path: string, entry: SourceEntry): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
-  const secrets = 'store it with "fleetctl secret set", and name it with Secret= in [X-Fleet]'
+  const secrets = isUnitSourcePath(path)
+    ? 'store its secrets with "fleetctl secret set", and name them with Secret='
+    : secretFileRemedy(path)
   if (holdsPrivateKey(content.value))
     return err({ why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets })
   if (entry.privateAt === undefined) return content
   return err({
     why: `${entry.privateAt === path ? 'it' : entry.privateAt} is private, but on the machines every user could read it`,
-    remedy: `if it is no secret, run "chmod o+rX ${entry.privateAt}" in the directory; otherwise ${secrets}`,
+    remedy: `in the directory, ${secrets}; if it holds no secret, run "chmod o+rX ${entry.privateAt}"`,
   })
 }
 
@@ -96,13 +107,29 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
     ),
   )
   const isData = (path: string): boolean => data.some((each) => isPathWithin(path, each))
-  return drafts.map((draft) => withFileSet(draft, isData, context))
+  return drafts.map((draft) => {
+    const expand = (path: string) =>
+      path.includes('%') ? expandUnitPath(context.tree, draft.name, path, instancesOf(draft, drafts)) : [path]
+    return withFileSet(draft, isData, { ...context, expand })
+  })
+}
+
+/** `expand` gives the paths that a path with specifiers means for the unit. */
+type UnitContext = FileContext & { readonly expand: (path: string) => readonly string[] }
+
+/** `scale` may add replicas. A template with neither replicas nor named instances gets those of another one. */
+function instancesOf({ name, options }: Draft, drafts: readonly Draft[]): ShippedInstances {
+  const { replicas } = readFleetSettings(name, options)
+  if (replicas !== undefined)
+    return { required: Array.from({ length: replicas }, (_, at) => `${at + 1}`), optional: /^\d+$/ }
+  const required = drafts.flatMap((each) => (groupOf(each.name) === name && parseFleetName(each.name)?.instance) || [])
+  return { required, optional: required.length === 0 ? /./ : undefined }
 }
 
 /** Holds the script that seeds a unit's data. Hidden files at the top are not the user's, unless a unit names them. */
 const seedScriptPath = '.fleet-seed.sh'
 
-function withFileSet(draft: Draft, isData: (path: string) => boolean, context: FileContext): Draft {
+function withFileSet(draft: Draft, isData: (path: string) => boolean, context: UnitContext): Draft {
   const { place, collector, lineOf, problems } = context
   const text = replaceFilesPlaceholder(renderOptions(draft.options), pendingFileSetDirectory)
   const relative = isQuadletFile(draft.path) ? [...new Set(localPathsOf({ text }, place))] : []
@@ -111,6 +138,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: F
   const before = problems.length
   const files = new Map(shipped.flatMap((path) => collect(draft, path, context)).map((file) => [file.path, file]))
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, [...files.keys()], lineOf))
+  problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
     const script = renderSeedScript(place, new Map(seeds))
@@ -151,14 +179,18 @@ export const attributesOf = (entry: SourceEntry | undefined) =>
   entry && 'attributes' in entry ? entry.attributes : undefined
 
 /** The files and empty directories at a path that a unit names. */
-function collect(draft: Draft, named: string, context: FileContext): readonly FileEntry[] {
-  const { tree, collector, lineOf, problems } = context
-  const parts = named.split('/').filter((part) => part !== '' && part !== '.')
-  const at = lineOf(draft, lineNaming(parts.at(-1)))
-  const found = walkTree(tree, parts.join('/'), isUnshipped)
+function collect(draft: Draft, written: string, context: UnitContext): readonly FileEntry[] {
+  const at = context.lineOf(draft, lineNaming(partsOf(written).at(-1)))
+  return context.expand(written).flatMap((named) => collectPath(named, at, context))
+}
+
+const partsOf = (path: string): readonly string[] => path.split('/').filter((part) => part !== '' && part !== '.')
+
+function collectPath(named: string, at: SourceLine, { tree, collector, problems }: UnitContext): readonly FileEntry[] {
+  const found = walkTree(tree, partsOf(named).join('/'), isUnshipped)
   if (found.length === 0) {
     const remedy = /[%$]/.test(named)
-      ? 'specifiers and variables are not replaced here: name the directory that holds the files'
+      ? 'create the file of each instance; variables, and specifiers other than %n, %N, %p and %i, are not replaced here'
       : 'create it, correct the name, or name an absolute path of the machine'
     problems.push(errorAt(at, `${named} is not in the directory`, remedy))
   }
@@ -166,6 +198,21 @@ function collect(draft: Draft, named: string, context: FileContext): readonly Fi
     if (entry.kind !== 'directory') return [collector.addSource({ path, entry }, at) ?? []].flat()
     if (path === '') return []
     return entry.names.every((name) => name === '.git') ? [{ path }] : []
+  })
+}
+
+/** Warns of passwords in a shipped file, if the unit's text reads it as an env file. */
+function checkIfEnvironmentFile(
+  text: string,
+  written: string,
+  { tree, expand }: UnitContext,
+): readonly SourceProblem[] {
+  const named = text.match(/(?<=--env-file[ =]|^EnvironmentFile=-?)\/\S+/gm) ?? []
+  if (!named.some((path) => path.endsWith(`/${written}`))) return []
+  return expand(written).flatMap((path) => {
+    const entry = tree.get(path)
+    const content = entry && readShareable(path, entry)
+    return content?.ok ? checkEnvironmentFile(path, decodeBytes(content.value)) : []
   })
 }
 
@@ -199,10 +246,11 @@ function checkReferences(
 }
 
 /** The files and directories of a writable mount, with their modes and owners. */
-function collectSeeds(draft: Draft, named: string, context: FileContext): readonly (readonly [string, LocalFile])[] {
+function collectSeeds(draft: Draft, named: string, context: UnitContext): readonly (readonly [string, LocalFile])[] {
   const { tree, collector } = context
   const hashes = new Map(collect(draft, named, context).map(({ path, sha256 }) => [path, sha256]))
-  return walkShippedPath(tree, named).flatMap(({ path, entry }): [string, LocalFile][] => {
+  const entries = context.expand(named).flatMap((path) => walkShippedPath(tree, path))
+  return entries.flatMap(({ path, entry }): [string, LocalFile][] => {
     const found = attributesOf(entry)
     const owner = shippedOwner(found?.owner, attributesOf(tree.get(''))?.owner, draft.options)
     // The group's write permission usually comes from the umask, which must not make a new revision.

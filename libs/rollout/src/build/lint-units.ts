@@ -1,7 +1,15 @@
 /** Lints the units of an application, and reports each finding at the line of the user's own file. */
+import { getOrCreate } from '@cluster/prelude/internal'
 import { isQuadletFile, type QuadletFile } from '@cluster/quadlet'
-import { fileNameOf, findSourceLine } from '@cluster/quadlet/internal'
-import { type LintFinding, lintUnits, renderOptions } from '@cluster/unit-file'
+import { createSourceLineFinder, fileNameOf, findSourceLine, isDropInPath } from '@cluster/quadlet/internal'
+import {
+  evaluateUnit,
+  type LintFinding,
+  lintCatalogue,
+  lintUnits,
+  parseUnitName,
+  renderOptions,
+} from '@cluster/unit-file'
 import { groupOf } from '../steps.ts'
 import type { Draft } from './draft.ts'
 import type { SourceProblem } from './problem.ts'
@@ -9,7 +17,22 @@ import type { SourceProblem } from './problem.ts'
 /** The warnings about what `apply` does by itself: it ties units to those they need, and makes data sticky. */
 const resolvedByApply: ReadonlySet<string> = new Set(['UF113', 'UF118', 'UF119', 'UF131'])
 
-/** @param exists whether the directory has a file for a unit that is not among the drafts */
+/** The errors for which systemd only logs that it ignores a line. fleetd refuses a line without `=`. */
+const ignoredLines: ReadonlySet<string> = new Set(
+  lintCatalogue.flatMap(({ id, verify }) => (verify === 'warns' && id !== 'UF004' ? id : [])),
+)
+
+/** Some keys, such as `User=`, make systemd refuse the whole unit for a value that it would ignore elsewhere. */
+function isLoadable({ name, options }: Draft): boolean {
+  const unitName = name.replace(/^[^@]*@\./, 'unit@1.')
+  return parseUnitName(unitName).ok && evaluateUnit(renderOptions(options), { unitName }).loadState === 'loaded'
+}
+
+/**
+ * A line that systemd ignores is an error only for `lint`: the file works as it did on a single machine.
+ *
+ * @param exists whether the directory has a file for a unit that is not among the drafts
+ */
 export function lintDrafts(
   drafts: readonly Draft[],
   sources: readonly QuadletFile[],
@@ -36,14 +59,29 @@ export function lintDrafts(
     ...written.filter((file) => !isMerged(file)),
     ...Array.from(generated, ([path, { text }]) => ({ path, text })),
   ]
-  return lintUnits(files, { unitExists: (name) => exists(name) || undefined })
+  const findings = lintUnits(files, { unitExists: (name) => exists(name) || undefined })
+  // Secrets in the environment are one decision for the whole application.
+  const exposure = findings.find(({ id }) => id === 'UF137')
+  const canLoad = new Map<Draft, boolean>()
+  const isIgnored = ({ id, path }: LintFinding): boolean =>
+    ignoredLines.has(id) &&
+    drafts
+      .filter((draft) => isDropInPath(path) || [draft.path, `/${draft.name}`].includes(path))
+      .every((draft) => getOrCreate(canLoad, draft, () => isLoadable(draft)))
+  return findings
     .filter((finding) => finding.severity !== 'info' && !isResolvedByApply(finding))
-    .flatMap(({ path, range, severity, message, remedy }): readonly SourceProblem[] => {
-      const problem = { severity: severity === 'error' ? severity : 'warning', message, remedy } as const
+    .filter((finding) => finding.id !== 'UF137' || finding === exposure)
+    .flatMap((finding): readonly SourceProblem[] => {
+      const { path, range, message, remedy } = finding
+      const severity = finding.severity === 'error' && !isIgnored(finding) ? 'error' : 'warning'
+      const problem = { severity, message, remedy } as const
       const from = generated.get(path)
       if (from === undefined) return [{ ...problem, path, line: range.start.line }]
       const line = from.text.split('\n')[range.start.line - 1] ?? ''
-      return [{ ...problem, ...findSourceLine(sources, from.draft.path, line.slice(0, line.indexOf('=') + 1)) }]
+      const { name, path: source } = from.draft
+      const same = createSourceLineFinder(sources, name, source)(line)
+      const at = same.isVerbatim ? same : findSourceLine(sources, source, line.slice(0, line.indexOf('=') + 1))
+      return [{ ...problem, path: at.path, line: at.line }]
     })
 }
 

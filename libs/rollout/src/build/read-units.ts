@@ -30,6 +30,7 @@ export type UnitSource = {
   readonly files: SourceTree
   readonly only?: string | undefined
   readonly cluster: ClusterUnits
+  readonly secrets: readonly string[] | undefined
   readonly skipsLint: boolean | undefined
 }
 
@@ -64,7 +65,7 @@ export function readUnitSources(tree: SourceTree, only: string | undefined) {
   return { sources, unusable, paths: found.flatMap(({ path, entry }) => (entry.kind === 'masked' ? [] : path)) }
 }
 
-export function readUnits({ name, files: tree, only, cluster, skipsLint }: UnitSource): ReadUnits {
+export function readUnits({ name, files: tree, only, cluster, secrets, skipsLint }: UnitSource): ReadUnits {
   const { sources: all, unusable, paths } = readUnitSources(tree, only)
   const instances = impliedInstances(all)
   const files = [...all, ...instances].map(({ path, text }) => ({
@@ -72,7 +73,7 @@ export function readUnits({ name, files: tree, only, cluster, skipsLint }: UnitS
     text: hideSecretsPlaceholder(replaceFilesPlaceholder(text, pendingFileSetDirectory)),
   }))
   const translated = (only === undefined ? [undefined] : withTriggeredFile(only, all)).map((each) =>
-    translateQuadletSet({ name, files, only: each, cluster }),
+    translateQuadletSet({ name, files, only: each, cluster, secrets }),
   )
   const services = [
     ...new Map(translated.flatMap(({ services }) => services).map((each) => [each.name, each])).values(),
@@ -114,6 +115,25 @@ export function readUnits({ name, files: tree, only, cluster, skipsLint }: UnitS
     remedy: restoreSecretsPlaceholder(remedy.replaceAll(pendingFileSetDirectory, filesPlaceholder)),
   }))
   return { drafts, sources, problems, unusable }
+}
+
+/** Where dotfile repositories and home directories have their units. A search of all hidden directories could be long. */
+const hiddenUnitDirectories = ['.config/containers/systemd', '.config/systemd/user']
+
+/** The hidden directory that has unit files, which `readUnitSources` skips; `undefined` if there is none. */
+export function findHiddenUnitDirectory(tree: SourceTree): string | undefined {
+  const namesIn = (path: string): readonly string[] => {
+    const entry = tree.get(path)
+    return entry?.kind === 'directory' ? entry.names.toSorted() : []
+  }
+  const below = (parent: string): readonly string[] => [
+    ...hiddenUnitDirectories.map((each) => `${parent}${each}`),
+    ...namesIn(parent.slice(0, -1)).flatMap((name) => (name.startsWith('.') ? `${parent}${name}` : [])),
+  ]
+  const candidates = ['', ...namesIn('').map((name) => `${name}/`)].flatMap(below)
+  const hasUnits = (path: string): boolean =>
+    walkTree(tree, path).some((found) => isUnitSourcePath(found.path.slice(path.length + 1)))
+  return candidates.find((path) => !/(?:^|\/)\.git\b/.test(path) && hasUnits(path))
 }
 
 /** A timer, socket or path cannot run without its service. */

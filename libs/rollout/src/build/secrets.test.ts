@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
-import { expect, it } from 'vitest'
-import { buildRevision } from './build-revision.ts'
+import { ok } from '@cluster/prelude'
+import { describe, expect, it } from 'vitest'
+import { buildRevision, type RevisionSource } from './build-revision.ts'
 import { createSourceTree } from './source-tree.ts'
 
 function build(path: string, text: string, fleet = 'Secret=db web.env') {
@@ -39,7 +40,9 @@ it.each([
 })
 
 it.each([
-  ['Secret=db,type=env,target=PW', /^3: .*cannot have type=env/, false],
+  ['Secret=local\nSecret=db,type=env,target=PW', /^4: docker and podman write/, true],
+  ['Secret=db,type=file', /^3: .*cannot have type=file/, false],
+  ['Environment=A=b "DB_PASSWORD=open sesame"', /^3: DB_PASSWORD looks like a secret/, true],
   ['Secret=db,mode=0400,uid=7', /^3: mode=, uid= is ignored/, true],
   ['EnvironmentFile=${FLEET_SECRETS}/web.env', /^3: docker and podman write/, true],
   ['Volume=${FLEET_SECRETS}/bd:/pw:ro', /^3: .*bd is not among the secrets/, false],
@@ -77,5 +80,51 @@ it.each([
   expect(service('ExecStart=/bin/ls ${FLEET_SECRETS}', fleet)).toEqual({
     text: undefined,
     problems: [expect.stringContaining(message)],
+  })
+})
+
+describe('in a directory', () => {
+  const box = (lines: string) => `[Container]\nImage=docker.io/library/nginx:1\n${lines}\n`
+  function buildAll(files: Parameters<typeof createSourceTree>[0], more?: Partial<RevisionSource>) {
+    const built = buildRevision({ name: 'shop', files: createSourceTree(files), ...more })
+    const problems = built.ok ? built.value.warnings : built.error
+    return {
+      text: built.ok ? built.value.revision.groups[0]?.text : undefined,
+      problems: problems.map(({ path, line, message, remedy }) => `${path}:${line}: ${message}; ${remedy}`),
+    }
+  }
+  const secretsOf = (application: string) => (application === 'shop' ? ['db', 'db-key'] : ['local'])
+
+  it("a secret of [Container] that the application has is the cluster's, and another one gets a warning", () => {
+    const { text, problems } = buildAll({ 'a.container': box('Secret=db\nSecret=local') }, { secretsOf })
+    expect(text).toMatch(/source=\$\{FLEET_SECRETS\}\/db,.* --secret local .*^Secret=db$/ms)
+    expect(problems).toEqual([expect.stringMatching(/^a.container:4: .*fleetctl secret set shop\/local/)])
+  })
+
+  it('secrets in the environment get one warning for the whole application', () => {
+    const text = box('Secret=db,type=env,target=PW\nSecret=db-key,type=env,target=KEY')
+    const { problems } = buildAll({ 'a.container': text, 'b.container': text }, { secretsOf })
+    expect(problems).toEqual([expect.stringMatching(/^a.container:3: docker and podman write/)])
+  })
+
+  it('a secret whose name is no variable needs a target', () => {
+    expect(buildAll({ 'a.container': box('Secret=db-key,type=env') }, { secretsOf })).toEqual({
+      text: undefined,
+      problems: [expect.stringContaining('a.container:3: db-key cannot be a variable')],
+    })
+  })
+
+  it('the first advice for a private env file is to make it a secret', () => {
+    const file = { kind: 'file', sizeBytes: 0, read: () => ok(new Uint8Array()), privateAt: '.env' } as const
+    const { problems } = buildAll({ 'a.container': box('EnvironmentFile=.env'), '.env': file })
+    expect(problems).toEqual([expect.stringMatching(/secret set APP\/env < \.env.*\$\{FLEET_SECRETS\}\/env .*chmod/)])
+  })
+
+  it.each([
+    ['a.container', box('EnvironmentFile=a.env')],
+    ['a.service', '[Service]\nExecStart=/bin/a\nEnvironmentFile=${FLEET_FILES}/a.env\n[X-Fleet]\nFile=a.env\n'],
+  ])('a password in the env file of %s gets a warning without its value', (name, text) => {
+    const { problems } = buildAll({ [name]: text, 'a.env': 'PASSWORD_FILE=x\nTOKEN=\nDB_PASSWORD="sesame"\n' })
+    expect(problems).toEqual([expect.stringMatching(/^a.env:3: DB_PASSWORD looks like a secret(?!.*sesame)/)])
   })
 })

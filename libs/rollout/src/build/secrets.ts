@@ -1,8 +1,14 @@
 /** Prepares the units that have `Secret=`. Their texts keep `${FLEET_SECRETS}`: the commit binds the versions. */
 import { readFleetSettings } from '@cluster/unit-file'
-import { secretSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
+import {
+  isPlainSecret,
+  relaxedEscapeWordSyntax,
+  secretSetsDirectory,
+  secretsPlaceholder,
+  wordsUntilError,
+} from '@cluster/unit-file/internal'
 import { type Draft, isFleetKey, withLines } from './draft.ts'
-import { errorAt, type LineFinder, type SourceProblem } from './problem.ts'
+import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
 
 /** Stands for `${FLEET_SECRETS}` while Quadlet files are translated, so that it counts as an absolute path. */
 const pendingDirectory = `${secretSetsDirectory}/${'0'.repeat(64)}`
@@ -37,3 +43,33 @@ export const checkSecretNames = (draft: Draft, lineOf: LineFinder): readonly Sou
       : ['Secret= cannot name a version: a unit gets the current value', 'write only the name']
     return [errorAt(lineOf(draft, `Secret=${option.value}`), message, remedy)]
   })
+
+/** How to turn one of the user's files into a secret. */
+export function secretFileRemedy(path: string): string {
+  const name = path.replace(/^(?:.*\/)?\.*/, '').replace(/[^\w.-]/g, '-')
+  return `run "fleetctl secret set APP/${name} < ${path}", add Secret=${name} to [X-Fleet], and write ${secretsPlaceholder}/${name} in place of the path`
+}
+
+const exposure = (variable: string): string =>
+  `${variable} looks like a secret, and every machine of the cluster could read it`
+
+/** Warns of the first line of an env file that looks like a password. */
+export function checkEnvironmentFile(path: string, text: string): readonly SourceProblem[] {
+  for (const [index, line] of text.split('\n').entries()) {
+    const [, name = '', value = ''] = /^\s*(\w+)\s*=\s*["']?([^"'\s]*)/.exec(line) ?? []
+    if (isPlainSecret(name, value))
+      return [warningAt({ path, line: index + 1 }, exposure(name), secretFileRemedy(path))]
+  }
+  return []
+}
+
+/** Warns of a password in `Environment=` of `[Container]`. Lint has that rule only for `[Service]`. */
+export const checkVariables = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
+  draft.options
+    .filter(({ section, name }) => section === 'X-Container' && name === 'Environment')
+    .flatMap(({ value }) => wordsUntilError(value, relaxedEscapeWordSyntax).words)
+    .flatMap((pair) => {
+      const [name = '', value = ''] = pair.split(/=(.*)/s)
+      const remedy = `run "fleetctl secret set APP/${name}", and write Secret=${name},type=env instead`
+      return isPlainSecret(name, value) ? [warningAt(lineOf(draft, `${name}=`), exposure(name), remedy)] : []
+    })

@@ -66,6 +66,26 @@ function passesSecret(options: readonly string[], isSecret: (name: string) => bo
   })
 }
 
+const environmentExposure = {
+  id: 'UF137',
+  message:
+    "docker and podman write a container's environment to the disk in plain text, and keep it after the container",
+} as const
+
+/** Quadlet's `Secret=NAME,type=env`, for a secret of the cluster. */
+function* environmentSecrets(unit: LintedUnit): Iterable<RuleFinding> {
+  for (const option of submittedOptions(unit).values()) {
+    const { section, key, value } = option.block
+    if (section !== 'X-Container' || key !== 'Secret') continue
+    const fields = value.split(/[\s",]+/).map((field) => field.replace(/^source=/, ''))
+    const name = secretNamesOf(unit).find((each) => fields.includes(each))
+    if (name === undefined || !fields.includes('type=env')) continue
+    const remedy = `if the program can read a file, as with POSTGRES_PASSWORD_FILE=/run/secrets/${name}, write Secret=${name}`
+    yield { ...environmentExposure, ...valueLocation(option), remedy }
+    return
+  }
+}
+
 function* exposedSecrets(unit: LintedUnit): Iterable<RuleFinding> {
   if (secretNamesOf(unit).length === 0) return
   const isSecret = secretVariablesOf(unit)
@@ -79,10 +99,8 @@ function* exposedSecrets(unit: LintedUnit): Iterable<RuleFinding> {
           block.section === 'X-Container' && block.key === 'EnvironmentFile' && secretPath.test(block.value),
       )
       yield {
-        id: 'UF137',
+        ...environmentExposure,
         ...valueLocation(quadletLine ?? assignment),
-        message:
-          "docker and podman write a container's environment to the disk in plain text, and keep it after the container",
         remedy: `mount ${secretsPlaceholder} at /run/secrets, and let the program read the file, as with POSTGRES_PASSWORD_FILE`,
       }
       continue
@@ -104,4 +122,4 @@ function* exposedSecrets(unit: LintedUnit): Iterable<RuleFinding> {
 }
 
 /** The lint rules for units with `Secret=`. */
-export const secretRules: LintRules = { unit: [secretsVariable, exposedSecrets] }
+export const secretRules: LintRules = { unit: [secretsVariable, environmentSecrets, exposedSecrets] }

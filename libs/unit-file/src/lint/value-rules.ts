@@ -289,7 +289,7 @@ function* environments({ assignments }: LintedFile): Iterable<RuleFinding> {
     if (key !== 'Environment') continue
     for (const word of tokenizeValue(block, cEscapedWordSyntax)) {
       const [, name, secret] = /^([A-Za-z_]\w*)=(.+)$/s.exec(word.word) ?? []
-      if (name === undefined || secret === undefined || !isSecretName(name) || /^[/%@$]|^file:/.test(secret)) continue
+      if (name === undefined || secret === undefined || !isPlainSecret(name, secret)) continue
       yield {
         id: 'UF036',
         range: wordRange(word),
@@ -300,7 +300,9 @@ function* environments({ assignments }: LintedFile): Iterable<RuleFinding> {
   }
 }
 
-const isSecretName = (name: string): boolean =>
+/** Whether a variable looks like a secret itself, as opposed to a setting for one or a reference to one. */
+export const isPlainSecret = (name: string, value: string): boolean =>
+  /^(?![/%@$]|file:)./s.test(value) &&
   /PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|API_?KEY|PRIVATE_?KEY|ACCESS_?KEY/i.test(name) &&
   !/_(?:FILE|PATH|DIR|URL|TTL|TIMEOUT|COMMAND|CMD)$/i.test(name)
 

@@ -1,7 +1,7 @@
 /** Recognizes docker and podman errors in a unit's log tail. The exit status alone does not tell them apart. */
 
 import { parseUnitFile } from '@cluster/unit-file'
-import { findContainerRunCommands } from '@cluster/unit-file/internal'
+import { findContainerRunCommands, withoutSecretLauncher } from '@cluster/unit-file/internal'
 import { logGap } from '../log-tail.ts'
 import type { UnitExit } from '../unit-manager.ts'
 import { readUnitLines, renderLine } from './unit-lines.ts'
@@ -32,7 +32,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   [
     /no such secret|no secret with name/i,
     'a secret that it needs is not on this machine{which}',
-    'run "{client} secret create {secret} FILE" there as root, and start the unit again; MachineMetadata= in [X-Fleet] keeps it on machines that have the secret',
+    'in an application, run "fleetctl secret set APP/{secret}" and apply again; otherwise run "{client} secret create {secret} FILE" there as root, and start the unit again',
   ],
   [
     /unknown (?:shorthand )?flag/,
@@ -83,10 +83,11 @@ export function explainContainerError(
   if (cause === undefined || hint === undefined) {
     // With another status, the line may be output of the container.
     const { key = 'ExecStart', index = 0 } = exit?.command ?? {}
+    const isLaunched = key === 'ExecStart' && start !== undefined && withoutSecretLauncher(start.value) !== start.value
     const isOfClient =
       exit?.kind === 'exited' &&
       [125, 126, 127].includes(exit.status) &&
-      lines.command(key, index)?.path?.endsWith(client)
+      (isLaunched || lines.command(key, index)?.path?.endsWith(client))
     const words = error.replace(/^(?:\S*docker: )?(?:Error(?: response from daemon)?: )?/, '').slice(0, 300)
     const kind =
       exit?.kind === 'exited' && exit.status === 125 && missingPath.test(error) ? 'missing-file' : reason.kind

@@ -1,0 +1,43 @@
+/** `Secret=NAME,type=env` of a Quadlet file: the generated command, run by a real shell. */
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { translateQuadlet } from '@cluster/quadlet'
+import { relaxedEscapeWordSyntax, secretsPlaceholder, wordsUntilError } from '@cluster/unit-file/internal'
+import { beforeEach, expect, it } from 'vitest'
+
+let root = ''
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'secret-variables-'))
+  return () => rmSync(root, { recursive: true })
+})
+
+/** Runs `ExecStart=` with a podman that prints two variables and its arguments. */
+function start() {
+  const podman = join(root, 'podman')
+  writeFileSync(podman, '#!/bin/sh\nprintf "%s\\0" "$PW" "$key" "$*"\n', { mode: 0o755 })
+  const text =
+    '[Container]\nImage=a.org/db\nSecret=db,type=env,target=PW\nSecret=key,type=env\n[X-Fleet]\nSecret=db key'
+  const [service] = translateQuadlet([{ path: 'db.container', text }], { podman }).services
+  const command = /^ExecStart=(.*)/m.exec(service?.text ?? '')?.[1]?.replaceAll(secretsPlaceholder, root) ?? ''
+  const { words } = wordsUntilError(command, relaxedEscapeWordSyntax)
+  const [program = '', ...args] = words.map((word) => word.replace(/([$%])\1/g, '$1'))
+  return spawnSync(program, args, { encoding: 'utf8' })
+}
+
+it.each(['sesame', 'two\nlines\n\n', ' $(id) `id` "\'\\ %n * .', 'é\r\n'])(
+  'podman gets %j unchanged in its environment, and not in its arguments',
+  (value) => {
+    writeFileSync(join(root, 'db'), value)
+    writeFileSync(join(root, 'key'), 'other')
+    const [password, key, args] = start().stdout.split('\0')
+    expect([password, key]).toEqual([value, 'other'])
+    expect(args).toMatch(/^run .* -d --env PW --env key a.org\/db$/)
+  },
+)
+
+it('podman does not run without a secret', () => {
+  writeFileSync(join(root, 'db'), 'sesame')
+  expect(start()).toMatchObject({ status: 1, stdout: '' })
+})
