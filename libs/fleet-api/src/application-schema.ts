@@ -45,6 +45,8 @@ export const fileEntries = limitedArray(
     path: v.pipe(limitedString(), v.check(isInside, 'a path leaves its directory')),
     sha256: v.optional(sha256),
     isExecutable: flag,
+    sizeBytes: optionalCount,
+    isArchive: flag,
   }),
   entriesMax,
 )
@@ -128,7 +130,16 @@ export const scaleRequest = wireObject({
   isDryRun,
 })
 
-const sourceChanges = v.array(v.object({ path: text, before: optionalText, after: optionalText, isExecutable: option }))
+const sourceChanges = v.array(
+  v.object({
+    path: text,
+    before: optionalText,
+    after: optionalText,
+    isExecutable: option,
+    sizeBytes: optionalCount,
+    isArchive: flag,
+  }),
+)
 
 export const plan = wireObject({
   application: text,

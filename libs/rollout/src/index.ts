@@ -6,8 +6,17 @@
 export type { Application, ApplicationState, RevisionRecord, StoredApplication, UpdateFailure } from './application.ts'
 export { unavailableLimit } from './budget.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
+export { digestChunks, type LargeFile } from './build/large-file.ts'
 export type { SourceProblem } from './build/problem.ts'
-export { createSourceTree, type FileContent, type SourceEntry, type SourceTree } from './build/source-tree.ts'
+export {
+  createSourceTree,
+  type FileContent,
+  type FileDigest,
+  type FileRefusal,
+  type FileStream,
+  type SourceEntry,
+  type SourceTree,
+} from './build/source-tree.ts'
 export {
   type ApplyOptions,
   commitProposal,

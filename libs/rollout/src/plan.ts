@@ -104,6 +104,9 @@ export type SourceChange = {
   readonly after?: string | undefined
   /** Present if the executable bit changes. */
   readonly isExecutable?: boolean | undefined
+  /** Present if a version is a large file, which is not compared: the size of the later such version. */
+  readonly sizeBytes?: number | undefined
+  readonly isArchive?: true | undefined
 }
 
 /** The result of `planProposal`: what would change. A proposal with `refusals` must not be committed as it is. */
@@ -363,6 +366,7 @@ export function changedSources(before: readonly FileEntry[], after: readonly Fil
     const isModeChanged = one !== undefined && other !== undefined && one.isExecutable !== other.isExecutable
     if (one?.sha256 === other?.sha256 && !isModeChanged) return []
     const isExecutable = isModeChanged ? other.isExecutable === true : undefined
-    return [{ path, before: one?.sha256, after: other?.sha256, isExecutable }]
+    const { sizeBytes, isArchive } = (other?.sizeBytes === undefined ? one : other) ?? {}
+    return [{ path, before: one?.sha256, after: other?.sha256, isExecutable, sizeBytes, isArchive }]
   })
 }

@@ -9,7 +9,17 @@ export type FileEntry = {
   /** SHA-256 of the content, in hex digits. Absent for a directory. */
   readonly sha256?: string | undefined
   readonly isExecutable?: true | undefined
+  /** Present for a large file, whose bytes are on the members' disks and not in the store. */
+  readonly sizeBytes?: number | undefined
+  /** The large file holds small files of the directory that `path` is in: see `archive.ts`. Machines unpack it. */
+  readonly isArchive?: true | undefined
 }
+
+/** The entry of a large file. */
+export type LargeFileEntry = FileEntry & { readonly sha256: string; readonly sizeBytes: number }
+
+export const isLargeFile = (entry: FileEntry): entry is LargeFileEntry =>
+  entry.sha256 !== undefined && entry.sizeBytes !== undefined
 
 /** The files of one unit, sorted by path. `FileSet=` has the SHA-256 of this manifest's JSON. */
 export type FileSet = { readonly files: readonly FileEntry[] }
@@ -35,8 +45,13 @@ export type Revision = { readonly groups: readonly RevisionGroup[]; readonly sou
 
 /** Size limits of a revision, in bytes. */
 export const revisionLimits = {
+  /** Of a file in the store. A file above it is a large file. */
   fileBytesMax: 1024 * 1024,
+  /** Of all files in the store. */
   totalBytesMax: 16 * 1024 * 1024,
+  largeFileBytesMax: 2 * 1024 ** 3,
+  /** Of all files in archives, which the client holds in memory. */
+  archivedBytesMax: 512 * 1024 * 1024,
 } as const
 
 /** The directory in which a machine has the files of a file set: the value of `${FLEET_FILES}`. */

@@ -1,10 +1,21 @@
 /** Reads a directory on disk. Every command that takes a directory or a Quadlet file sees it through this module. */
-import { lstatSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import {
+  closeSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  realpathSync,
+  type Stats,
+  statSync,
+} from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import type { LocalDirectory } from '@cluster/fleet-ops'
 import { err, ok } from '@cluster/prelude'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
-import type { FileContent, SourceEntry } from '@cluster/rollout'
+import { digestChunks, type FileContent, type FileStream, type SourceEntry } from '@cluster/rollout'
 import { classifyFileError } from './file-error.ts'
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
@@ -69,10 +80,55 @@ function fileEntry(root: string, path: string, stats: Stats): SourceEntry {
       content ??= read()
       return content
     },
+    stream: streamOf(join(root, path), size),
     attributes: attributesOf(stats),
     isExecutable: (mode & 0o100) !== 0,
     privateAt: closed ?? ((mode & 0o004) === 0 ? path : undefined),
   }
+}
+
+const changed = { why: 'it has changed while it was read', remedy: 'wait until it is complete, and try again' }
+
+/** A member refuses the upload if the file has changed since the digest. */
+function streamOf(path: string, sizeBytes: number): FileStream {
+  let found: ReturnType<FileStream['digest']> | undefined
+  const digest: FileStream['digest'] = () => {
+    try {
+      const value = digestChunks(readChunks(path, sizeBytes), createHash('sha256'))
+      return statSync(path).size === sizeBytes ? ok(value) : err(changed)
+    } catch (error) {
+      return err(unusable(error) ?? missing)
+    }
+  }
+  return {
+    digest: () => {
+      found ??= digest()
+      return found
+    },
+    readAt(offset, into) {
+      try {
+        return readInto(path, offset, into) === into.length ? undefined : changed
+      } catch (error) {
+        return unusable(error) ?? missing
+      }
+    },
+  }
+}
+
+/** Returns the number of bytes, which is less than fit only at the end of the file. */
+function readInto(path: string, offset: number, into: Uint8Array): number {
+  const descriptor = openSync(path, 'r')
+  try {
+    return readSync(descriptor, into, 0, into.length, offset)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+function* readChunks(path: string, sizeBytes: number): Generator<Uint8Array> {
+  const buffer = new Uint8Array(1024 * 1024)
+  for (let offset = 0; offset < sizeBytes; offset += buffer.length)
+    yield buffer.subarray(0, readInto(path, offset, buffer))
 }
 
 const refuse = (why: string, remedy: string) => ({ kind: 'unusable', why, remedy }) as const

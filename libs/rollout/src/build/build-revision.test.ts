@@ -470,11 +470,23 @@ describe('refusals', () => {
       'a.service:5: x: it holds a private key',
     ],
     ['a private file', { ...withFile, x: file('a', { privateAt: 'x' }) }, 'a.service:5: x: it is private'],
-    ['a large file', { ...withFile, x: new Uint8Array(2 ** 20 + 1) }, 'a.service:5: x: it has more than 1 MiB'],
     [
-      'too many bytes',
-      { ...withFile, ...Object.fromEntries(Array.from({ length: 16 }, (_, at) => [`x/${at}`, megabyte(at)])) },
-      'a.service:5: with x/9, the files have more than 16 MiB',
+      'a file above 2 GiB',
+      { ...withFile, x: { kind: 'file', sizeBytes: 2 ** 31 + 1, read: () => ok(new Uint8Array()) } },
+      'a.service:5: x: it has more than 2 GiB',
+    ],
+    [
+      'too many bytes in files that are named one by one',
+      {
+        'a.service': service(`File=${Array.from({ length: 17 }, (_, at) => `x${at}`).join(' ')}`),
+        ...Object.fromEntries(Array.from({ length: 17 }, (_, at) => [`x${at}`, megabyte(at)])),
+      },
+      'a.service:5: with x15, the files of up to 1 MiB have more than 16 MiB',
+    ],
+    [
+      'a large file in a writable mount',
+      { 'a.container': container('Volume=./data:/data'), 'data/db': new Uint8Array(2 ** 20 + 1) },
+      'a.container:3: data/db is too large for a writable volume',
     ],
     [
       'the files variable without files',

@@ -18,10 +18,12 @@ import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { withBackupUnits } from './backups.ts'
+import { createBlobCollector, isLargeSource } from './blob-collector.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
 import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
 import { encodeRevision, sortedBy } from './encoding.ts'
-import { attachFiles, createBlobCollector } from './file-sets.ts'
+import { attachFiles } from './file-sets.ts'
+import type { LargeFile } from './large-file.ts'
 import { type PlacedDraft, placeDrafts } from './placement.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
 import { findHiddenUnitDirectory, readUnits } from './read-units.ts'
@@ -58,6 +60,8 @@ export type BuiltRevision = {
   readonly revision: Revision
   /** The files and file sets that the revision names, by SHA-256. */
   readonly blobs: ReadonlyMap<string, Uint8Array>
+  /** The files above 1 MiB, and the archives of small ones, by SHA-256. They are read only when they are uploaded. */
+  readonly largeFiles: ReadonlyMap<string, LargeFile>
   readonly warnings: readonly SourceProblem[]
 }
 
@@ -69,6 +73,12 @@ const wholeDirectory = { path: '', line: 1 }
  * @returns on failure all errors and warnings, sorted by file and line
  */
 export function buildRevision(source: RevisionSource): Result<BuiltRevision, readonly SourceProblem[]> {
+  // Archives come second: an external store cannot have them, and `diff` cannot show their lines.
+  const { result, exceedsStore } = build(source, { usesArchives: false })
+  return exceedsStore ? build(source, { usesArchives: true }).result : result
+}
+
+function build(source: RevisionSource, { usesArchives }: { readonly usesArchives: boolean }) {
   const { name, files: tree, only, cluster = new Map() } = source
   const nameProblems = checkName(name)
   const usableName = nameProblems.length === 0 ? name : 'app'
@@ -79,7 +89,7 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const collector = createBlobCollector(problems)
   for (const { path } of read.sources) {
     const entry = tree.get(path)
-    if (entry?.kind === 'file') collector.addSource({ path, entry }, { path, line: 1 })
+    if (entry?.kind === 'file' && !isLargeSource(entry)) collector.addSource({ path, entry }, { path, line: 1 })
   }
   problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))
   problems.push(
@@ -90,7 +100,14 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const owned = read.drafts
     .map(withCredentials)
     .map((draft) => (isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft))
-  const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
+  const withFiles = attachFiles(owned, {
+    tree,
+    place: placeOf({ name: usableName }),
+    collector,
+    usesArchives,
+    lineOf,
+    problems,
+  })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
   const homeUnit = only === undefined ? homeUnitOf(usableName) : undefined
   for (const { path } of read.drafts.filter((draft) => draft.name === homeUnit))
@@ -105,13 +122,16 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
 
   const revision = { groups, sources: sortedBy(collector.sources.values(), ({ path }) => path) }
-  if (encodeRevision(revision).length > revisionLimits.fileBytesMax) {
+  const isTooLong = encodeRevision(revision).length > revisionLimits.fileBytesMax
+  if (isTooLong) {
     const message = `the unit texts and file names have more than ${revisionLimits.fileBytesMax / 2 ** 20} MiB together`
     problems.push(errorAt(wholeDirectory, message, 'split the application'))
   }
   const distinct = new Map(problems.map((each) => [`${each.path}\0${`${each.line}`.padStart(9)}${each.message}`, each]))
   const sorted = sortedBy(distinct, ([key]) => key).map(([, problem]) => problem)
-  return sorted.some(isError) ? err(sorted) : ok({ revision, blobs: collector.blobs, warnings: sorted })
+  const { blobs, largeFiles } = collector
+  const result = sorted.some(isError) ? err(sorted) : ok({ revision, blobs, largeFiles, warnings: sorted })
+  return { result, exceedsStore: isTooLong || collector.isFull() }
 }
 
 function withNeeds(drafts: readonly PlacedDraft[], outdatedMachine: string | undefined, problems: SourceProblem[]) {

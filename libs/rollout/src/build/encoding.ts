@@ -13,7 +13,13 @@ export const sortedBy = <Item>(items: Iterable<Item>, keyOf: (item: Item) => str
 const encodeJson = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value))
 
 const canonicalEntries = (files: readonly FileEntry[]): readonly FileEntry[] =>
-  sortedBy(files, ({ path }) => path).map(({ path, sha256, isExecutable }) => ({ path, sha256, isExecutable }))
+  sortedBy(files, ({ path }) => path).map(({ path, sha256, isExecutable, sizeBytes, isArchive }) => ({
+    path,
+    sha256,
+    isExecutable,
+    sizeBytes,
+    isArchive,
+  }))
 
 export const encodeFileSet = ({ files }: FileSet): Uint8Array => encodeJson({ files: canonicalEntries(files) })
 

@@ -1,84 +1,19 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
 
-import { err } from '@cluster/prelude'
 import { isPathWithin } from '@cluster/prelude/internal'
 import { isQuadletFile, type LocalFile } from '@cluster/quadlet'
-import {
-  holdsPrivateKey,
-  isUnitSourcePath,
-  localPathsOf,
-  renderSeedScript,
-  shippedOwner,
-} from '@cluster/quadlet/internal'
+import { localPathsOf, renderSeedScript, shippedOwner } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { decodeBytes, filesPlaceholder, findLocalData, parseFleetName } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
+import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
-import { encodeFileSet, sha256Hex } from './encoding.ts'
+import { encodeFileSet } from './encoding.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
-import { checkEnvironmentFile, secretFileRemedy } from './secrets.ts'
-import { type FileContent, type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
+import { checkEnvironmentFile } from './secrets.ts'
+import { type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
 import { expandUnitPath, type ShippedInstances } from './unit-paths.ts'
-
-/** The blobs of a revision, and the user's files that they came from. */
-export function createBlobCollector(problems: SourceProblem[]) {
-  const blobs = new Map<string, Uint8Array>()
-  const sources = new Map<string, FileEntry>()
-  const refused = new Set<string>()
-  let totalBytes = 0
-  const add = (bytes: Uint8Array): string => {
-    const sha256 = sha256Hex(bytes)
-    if (!blobs.has(sha256)) totalBytes += bytes.length
-    blobs.set(sha256, bytes)
-    return sha256
-  }
-  const isFull = (): boolean => totalBytes > revisionLimits.totalBytesMax
-  /** Adds one of the user's files, or reports at the line `at` why it may not leave this computer. */
-  const addSource = ({ path, entry }: FoundEntry, at: SourceLine): FileEntry | undefined => {
-    if (sources.has(path) || isFull()) return sources.get(path)
-    const content = readShareable(path, entry)
-    if (!content.ok) {
-      const { why, remedy } = content.error
-      refused.add(path)
-      problems.push(errorAt(at, at.path === path ? why : `${path}: ${why}`, remedy))
-      return undefined
-    }
-    const isExecutable = (entry.kind === 'file' && entry.isExecutable) || undefined
-    sources.set(path, { path, sha256: add(content.value), isExecutable })
-    const tooMuch = `with ${path}, the files have more than ${revisionLimits.totalBytesMax / 2 ** 20} MiB`
-    if (isFull()) problems.push(errorAt(at, tooMuch, largeFilesRemedy))
-    return sources.get(path)
-  }
-  return { blobs, sources, refused, add, addSource }
-}
-
-const largeFilesRemedy = 'put large files into an image or a package'
-
-/** Reads a file that is within the size limit. */
-export function readContent(entry: SourceEntry): FileContent {
-  if (entry.kind === 'unusable') return err(entry)
-  if (entry.kind !== 'file') return err({ why: 'the link leaves the directory', remedy: 'replace it by a file' })
-  return entry.sizeBytes > revisionLimits.fileBytesMax
-    ? err({ why: `it has more than ${revisionLimits.fileBytesMax / 2 ** 20} MiB`, remedy: largeFilesRemedy })
-    : entry.read()
-}
-
-/** Reads a file that every machine of the cluster, and every user there, may see. */
-export function readShareable(path: string, entry: SourceEntry): FileContent {
-  const content = readContent(entry)
-  if (!content.ok || entry.kind !== 'file') return content
-  const secrets = isUnitSourcePath(path)
-    ? 'store its secrets with "fleetctl secret set", and name them with Secret='
-    : secretFileRemedy(path)
-  if (holdsPrivateKey(content.value))
-    return err({ why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets })
-  if (entry.privateAt === undefined) return content
-  return err({
-    why: `${entry.privateAt === path ? 'it' : entry.privateAt} is private, but on the machines every user could read it`,
-    remedy: `in the directory, ${secrets}; if it holds no secret, run "chmod o+rX ${entry.privateAt}"`,
-  })
-}
 
 /** Stands for `${FLEET_FILES}` while Quadlet files are translated, so that it counts as an absolute path. */
 export const pendingFileSetDirectory = fileSetDirectory('0'.repeat(64))
@@ -91,7 +26,9 @@ type FileContext = {
   readonly tree: SourceTree
   /** The directory on the machines at which the relative paths of Quadlet files start. It holds what is writable. */
   readonly place: string
-  readonly collector: ReturnType<typeof createBlobCollector>
+  readonly collector: BlobCollector
+  /** Whether the small files of a large directory go into archives. */
+  readonly usesArchives: boolean
   readonly lineOf: LineFinder
   readonly problems: SourceProblem[]
 }
@@ -128,6 +65,7 @@ function instancesOf({ name, options }: Draft, drafts: readonly Draft[]): Shippe
 
 /** Holds the script that seeds a unit's data. Hidden files at the top are not the user's, unless a unit names them. */
 const seedScriptPath = '.fleet-seed.sh'
+const seedsRemedy = 'mount them with :ro, or put them into an image'
 
 function withFileSet(draft: Draft, isData: (path: string) => boolean, context: UnitContext): Draft {
   const { place, collector, lineOf, problems } = context
@@ -136,15 +74,17 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const { files: named, onFileChange } = readFleetSettings('', draft.options)
   const shipped = [...named, ...relative.filter((path) => !isData(path))]
   const before = problems.length
-  const files = new Map(shipped.flatMap((path) => collect(draft, path, context)).map((file) => [file.path, file]))
-  if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, [...files.keys()], lineOf))
+  const found = shipped.flatMap((path) => findNamed(draft, path, context))
+  const files = new Map(found.flatMap((each) => collect(each, context)).map((file) => [file.path, file]))
+  const paths = found.flatMap(({ entries }) => entries.map(({ path }) => path))
+  if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
     const script = renderSeedScript(place, new Map(seeds))
     if (script.length > revisionLimits.fileBytesMax) {
       const message = 'the files in the writable volumes of this unit are too large'
-      problems.push(errorAt(lineOf(draft, 'Volume=.'), message, `mount them with :ro, or ${largeFilesRemedy}`))
+      problems.push(errorAt(lineOf(draft, 'Volume=.'), message, seedsRemedy))
     }
     files.set(seedScriptPath, { path: seedScriptPath, sha256: collector.add(script) })
   }
@@ -155,7 +95,9 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   }
   const manifest = encodeFileSet({ files: [...files.values()] })
   if (manifest.length > revisionLimits.fileBytesMax)
-    problems.push(errorAt(lineOf(draft, 'File='), `${files.size} files are too many for a unit`, largeFilesRemedy))
+    problems.push(
+      errorAt(lineOf(draft, 'File='), `${files.size} files are too many for a unit`, 'name their directory instead'),
+    )
   const fileSet = collector.add(manifest)
   const directory = fileSetDirectory(fileSet)
   const [head = '', ...tails] = isQuadletFile(draft.path) ? text.split(place) : [text]
@@ -178,27 +120,43 @@ export const walkShippedPath = (tree: SourceTree, named: string): readonly Found
 export const attributesOf = (entry: SourceEntry | undefined) =>
   entry && 'attributes' in entry ? entry.attributes : undefined
 
-/** The files and empty directories at a path that a unit names. */
-function collect(draft: Draft, written: string, context: UnitContext): readonly FileEntry[] {
+/** The files and empty directories at a path that a unit names, and the line that names it. */
+type Named = { readonly path: string; readonly entries: readonly FoundEntry[]; readonly at: SourceLine }
+
+function findNamed(draft: Draft, written: string, context: UnitContext): readonly Named[] {
   const at = context.lineOf(draft, lineNaming(partsOf(written).at(-1)))
-  return context.expand(written).flatMap((named) => collectPath(named, at, context))
+  return context.expand(written).map((named) => findPath(named, at, context))
 }
 
 const partsOf = (path: string): readonly string[] => path.split('/').filter((part) => part !== '' && part !== '.')
 
-function collectPath(named: string, at: SourceLine, { tree, collector, problems }: UnitContext): readonly FileEntry[] {
-  const found = walkTree(tree, partsOf(named).join('/'), isUnshipped)
+function findPath(named: string, at: SourceLine, { tree, problems }: FileContext): Named {
+  const parts = partsOf(named)
+  const found = walkTree(tree, parts.join('/'), isUnshipped)
   if (found.length === 0) {
     const remedy = /[%$]/.test(named)
       ? 'create the file of each instance; variables, and specifiers other than %n, %N, %p and %i, are not replaced here'
       : 'create it, correct the name, or name an absolute path of the machine'
     problems.push(errorAt(at, `${named} is not in the directory`, remedy))
   }
-  return found.flatMap(({ path, entry }): readonly FileEntry[] => {
-    if (entry.kind !== 'directory') return [collector.addSource({ path, entry }, at) ?? []].flat()
-    if (path === '') return []
-    return entry.names.every((name) => name === '.git') ? [{ path }] : []
-  })
+  const entries = found.filter(
+    ({ path, entry }) => entry.kind !== 'directory' || (path !== '' && entry.names.every((name) => name === '.git')),
+  )
+  return { path: parts.join('/'), entries, at }
+}
+
+/** A directory within these limits needs no archives, so `diff` still shows the lines of its files. */
+const unarchivedMax = { files: 100, bytes: 1024 * 1024 } as const
+
+function collect({ path, entries, at }: Named, { collector, usesArchives }: FileContext): readonly FileEntry[] {
+  const add = (found: FoundEntry) =>
+    found.entry.kind === 'directory' ? { path: found.path } : (collector.addSource(found, at) ?? [])
+  const small = entries.filter(({ entry }) => !isLargeSource(entry))
+  const smallBytes = small.reduce((sum, { entry }) => sum + (entry.kind === 'file' ? entry.sizeBytes : 0), 0)
+  if (!usesArchives || (small.length <= unarchivedMax.files && smallBytes <= unarchivedMax.bytes))
+    return entries.flatMap(add)
+  const large = entries.filter(({ entry }) => isLargeSource(entry))
+  return [...large.flatMap(add), ...collector.addArchives(path, small, at)]
 }
 
 /** Warns of passwords in a shipped file, if the unit's text reads it as an env file. */
@@ -248,7 +206,15 @@ function checkReferences(
 /** The files and directories of a writable mount, with their modes and owners. */
 function collectSeeds(draft: Draft, named: string, context: UnitContext): readonly (readonly [string, LocalFile])[] {
   const { tree, collector } = context
-  const hashes = new Map(collect(draft, named, context).map(({ path, sha256 }) => [path, sha256]))
+  const seeds = findNamed(draft, named, context)
+  for (const { entries, at } of seeds) {
+    const large = entries.find(({ entry }) => isLargeSource(entry))
+    if (large === undefined) continue
+    context.problems.push(errorAt(at, `${large.path} is too large for a writable volume`, seedsRemedy))
+    return []
+  }
+  const files = seeds.flatMap((each) => collect(each, { ...context, usesArchives: false }))
+  const hashes = new Map(files.map(({ path, sha256 }) => [path, sha256]))
   const entries = context.expand(named).flatMap((path) => walkShippedPath(tree, path))
   return entries.flatMap(({ path, entry }): [string, LocalFile][] => {
     const found = attributesOf(entry)

@@ -12,6 +12,17 @@ export type FileContent = Result<Uint8Array, FileRefusal>
 /** The permission bits and the numeric `UID:GID`. They matter only in a writable mount. */
 type Attributes = { readonly mode: number; readonly owner: string }
 
+/** The SHA-256 of a file in hex digits, and whether it is a text with a private key. */
+export type FileDigest = { readonly sha256: string; readonly holdsPrivateKey: boolean }
+
+/** Reads a file without holding it in memory. */
+export type FileStream = {
+  /** Reads the file once, in pieces. `digestChunks` computes the result. */
+  readonly digest: () => Result<FileDigest, FileRefusal>
+  /** Fills `into` with the bytes from `offset` on. Returns the reason if it cannot, as when the file has shrunk. */
+  readonly readAt: (offset: number, into: Uint8Array) => FileRefusal | undefined
+}
+
 /** What a path leads to, after symbolic links. */
 export type SourceEntry =
   | {
@@ -19,6 +30,8 @@ export type SourceEntry =
       readonly sizeBytes: number
       /** Reads the whole file. */
       readonly read: () => FileContent
+      /** Used for a file above 1 MiB. Without it, such a file is read whole too. */
+      readonly stream?: FileStream | undefined
       readonly isExecutable?: boolean | undefined
       /** The path of the file, or of a directory above it, that other users may not read. */
       readonly privateAt?: string | undefined
