@@ -38,6 +38,7 @@ import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore } from './conf
 import { chooseConsoleSite } from './console-site.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
+import { chooseLargeFiles } from './large-files.ts'
 import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi } from './listeners.ts'
 import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
@@ -156,6 +157,9 @@ async function startFleetd(
     return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
   }
   const isSystemManager = config.unitManager !== 'process' && !config.systemdUser
+  const dialerModule = trust && (await import('./member-dialer.ts'))
+  const dialer = await dialerModule?.openMemberDialer(config, store, { machine: id, sourceAddress }, wiring)
+  const fileSets = config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory
   const fleet = await createFleet({
     kv,
     units,
@@ -187,9 +191,13 @@ async function startFleetd(
       },
     },
     records: createCheckpointFile(recordPath(config)),
-    fileSetStorage: createFileSetDirectory(
-      config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory,
-    ),
+    fileSetStorage: createFileSetDirectory(fileSets),
+    largeFiles: chooseLargeFiles(config, {
+      machine: id,
+      fileSetsDirectory: fileSets,
+      dialer,
+      listPeers: store.listPeers,
+    }),
     zoneFile: createDurableFile(zonePath(config)),
     versionFile: createDurableFile(join(dirname(zonePath(config)), 'cluster-version')),
     secretHistoryFile: openSecretHistoryFile(config),
@@ -215,11 +223,7 @@ async function startFleetd(
         : isSystemManager && 'openSession' in units
           ? { ...units, scanLog: scanJournal }
           : undefined,
-    memberDialer:
-      trust &&
-      (await (
-        await import('./member-dialer.ts')
-      ).openMemberDialer(config, store, { machine: id, sourceAddress }, wiring)),
+    memberDialer: dialer,
     audit,
     metricsText,
     startApiWorker: () =>

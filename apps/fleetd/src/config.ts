@@ -204,6 +204,20 @@ const options = {
     max: 7 * 24 * 3_600_000,
   }),
   backupKeep: integerFlag({ help: 'how many of them a member keeps; 0: make none', default: 5, min: 0, max: 10_000 }),
+  largeFilesQuota: defineFlag<number>(
+    {
+      help: 'the most that a member keeps of files above 1 MiB, for all applications',
+      default: 10 * 2 ** 30,
+    },
+    {
+      placeholder: 'SIZE',
+      parse(text) {
+        const size = parseCapacity([`memory=${text}`])
+        return size.ok ? ok(size.value['memory'] ?? 0) : err('expected a size such as 10G')
+      },
+      render: (bytes) => renderAmount('memory', bytes),
+    },
+  ),
   auditLog: pathFlag({
     help: 'write changes through the API, and refused requests, to this file: one JSON object per line, at most 100 MiB including rotated files',
   }),

@@ -1,6 +1,6 @@
-/** Opens this machine's stream connections to the members. This file is loaded only when `trust_dir` is set. */
+/** Opens this machine's connections to the members, for streams and large files. This file is loaded only when `trust_dir` is set. */
 import { stat } from 'node:fs/promises'
-import type { FleetOptions } from '@cluster/fleet'
+import type { FleetOptions, LargeFileOptions } from '@cluster/fleet'
 import { linkPath } from '@cluster/fleet/internal'
 import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
@@ -17,7 +17,7 @@ export async function openMemberDialer(
   { listPeers, upstream }: Store,
   { machine, sourceAddress }: { readonly machine: string; readonly sourceAddress: string | undefined },
   { onClose, signal: stopping }: LifecycleAndLoggers,
-): Promise<FleetOptions['memberDialer']> {
+): Promise<NonNullable<FleetOptions['memberDialer']> & Pick<NonNullable<LargeFileOptions['peers']>, 'get'>> {
   const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(trustDir)
   const openClient = async () =>
     createHttpClient({
@@ -49,6 +49,9 @@ export async function openMemberDialer(
       presentRenewedCertificate(secure).catch(() => undefined)
       return secure
     },
+    // A member hashes its copy before it answers.
+    get: (url, headers, signal) =>
+      client.fetch({ url, headers, signal, timeToConnectMs: 5000, timeToHeadersMs: 60_000 }),
     async connect(url, signal) {
       const { socket, status, discard } = await client.fetch({ url, isWebSocket: true, signal })
       if (socket !== undefined) return socket

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import * as applications from './application-schema.ts'
 import { limitedArray, limitedString } from './request-limits.ts'
 import { route } from './route.ts'
-import { booleanParameter, dryRunParameter, singleFieldObject, wireObject } from './wire.ts'
+import { booleanParameter, dryRunParameter, singleFieldObject, wireObject, withWireConversion } from './wire.ts'
 
 const ofApplication = { name: applications.applicationName } as const
 const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
@@ -11,6 +11,8 @@ const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-applicat
 const commitTimeoutMs = 60_000
 /** A revision has at most 1 MiB, and JSON may spell each byte as a six-byte escape. */
 const revisionBodyBytesMax = 8 * 1024 * 1024
+
+const byteCount = withWireConversion(v.pipe(limitedString(), v.regex(/^\d{1,15}$/)), Number, String)
 
 /** A refused change of an application has status 409, and a message with the reason and the remedy. */
 export const applicationRoutes = {
@@ -101,5 +103,26 @@ export const applicationRoutes = {
     timeoutMs: commitTimeoutMs,
     body: singleFieldObject('base64', limitedString(2 * 1024 * 1024)),
     bodyBytesMax: 2 * 1024 * 1024,
+  }),
+  getLargeFile: route('GET', '/fleet/v1/blobs/{name}/content', 'read', {
+    summary: 'A large file, by its SHA-256',
+    name: applications.sha256,
+    timeoutMs: commitTimeoutMs,
+    reply: 'application/octet-stream',
+    isStream: true,
+    statuses: { 206: 'The part in Range' },
+  }),
+  /**
+   * The body has the bytes from `offset` on, at most 16 MiB. It is ignored unless `offset` is `receivedBytes`, so an empty
+   * one asks where to go on. Repeat that until `isStored`: a majority of the members then has the file on disk.
+   */
+  putLargeFile: route('PUT', '/fleet/v1/blobs/{name}/content', 'submit-some', {
+    summary: 'Upload a part of a large file',
+    name: applications.sha256,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    query: wireObject({ sizeBytes: byteCount, offset: byteCount }),
+    hasRawBody: true,
+    reply: v.object({ receivedBytes: v.number(), isStored: v.boolean() }),
   }),
 }

@@ -137,7 +137,6 @@ const sourceChanges = v.array(
     after: optionalText,
     isExecutable: option,
     sizeBytes: optionalCount,
-    isArchive: flag,
   }),
 )
 
@@ -180,6 +179,8 @@ export const plan = wireObject({
   ),
   sources: sourceChanges,
   pruned: v.array(text),
+  /** The large files that the cluster lacks. Upload them before the commit. */
+  uploads: v.optional(v.array(v.object({ path: text, sha256: text, sizeBytes: count }))),
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
   refusals: v.array(
@@ -199,7 +200,13 @@ const recordFields = {
   failure,
 }
 
-export const historyEntry = wireObject({ ...recordFields, isGood: flag, sources: sourceChanges })
+export const historyEntry = wireObject({
+  ...recordFields,
+  isGood: flag,
+  /** The cluster no longer has its large files, so no rollback can return to it. */
+  lacksFiles: flag,
+  sources: sourceChanges,
+})
 
 /** Extension: one revision of an application, with the source files in which it differs from the one before. */
 export type ApplicationHistoryEntry = DecodedValue<typeof historyEntry>
@@ -237,6 +244,10 @@ export const status = wireObject({
   downgrades: withOpenApiDescription(
     'After a failure: the groups with data that go back to the good revision only if a rollback names them',
     optionalTexts,
+  ),
+  /** The large file of the target revision that the fewest members have, and why others cannot fetch it. */
+  leastCopied: v.optional(
+    v.object({ path: text, copies: count, failures: v.array(v.object({ machine: text, text })) }),
   ),
   isStuck: withOpenApiDescription('An update waits, and no instance has come up within ReadyTimeoutSec=', flag),
   groups: v.array(

@@ -24,9 +24,11 @@ type NameArgument<Of> = Of extends { path: `${string}{name}${string}` } ? [name:
 
 type InputArgument<Of> = Of extends { body: unknown }
   ? [body: RouteInput<Of>]
-  : Of extends { query: unknown }
-    ? [query?: RouteInput<Of>]
-    : []
+  : Of extends { hasRawBody: true }
+    ? [query: RouteInput<Of>, bytes: Uint8Array<ArrayBuffer>]
+    : Of extends { query: unknown }
+      ? [query?: RouteInput<Of>]
+      : []
 
 type SuccessOf<Of> = Of extends { reply: string }
   ? string
@@ -48,6 +50,8 @@ type RouteMethods = {
 type CustomMethods = {
   /** Streams an encrypted backup of the store and the CA. It is complete only if the iteration ends without an error. */
   readonly backup: (signal?: AbortSignal) => AsyncIterable<Uint8Array>
+  /** Streams a large file. Throws `fleet-api/refused` with status 404 if the cluster does not keep it. */
+  readonly getLargeFile: (sha256: string, signal?: AbortSignal) => AsyncIterable<Uint8Array>
   /** One unit, or `undefined` if there is none of that name. */
   readonly getUnit: (name: string, signal?: AbortSignal) => Promise<FleetUnit | undefined>
   /**
@@ -122,6 +126,9 @@ export function createFleetClient(
     async *backup(signal) {
       yield* (await caller.send(routes.backup, { signal })).stream ?? []
     },
+    async *getLargeFile(name, signal) {
+      yield* (await caller.send(routes.getLargeFile, { name, signal })).stream ?? []
+    },
     async getUnit(name, signal) {
       const unit = await methods.getUnit(name, signal)
       return unit === 'no-such-unit' ? undefined : unit
@@ -168,7 +175,8 @@ function routeMethods({ call }: RouteCaller): RouteMethods {
     (...args: unknown[]): Promise<unknown> => {
       const name = route.path.includes('{name}') ? String(args.shift()) : undefined
       const input = (route.body ?? route.query) === undefined ? undefined : args.shift()
-      return call(route, { name, input, signal: args[0] as AbortSignal | undefined })
+      const bytes = route.hasRawBody && (args.shift() as Uint8Array<ArrayBuffer>)
+      return call(route, { name, input, bytes, signal: args[0] as AbortSignal | undefined })
     }
   const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
   // The cast is safe: `methodOf` builds for each route the method that the type `RouteMethods` describes.

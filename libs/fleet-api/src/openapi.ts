@@ -66,7 +66,9 @@ function operationOf(operationId: string, route: Route, convert: (schema: Schema
     operationId,
     summary,
     parameters,
-    requestBody: body && { content: contentOf(body) },
+    requestBody: route.hasRawBody
+      ? { content: contentOf('application/octet-stream') }
+      : body && { content: contentOf(body) },
     responses: {
       ...(reply === undefined
         ? route.isWebSocket

@@ -12,6 +12,8 @@ export type RouteArguments = {
   readonly name?: string | undefined
   /** The query or the body, before it is encoded. */
   readonly input?: unknown
+  /** For a route with `hasRawBody`. */
+  readonly bytes?: Uint8Array<ArrayBuffer> | undefined
   readonly headers?: FleetRequest['headers']
   readonly pageToken?: string | undefined
   readonly signal?: AbortSignal | undefined
@@ -88,7 +90,10 @@ export function createRouteCaller(
   }
 }
 
-function requestOf(route: Route, { name = '', input, headers, pageToken, signal }: RouteArguments): FleetRequest {
+function requestOf(
+  route: Route,
+  { name = '', input, bytes, headers, pageToken, signal }: RouteArguments,
+): FleetRequest {
   const query = new URLSearchParams()
   const parameters = route.query === undefined ? {} : encode(route.query, input ?? {})
   for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {
@@ -101,7 +106,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
     method: route.method === 'ANY' ? 'GET' : route.method,
     path: query.size === 0 ? path : `${path}?${query}`,
     headers: route.body === undefined ? headers : { 'Content-Type': 'application/json', ...headers },
-    body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
+    body: route.body === undefined ? bytes : renderGoJson(encode(route.body, input ?? {})),
     timeoutMs: route.timeoutMs,
     isIdempotent: route.isIdempotent ?? (route.method === 'GET' || route.method === 'ANY'),
     isStream: route.isStream ?? route.reply === 'text/event-stream',

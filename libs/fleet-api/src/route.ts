@@ -35,6 +35,8 @@ export type Route = {
   /** A route has a query or a body, not both. */
   readonly query?: Schema
   readonly body?: Schema
+  /** The request has bytes as its body, besides its query. The handler reads them as they arrive. */
+  readonly hasRawBody?: true
   /** Size limit of the request body. Default 128 KiB. */
   readonly bodyBytesMax?: number
   /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */

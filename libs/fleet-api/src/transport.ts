@@ -7,8 +7,8 @@ export type FleetRequest = {
   readonly path: string
   /** Includes the `Content-Type` of the body. */
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** JSON text. */
-  readonly body?: string | undefined
+  /** JSON text, or the bytes of a large file. */
+  readonly body?: string | Uint8Array<ArrayBuffer> | undefined
   /** The reply is a stream: with status 200, the transport returns `stream` and leaves `body` empty. */
   readonly isStream?: boolean | undefined
   /** Asks for a WebSocket: with status 101, the transport returns `socket`. A browser's transport cannot. */

@@ -20,6 +20,8 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/invalid-unit'
   /** The operation is not possible in the unit's current state, or with an original fleetd. */
   | 'fleet-ops/refused'
+  /** A large file has changed or cannot be read, or no majority of the members has taken it. Nothing was committed. */
+  | 'fleet-ops/upload-failed'
   /** No machine can run the unit. It stays launched, and starts when a machine can. */
   | 'fleet-ops/unschedulable'
   /** The unit failed, or systemd skipped it because a condition is not met. */

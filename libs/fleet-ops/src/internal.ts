@@ -174,6 +174,7 @@ export { submissionErrorLines, submissionErrorText, submissionNoticeText } from 
 export { targetStateByVerb } from './units/submit.ts'
 export { suggestArgumentFix } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
+export { poll } from './wait/poll.ts'
 export { pollUnits } from './wait/poll-units.ts'
 export { createStartOutcomeChecker, hasRestartJobFailed } from './wait/start-outcome.ts'
 export { checkStopOutcome } from './wait/stop-outcome.ts'

@@ -14,6 +14,10 @@ export type FleetErrorCode =
   | 'fleet/unreadable-secrets'
   /** The files of a unit are missing or damaged in the store, or cannot be written. */
   | 'fleet/unit-files'
+  /** A disk has no room for a large file, or does not take it. */
+  | 'fleet/no-space'
+  /** A member cannot leave until the others have copied its large files. */
+  | 'fleet/copies-pending'
   /** The secrets of a unit cannot be opened or kept on this machine. */
   | 'fleet/unit-secrets'
   /** The leader has not granted the secrets of a unit to this machine. */

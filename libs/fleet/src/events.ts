@@ -58,6 +58,10 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const zoneFailures = meter.counter('fleet_zone_write_failures_total', 'Failed writes of the zone file')
   const grants = meter.counter('fleet_secret_grant_count_total', 'Grants that the leader wrote', ['type'])
   const secretTasks = meter.counter('fleet_secrets_task_count_total', 'Tasks of a keeper of secrets', ['type'])
+  const fileBytes = meter.counter('fleet_large_file_transfer_bytes_total', 'Bytes of large files', ['type'])
+  const fileRefusals = meter.counter('fleet_large_file_refused_streams_total', 'Downloads refused by a stream limit')
+  const storedBytes = meter.gauge('fleet_large_files_bytes', 'Size of the large files of the cluster')
+  const lackingFiles = meter.gauge('fleet_large_files_missing', 'Large files of which this member has no copy')
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
   /** Rate-limits per-unit log lines, as thousands of units may fail at once. Each unit's state has its own reason. */
@@ -242,6 +246,14 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('unreferenced unit text removed', fields),
     blobRemoved: (fields: { sha256: string }): void => log.debug('unreferenced blob removed', fields),
+    largeFileRemoved: (fields: { sha256: string }): void => log.info('unused large file removed', fields),
+    largeFilesFailed: failure('large files cannot be fetched or kept'),
+    largeFileBytes: (type: 'uploaded' | 'downloaded' | 'sent', bytes: number): void => fileBytes.add({ type }, bytes),
+    largeFileStreamRefused: (): void => fileRefusals.add(),
+    largeFilesCounted(files: readonly { readonly sizeBytes: number }[], lacking: number): void {
+      storedBytes.set(files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
+      lackingFiles.set(lacking)
+    },
     secretKeyHandedOver(): void {
       secretTasks.add({ type: 'hand-over' })
       log.info('the key for secrets is encrypted to the present keepers')

@@ -42,6 +42,9 @@ import {
 import { createDiskProbeStarter } from './disk-probe.ts'
 import { createEventWriter } from './event-log/event-writer.ts'
 import { createFleetEvents } from './events.ts'
+import { createLargeFiles } from './large-files/large-files.ts'
+import type { LargeFileOptions } from './large-files/ports.ts'
+import { largeFilesPath } from './large-files/serve.ts'
 import { leaderControllers } from './leader/controllers.ts'
 import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
@@ -97,6 +100,8 @@ export type FleetOptions = Pick<
   readonly prober?: HealthProber | undefined
   /** Holds the files that travel with units. Without it, a unit with `File=` does not start on this machine. */
   readonly fileSetStorage?: FileSetStorage | undefined
+  /** Keeps and fetches the files above 1 MiB. Without it, this fleetd refuses them, and starts no unit that has one. */
+  readonly largeFiles?: LargeFileOptions | undefined
   /** The file from which the name server answers: `{ "names": Zone }` of `@cluster/dns`. Default: none is written. */
   readonly zoneFile?: CheckpointStorage | undefined
   /** Gets the cluster version, for the package's check of a downgrade. Default: it is not written. */
@@ -145,7 +150,7 @@ export type Fleet = {
    * and with `agent_view = slice`.
    */
   readonly cachedClient: FleetClient | undefined
-  /** Accepts the links and streams of other machines, at `/streams`. Serve it with TLS and client certificates. */
+  /** Accepts the links, streams and downloads of other machines, at `/streams`. Serve it with TLS and client certificates. */
   readonly streams: Handler
   /** The FleetLock protocol for this machine. It authenticates nobody, so serve it on loopback only. */
   readonly fleetLock: Handler
@@ -187,13 +192,16 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const { observed, registration, checkpointer, storeAccess, clock } = context
   const { startApiWorker: startWorker, version } = options
   const { config, policy, here } = context
-  const settings = { prefix: config.prefix, policy, version, agent: config.isAgent ? here.machine : undefined }
+  const { largeFiles, largeFileQuotaBytes } = context
+  const agent = config.isAgent ? here.machine : undefined
+  const settings = { prefix: config.prefix, policy, version, agent, largeFileQuotaBytes }
   const workers = startWorker && createWorkerPool({ ...context, startWorker, settings })
   const remoteStore = storeAccess && { list: storeAccess.list, observer: here.machine }
   const controllers: readonly Controller[] = [
     ...agentControllers(context),
     ...(config.engineDisabled ? [] : leaderControllers(context)),
     context.eventWriter,
+    ...(largeFiles?.controllers ?? []),
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
     ...(dialer && serve ? [{ run: (signal: AbortSignal) => keepLinks({ ...context, dialer, serve }, signal) }] : []),
   ]
@@ -201,7 +209,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
 
   return {
     ...apis,
-    streams: streams.handler,
+    streams: (request) =>
+      largeFiles?.member && request.path.startsWith(`${largeFilesPath}/`)
+        ? largeFiles.member.respondToMachine(request)
+        : streams.handler(request),
     checkStoreAccess: () => storeAccess?.check(),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
@@ -323,8 +334,17 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     historyFile: options.secretHistoryFile,
     openGrant,
   })
+  const currentView = async (signal: AbortSignal) => (seesSlice ? await registry.readView(signal) : observed.view())
+  const largeFiles =
+    options.largeFiles &&
+    createLargeFiles(
+      { ...shared, ...options.largeFiles, machine: id, observed, currentView },
+      options.fileSetStorage?.list ?? (async () => []),
+    )
   return {
     ...shared,
+    largeFiles,
+    largeFileQuotaBytes: options.largeFiles?.member?.quotaBytes,
     vault:
       age && !engineDisabled
         ? createVault({ ...age, machine: id, store: registry.secrets, readBackupKeys })
@@ -386,6 +406,7 @@ function createApis(
     ...context,
     ...role,
     observed: cache,
+    largeFiles: context.largeFiles?.member,
     brakePolicy: config.brake,
     unconfirmedMachines: (view = cache.view()) =>
       missingMachines(view).filter((id) => cache.lossConfirmedAtMs(id, view) > clock.monotonicMs()),

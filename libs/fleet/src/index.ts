@@ -17,6 +17,7 @@ export type { FleetConfig, MachineRebooter, MachineShutdown } from './controller
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export type { AuditEntry } from './events.ts'
 export { createFleet, type Fleet, type FleetMachine, type FleetOptions, fleetDefaults } from './fleet.ts'
+export type { LargeFileOptions, LargeFileStorage } from './large-files/ports.ts'
 export { agentRights } from './registry/agent-rights.ts'
 export type { ClusterView, RegistryMachine, RegistryUnit } from './registry/cluster-view.ts'
 export { createKeyspace, type Keyspace } from './registry/keyspace.ts'

@@ -57,6 +57,7 @@ describe('the API', () => {
         text: '[Service]\nExecStart=/bin/sleep 2\n[X-Fleet]\nMaxUnavailable=1\n',
         targetState: 'launched',
       }),
+    largeFiles: ({ client }) => client.putLargeFile('a'.repeat(64), { sizeBytes: 1, offset: 0 }, new Uint8Array()),
     globalRestarts: ({ client }) => client.requestStep('all.service', { kind: 'restart' }),
   }
 

@@ -116,6 +116,8 @@ const requests: readonly Ask[] = [
   ['POST', '/fleet/v1/blobs', undefined, { blobs: [emptyBlob] }],
   ['PUT', '/fleet/v1/blobs/{name}', emptyBlob, { base64: '' }],
   ['GET', '/fleet/v1/blobs/{name}', emptyBlob],
+  ['PUT', '/fleet/v1/blobs/{name}/content', emptyBlob],
+  ['GET', '/fleet/v1/blobs/{name}/content', emptyBlob],
   ['POST', '/fleet/v1/apps/{name}/plan', 'shop', { revision: revisionOf(1) }],
   ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(1), basedOn: 0 }],
   ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(2), basedOn: 1 }],

@@ -9,21 +9,29 @@
  */
 
 import { createHash } from 'node:crypto'
-import { chmod, lstat, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises'
+import { chmod, lstat, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { ensureDirectoryAsync } from './ensure-directory.ts'
+import { flushDirectory, hashFile, ignoring, requireSha256, unlessMissing } from './file-access.ts'
 import { writeFileAtomic } from './write-file-atomic.ts'
+
+/** Content that is not held in memory. It is copied and never linked, so that a write to it changes only one set. */
+type StreamedContent = {
+  readonly sha256: string
+  readonly sizeBytes: number
+  readonly read: () => AsyncIterable<Uint8Array>
+}
 
 /** A file, or a directory if it has no content. `path` is relative, with `/` between its parts. */
 export type FileSetEntry = {
   readonly path: string
-  readonly content?: Uint8Array | undefined
+  readonly content?: Uint8Array | StreamedContent | undefined
   readonly isExecutable?: boolean | undefined
 }
 
-/** An installed entry: a file with this SHA-256, or a directory. Parents come before their entries. */
-type Installed = readonly (readonly [path: string, sha256?: string])[]
+/** An installed entry: a file with this SHA-256, or a directory. Only streamed files have a size. Parents come before their entries. */
+type Installed = readonly (readonly [path: string, sha256?: string, sizeBytes?: number])[]
 
 /**
  * Keeps file sets below `root`, which it creates when it first needs it. Everybody can read them. Other entries of `root`
@@ -31,7 +39,7 @@ type Installed = readonly (readonly [path: string, sha256?: string])[]
  */
 export function createFileSetDirectory(root: string) {
   const pathsOf = (sha256: string) => {
-    if (!/^[0-9a-f]{64}$/.test(sha256)) throw new RangeError(`"${sha256}" is not a SHA-256`)
+    requireSha256(sha256)
     const beside = (suffix: string): string => join(root, `.${sha256}.${suffix}`)
     return {
       directory: join(root, sha256),
@@ -67,17 +75,19 @@ export function createFileSetDirectory(root: string) {
         for (const { path, content, isExecutable } of all) {
           const target = join(staging, path)
           if (content === undefined) await ensureDirectoryAsync(target).then(() => chmod(target, 0o755))
-          else
-            await writeFileAtomic(target, content, { mode: isExecutable ? 0o755 : 0o644, fsync: true, exclusive: true })
+          else {
+            const data = content instanceof Uint8Array ? content : content.read()
+            await writeFileAtomic(target, data, { mode: isExecutable ? 0o755 : 0o644, fsync: true, exclusive: true })
+          }
         }
         const directories = all.filter(({ content }) => content === undefined)
-        for (const { path } of directories) await flush(join(staging, path))
-        const installed: Installed = all.map(({ path, content }) => (content ? [path, hashOf(content)] : [path]))
+        for (const { path } of directories) await flushDirectory(join(staging, path))
+        const installed: Installed = all.map(toInstalled)
         await writeFileAtomic(partial, JSON.stringify(installed), { mode: 0o600, fsync: true })
         await moveMissing(staging, directory)
-        await flush(root)
+        await flushDirectory(root)
         await rename(partial, complete)
-        await flush(root)
+        await flushDirectory(root)
       } finally {
         await rm(staging, { recursive: true, force: true })
       }
@@ -89,14 +99,13 @@ export function createFileSetDirectory(root: string) {
       const installed = (await readInstalled(partial)) ?? []
       // An application may have replaced a directory by a link, which must not be followed.
       const directories = new Set<string>()
-      for (const [path, sha256] of installed) {
+      for (const [path, sha256, sizeBytes = comparedBytesMax] of installed) {
         if (path !== '' && !directories.has(parentOf(path))) continue
         const target = join(directory, path)
         const stats = await unlessForeign(lstat(target))
         if (sha256 === undefined && stats?.isDirectory()) directories.add(path)
-        if (sha256 === undefined || !stats?.isFile() || stats.size > comparedBytesMax) continue
-        const content = await unlessForeign(readFile(target))
-        if (content !== undefined && hashOf(content) === sha256) await unlessForeign(rm(target))
+        if (sha256 === undefined || !stats?.isFile() || stats.size > sizeBytes) continue
+        if ((await unlessForeign(hashFile(target, stats.size))) === sha256) await unlessForeign(rm(target))
       }
       for (const path of [...directories].reverse()) await unlessForeign(rmdir(join(directory, path)))
       await rm(staging, { recursive: true, force: true })
@@ -105,10 +114,13 @@ export function createFileSetDirectory(root: string) {
   }
 }
 
-/** No installed file is this large, so a larger one is the application's, and is not read. */
+/** No file that was installed from memory is this large, so a larger one is the application's, and is not read. */
 const comparedBytesMax = 64 * 1024 * 1024
 
-const hashOf = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex')
+function toInstalled({ path, content }: FileSetEntry): Installed[number] {
+  if (content instanceof Uint8Array) return [path, createHash('sha256').update(content).digest('hex')]
+  return content === undefined ? [path] : [path, content.sha256, content.sizeBytes]
+}
 
 const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
 
@@ -135,12 +147,7 @@ async function moveMissing(from: string, to: string): Promise<void> {
   if (existing === undefined) return await rename(from, to)
   if (!existing.isDirectory() || !(await lstat(from)).isDirectory()) return
   for (const name of await readdir(from)) await moveMissing(join(from, name), join(to, name))
-  await flush(to)
-}
-
-async function flush(directory: string): Promise<void> {
-  const handle = await open(directory, 'r')
-  await handle.sync().finally(() => handle.close())
+  await flushDirectory(to)
 }
 
 /** A damaged list counts as none: the set is then installed again, and nothing of it is removed. */
@@ -150,11 +157,5 @@ async function readInstalled(path: string): Promise<Installed | undefined> {
   return Array.isArray(list) && list.every((row) => Array.isArray(row) && typeof row[0] === 'string') ? list : undefined
 }
 
-const ignoring =
-  (...codes: readonly string[]) =>
-  <T>(call: Promise<T>): Promise<T | undefined> =>
-    call.catch((error: NodeJS.ErrnoException) => (codes.includes(error.code ?? '') ? undefined : Promise.reject(error)))
-
-const unlessMissing = ignoring('ENOENT', 'ENOTDIR')
 /** Also ignores the errors for what an application has filled, has mounted over, or has given to another user. */
 const unlessForeign = ignoring('ENOENT', 'ENOTDIR', 'ENOTEMPTY', 'EBUSY', 'EACCES', 'EPERM')

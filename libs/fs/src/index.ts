@@ -4,6 +4,7 @@
  */
 export { ensureDirectory, ensureDirectoryAsync } from './ensure-directory.ts'
 export { createFileSetDirectory, type FileSetEntry } from './file-set-directory.ts'
+export { createLargeFileDirectory } from './large-file-directory.ts'
 export {
   type DirectoryLock,
   type LockConflict,

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { link, open, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { createPacedWriter } from './paced-writer.ts'
 
 export type FileOwner = { readonly uid: number; readonly gid: number }
 
@@ -41,11 +42,13 @@ export async function writeFileAtomic(
   const file = await open(temporary, 'wx', 0o600)
   try {
     try {
-      await writeFile(file, data)
+      const writer = createPacedWriter(file)
+      if (typeof data === 'string' || data instanceof Uint8Array || !fsync) await writeFile(file, data)
+      else for await (const chunk of data) await writer.write(chunk)
       // By descriptor, because the directory's owner can swap the file. Before chmod, because it clears the setuid bit.
       if (owner !== undefined) await file.chown(owner.uid, owner.gid)
       await file.chmod(mode)
-      if (fsync) await file.sync()
+      if (fsync) await writer.flush()
     } finally {
       await file.close()
     }

@@ -96,6 +96,14 @@ export const withLastRecord = (application: Application, change: Partial<Revisio
 export const automaticRollbackTarget = ({ revisions, good }: Application): number | undefined =>
   revisions.some(({ number, needsManualRollback }) => number === good && needsManualRollback) ? undefined : good
 
+/** The revisions whose large files the cluster keeps: the wanted one, the good one, and the good one before that. */
+export function retainedRevisions({ state, revisions, good = 0, probation }: Application): readonly RevisionRecord[] {
+  const newest = state === 'rolled-back' ? undefined : revisions.at(-1)
+  const previous = revisions.findLast(({ number, outcome, failure }) => number < good && outcome === 'done' && !failure)
+  const numbers = [newest?.number, good, previous?.number, probation?.fallback]
+  return revisions.filter(({ number }) => numbers.includes(number))
+}
+
 /** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
 export type StoredApplication = {
   readonly name: string

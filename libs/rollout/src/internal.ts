@@ -2,8 +2,15 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { applicationSchema, automaticRollbackTarget, isUpdating } from './application.ts'
+export {
+  applicationSchema,
+  automaticRollbackTarget,
+  countSchema,
+  isUpdating,
+  retainedRevisions,
+} from './application.ts'
 export { fitsBudget } from './budget.ts'
+export { shownPath } from './build/archive.ts'
 export { readShareable } from './build/blob-collector.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export { attributesOf, walkShippedPath } from './build/file-sets.ts'

@@ -11,6 +11,7 @@ import {
   readRequirements,
 } from '@cluster/unit-file/internal'
 import type { StoredApplication } from './application.ts'
+import { withArchivesAsDirectories } from './build/archive.ts'
 import { type Proposal, type Refusal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
@@ -106,7 +107,6 @@ export type SourceChange = {
   readonly isExecutable?: boolean | undefined
   /** Present if a version is a large file, which is not compared: the size of the later such version. */
   readonly sizeBytes?: number | undefined
-  readonly isArchive?: true | undefined
 }
 
 /** The result of `planProposal`: what would change. A proposal with `refusals` must not be committed as it is. */
@@ -359,14 +359,15 @@ function describeGroup({ name, source, text, replicas }: RevisionGroup, instance
 
 /** The files that differ between two lists of sources, by path. */
 export function changedSources(before: readonly FileEntry[], after: readonly FileEntry[]): readonly SourceChange[] {
-  const byPath = (files: readonly FileEntry[]) => new Map(files.map((file) => [file.path, file]))
+  const byPath = (files: readonly FileEntry[]) =>
+    new Map(withArchivesAsDirectories(files).map((file) => [file.path, file]))
   const [old, now] = [byPath(before), byPath(after)]
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((path) => {
     const [one, other] = [old.get(path), now.get(path)]
     const isModeChanged = one !== undefined && other !== undefined && one.isExecutable !== other.isExecutable
     if (one?.sha256 === other?.sha256 && !isModeChanged) return []
     const isExecutable = isModeChanged ? other.isExecutable === true : undefined
-    const { sizeBytes, isArchive } = (other?.sizeBytes === undefined ? one : other) ?? {}
-    return [{ path, before: one?.sha256, after: other?.sha256, isExecutable, sizeBytes, isArchive }]
+    const { sizeBytes } = (other?.sizeBytes === undefined ? one : other) ?? {}
+    return [{ path, before: one?.sha256, after: other?.sha256, isExecutable, sizeBytes }]
   })
 }

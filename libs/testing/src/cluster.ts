@@ -6,6 +6,7 @@ import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
+import { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
 import { createTestMachine, type HealthScript, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
@@ -24,6 +25,8 @@ export type TestClusterOptions = {
   readonly logsRefreshes?: boolean | undefined
   /** Decides the health checks on every machine. Default: all pass. */
   readonly health?: HealthScript | undefined
+  /** The quota for files above 1 MiB. Default: 10 GiB. */
+  readonly largeFileQuotaBytes?: number | undefined
 }
 
 /**
@@ -35,6 +38,8 @@ export type TestCluster = AsyncDisposable & {
   /** A connection to the store that is never cut. */
   readonly store: ModelKv
   readonly machines: readonly TestMachine[]
+  /** The machines that keep the files above 1 MiB, and the connections to them. */
+  readonly network: MemberNetwork
   /** The real API client. Each request goes to the first machine that is running and not cut off. */
   readonly client: FleetClient
   /** @throws RangeError if the cluster has no such machine */
@@ -68,16 +73,25 @@ export async function createTestCluster({
   config,
   logsRefreshes,
   health,
+  largeFileQuotaBytes: quotaBytes = 10 * 2 ** 30,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   // fleetd yields to the event loop during long work. A loop of `advance` calls alone would never let it continue.
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock, logsRefreshes })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
   const repository: FakeSnapshot[] = []
-  const machines = settings.map((own, index) =>
+  const network: MemberNetwork = { members: new Set() }
+  const partitioned = new Set<TestMachine>()
+  const reachable = (id: string) => machines.find((one) => one.id === id && !partitioned.has(one))
+  const largeFiles: TestMachineOptions['largeFiles'] = (id) => ({
+    peers: connectToMembers(network, id, (other) => reachable(id) && reachable(other)),
+    member: network.members.has(id) ? { listMembers: async () => [...network.members], quotaBytes } : undefined,
+  })
+  const machines: readonly TestMachine[] = settings.map((own, index) =>
     createTestMachine({
       health,
       repository,
+      largeFiles,
       ...own,
       config: { ...config, ...own.config },
       clock,
@@ -86,7 +100,8 @@ export async function createTestCluster({
     }),
   )
   const ttlMs = 1000 * Math.max(5, ...settings.map((own) => (own.config ?? config)?.agentTtlSeconds ?? 0))
-  const partitioned = new Set<TestMachine>()
+  for (const [index, { id }] of machines.entries())
+    if (!{ ...config, ...settings[index]?.config }.isAgent) network.members.add(id)
   for (const machine of machines) await machine.start()
   await clock.advance(100)
 
@@ -114,6 +129,7 @@ export async function createTestCluster({
     clock,
     store,
     machines,
+    network,
     machine,
     client,
     runsOn: (unit) => machines.flatMap(({ systemd }, index) => (systemd.upNames().includes(unit) ? [index] : [])),

@@ -1,5 +1,5 @@
 /** A machine of a test cluster: a fake systemd, a store connection, and a fleetd that can be stopped and killed. */
-import type { CheckpointStorage, Fleet, FleetConfig, FleetOptions } from '@cluster/fleet'
+import type { CheckpointStorage, Fleet, FleetConfig, FleetOptions, LargeFileOptions } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
 import type { HealthProbe } from '@cluster/unit-manager'
@@ -8,6 +8,7 @@ import { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
 import { createFakeBackups, type FakeBackups, type FakeSnapshot } from './fakes/fake-backups.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import { createMemoryFileSets, type MemoryFileSets } from './fakes/memory-file-sets.ts'
+import { createMemoryLargeFiles, type MemoryLargeFiles } from './fakes/memory-large-files.ts'
 import { createMemorySecretSets, type MemorySecretSets } from './fakes/memory-secret-sets.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
 import type { ManualClock } from './manual-clock.ts'
@@ -30,6 +31,8 @@ export type TestMachine = {
   readonly systemd: FakeSystemd
   /** The files that travel with units. They outlive a reboot. */
   readonly files: MemoryFileSets
+  /** Its copies of the files above 1 MiB. They outlive a reboot. */
+  readonly largeFiles: MemoryLargeFiles
   /** The secrets of its units, in clear. A reboot clears them. */
   readonly secrets: MemorySecretSets
   /** The data of its units, and the repository of their backups. The data outlives a reboot. */
@@ -96,6 +99,8 @@ export type TestMachineOptions = {
   readonly systemd?: FakeSystemd | undefined
   /** The repository of backups that it shares with other machines. Default: one of its own. */
   readonly repository?: FakeSnapshot[] | undefined
+  /** Its part in keeping large files, asked at each start. Default: none, as with an external store. */
+  readonly largeFiles?: ((id: string) => Omit<LargeFileOptions, 'storage'>) | undefined
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
   readonly ports?:
     | Partial<
@@ -135,6 +140,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { capacity = { memory: 16 * 2 ** 30, cpu: 400 } } = options
   const log: LogLine[] = []
   const files = createMemoryFileSets()
+  const largeFiles = createMemoryLargeFiles()
   const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
   const secrets = createMemorySecretSets()
   const backups = createFakeBackups(clock, systemd, options.repository)
@@ -192,6 +198,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     },
     systemd,
     files,
+    largeFiles,
     secrets,
     backups,
     zoneText: () => zoneText,
@@ -229,6 +236,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         config: { ...config, ...overrides },
         records,
         fileSetStorage: files,
+        largeFiles: options.largeFiles && { ...options.largeFiles(id), storage: largeFiles },
         secretSetStorage: secrets,
         zoneFile: {
           read: async () => zoneText,

@@ -129,6 +129,8 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   planRebalance: fixed({ body: { maxMoves: 1000 } }),
   startRebalance: () => [{ body: { moves: times(1000, (at) => ({ unit: `w@${at}.service`, from: 'a', to: 'b' })) } }],
   findMissingBlobs: () => [{ body: { blobs: times(15_000, hashOf) } }],
+  getLargeFile: fixed({ name: hashOf(0) }),
+  putLargeFile: fixed({ name: hashOf(0), query: 'sizeBytes=2147483648&offset=0' }),
   getBlob: fixed({ name: hashOf(0) }),
   putBlob: () => [{ name: hashOf(0), body: { base64: 'AAAA'.repeat(349_525) } }],
   setSecret: () => [{ body: { name: 'a', base64: 'AAAA'.repeat(21_845), only: times(16, (at) => `k${at}=v`) } }],

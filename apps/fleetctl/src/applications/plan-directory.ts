@@ -62,7 +62,18 @@ export async function planDirectory(
     { ...toPlanOptions(options), isNamed: name !== '', revision },
     signal,
   )
-  return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory, locate })
+  const largeFiles = new Map(
+    Array.from(read.value.largeFiles, ([sha256, { at, ...file }]) => [
+      sha256,
+      { ...file, at: { ...at, path: `${directory}${at.path}` } },
+    ]),
+  )
+  return ok({
+    content: { revision, blobs, largeFiles },
+    plan: await askAbout(context, application, request),
+    directory,
+    locate,
+  })
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
@@ -79,10 +90,12 @@ export async function renderDirectoryPlan(
 /** Prints each refusal with its file and line, its reasons and its remedy. */
 export async function printRefusals(
   context: FleetContext,
-  { directory, locate }: PlannedDirectory,
+  { directory, locate, content }: PlannedDirectory,
   refusals: ApplicationPlan['refusals'],
 ): Promise<void> {
   const placeOf = (source: string, line: string | undefined): string => {
+    const large = [...(content.largeFiles?.values() ?? [])].find(({ path }) => path === source)
+    if (large !== undefined) return `${large.at.path}:${large.at.line}`
     const found = line === undefined ? { file: `${directory}${source}`, line: 1 } : locate(source)(line)
     return `${found.file}:${found.line}`
   }

@@ -1,7 +1,7 @@
 /** The plan of an `apply`, a rollback or a `scale`: a heading, and a line for each group. */
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
+import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
@@ -10,8 +10,8 @@ type Group = ApplicationPlan['groups'][number]
 type Instance = Group['instances'][number]
 
 /** Whether a commit would do anything. */
-export const hasDifferences = ({ basedOn, revision, groups }: ApplicationPlan): boolean =>
-  revision !== basedOn || groups.some(({ instances }) => instances.some(isInstanceAffected))
+export const hasDifferences = ({ basedOn, revision, groups, uploads }: ApplicationPlan): boolean =>
+  revision !== basedOn || uploads !== undefined || groups.some(({ instances }) => instances.some(isInstanceAffected))
 
 export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
   const { application, basedOn, revision } = plan
@@ -21,7 +21,14 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
-  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderVersionRaise(plan)}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderVersionRaise(plan)}`
+}
+
+function renderUploads({ uploads }: ApplicationPlan): string {
+  if (uploads === undefined) return ''
+  const sizeBytes = uploads.reduce((sum, upload) => sum + upload.sizeBytes, 0)
+  const paths = joinTruncated([...new Set(uploads.map(({ path }) => path))], 3)
+  return `To upload: ${formatBytes(sizeBytes)} (${escapeControlCharacters(paths)})\n`
 }
 
 function renderVersionRaise({ versionRaise }: ApplicationPlan): string {

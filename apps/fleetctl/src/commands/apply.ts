@@ -23,6 +23,7 @@ import {
 } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
 import { parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
+import { startUploadProgress } from '../applications/upload-progress.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
@@ -118,7 +119,9 @@ export async function applyDirectory(
     },
   )
   if (ended !== undefined) return ended
-  const committing = commitRevision(context, plan, content, { ...options, isNamed: flags.name !== '', mayPrune })
+  const upload = startUploadProgress(context)
+  const commitOptions = { ...options, isNamed: flags.name !== '', mayPrune, onUpload: upload.show }
+  const committing = commitRevision(context, plan, content, commitOptions).finally(upload.clear)
   const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
     (error: unknown) => {
       if (!isOutcomeUnknown(error)) throw error

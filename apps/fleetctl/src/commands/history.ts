@@ -16,12 +16,14 @@ import { printList, printUsage, refusal } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
-const outcomeOf = ({ outcome = 'under way', isGood, failure }: ApplicationHistoryEntry) =>
-  `${outcome === 'done' && failure ? 'failed later' : outcome}${isGood ? ' (good)' : ''}`
+const outcomeOf = ({ outcome = 'under way', isGood, lacksFiles, failure }: ApplicationHistoryEntry) =>
+  `${outcome === 'done' && failure ? 'failed later' : outcome}${isGood ? ' (good)' : ''}${lacksFiles ? ' (files deleted)' : ''}`
 
 export const command = defineFleetCommand({
   usage: 'APPLICATION/ [REVISION]',
-  description: 'The cluster keeps the last 20 revisions, and always the last successful one.',
+  description:
+    'The cluster keeps the last 20 revisions, and always the last successful one. Of files above 1 MiB it keeps those\n' +
+    'of the newest revision and of the last two successful ones. No rollback can return to one with "files deleted".',
   examples: [
     { line: 'fleetctl history shop/', about: 'When, who, what, and the outcome' },
     { line: 'fleetctl history shop/ 7', about: 'The changed lines of revision 7, and why it failed' },

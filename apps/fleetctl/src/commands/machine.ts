@@ -13,6 +13,7 @@ import {
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
+import { awaitCopies } from '../print/await-copies.ts'
 import { joinLine } from '../print/join-line.ts'
 import {
   printDone,
@@ -61,7 +62,7 @@ async function revokeMachines(
   const running = [...machines.keys()].filter((id) => ids.includes(id) && isMachineUp(machines.get(id)))
   // Machines that are down go first: the store may need the vote of one that is up.
   for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
-    await fleet.revokeMachine(id, { keep }, signal)
+    await awaitCopies(context, () => fleet.revokeMachine(id, { keep }, signal), timeoutMs)
   const { isDone, pending } = await waitForRevocations(context, ids, machines, timeoutMs)
   const members = certificates.flatMap(({ machineId, role }) =>
     role === 'member' && ids.includes(machineId) ? machineId : [],

@@ -33,6 +33,7 @@ import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
+import { awaitCopies } from '../print/await-copies.ts'
 import {
   describeFailure,
   printErrorLines,
@@ -191,7 +192,11 @@ async function remove(context: StoreContext, { args: [wanted = ''], flags }: Inv
     return { effects, question: 'Remove it from the store?' }
   })
   if (ended !== undefined) return ended
-  await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
+  await awaitCopies(
+    context,
+    () => fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal),
+    timeoutMsOf(flags),
+  )
   write(`${storeMemberAddress(member)} is no longer a member of the store.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.
   if (isForced && mayFail < 0) return printOutcome(context, flags, { mayFail, members: remaining })

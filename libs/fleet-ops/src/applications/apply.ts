@@ -1,7 +1,7 @@
 /** `apply` of `FleetOps`: build, plan, commit and wait, with every failure as an error. */
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
-import { buildRevision, createSourceTree } from '@cluster/rollout'
+import { buildRevision, createSourceTree, type SourceEntry } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'
@@ -12,8 +12,8 @@ import { renderApplicationOutcome } from './outcome-text.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 import { watchApplication } from './watch-application.ts'
 
-/** The contents of an application's directory by relative path: unit files, Quadlet files and plain files. */
-export type ApplicationFiles = Readonly<Record<string, string | Uint8Array>>
+/** The contents of an application's directory by relative path: unit files, Quadlet files and plain files. An entry can make a file executable, or stream it. */
+export type ApplicationFiles = Readonly<Record<string, string | Uint8Array | SourceEntry>>
 
 /** Builds a revision from `files` and commits it. Resolves to the committed plan. */
 export async function commitFiles(

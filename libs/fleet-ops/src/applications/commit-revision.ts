@@ -1,12 +1,17 @@
 /** Uploads the files of a revision that the cluster lacks, and commits it. */
 import type { ApplicationPlan } from '@cluster/fleet-api/browser'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
-import type { ApplyOptions, Revision } from '@cluster/rollout'
+import type { ApplyOptions, LargeFile, Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
+import { type UploadProgress, uploadLargeFiles } from './upload-large-files.ts'
 
 /** A revision and the bytes of its files by SHA-256, as `buildRevision` of `@cluster/rollout` returns them. */
-export type RevisionContent = { readonly revision: Revision; readonly blobs: ReadonlyMap<string, Uint8Array> }
+export type RevisionContent = {
+  readonly revision: Revision
+  readonly blobs: ReadonlyMap<string, Uint8Array>
+  readonly largeFiles?: ReadonlyMap<string, LargeFile> | undefined
+}
 
 /** The options of `commitRevision`, which are those of `fleetctl apply`. All flags default to false. */
 export type CommitOptions = ApplyOptions & {
@@ -18,10 +23,12 @@ export type CommitOptions = ApplyOptions & {
   readonly mayPrune?: boolean | undefined
   /** New values of up to 16 secrets and 90 KiB, by name; text is encoded as UTF-8. They take effect with the revision, or not at all. */
   readonly secrets?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** Called after each part of a large file. */
+  readonly onUpload?: ((progress: UploadProgress) => void) | undefined
 }
 
 /** The options for `client.planApplication`, which gets the names of the secrets and not their values. */
-export const toPlanOptions = <Options extends CommitOptions>({ secrets = {}, ...options }: Options) => ({
+export const toPlanOptions = <Options extends CommitOptions>({ secrets = {}, onUpload: _, ...options }: Options) => ({
   ...options,
   secrets: Object.keys(secrets).map((name) => ({ name })),
 })
@@ -32,18 +39,27 @@ const uploadsAtOnce = 4
  * Commits the revision that `plan` was made for, with one write. The leader then updates the units.
  *
  * @returns the plan that was committed
- * @throws FleetApiError `fleet-api/refused`, also if the application has got another revision since the plan
+ * @throws FleetApiError `fleet-api/refused`, also if the application has got another revision since the plan;
+ * FleetOpsError `fleet-ops/upload-failed`
  */
 export async function commitRevision(
   context: OpsContext,
-  { application, basedOn, revision: next }: ApplicationPlan,
-  { revision, blobs }: RevisionContent,
-  { secrets: values = {}, ...options }: CommitOptions,
+  { application, basedOn, revision: next, uploads = [] }: ApplicationPlan,
+  { revision, blobs, largeFiles = new Map() }: RevisionContent,
+  { secrets: values = {}, onUpload, ...options }: CommitOptions,
 ): Promise<ApplicationPlan> {
   const { fleet, signal } = context
+  const planned = new Set(uploads.map(({ sha256 }) => sha256))
+  // First, because this may take longer than staged secrets and small files are kept.
+  await uploadLargeFiles(
+    context,
+    [...largeFiles].filter(([sha256]) => planned.has(sha256)),
+    onUpload,
+  )
   const secrets = await stageSecrets(context, application, values)
   // A commit can find that a manifest, and then that a file, has been collected or damaged since the check.
   for (let attempt = 0; attempt < 3; attempt++) {
+    if (attempt > 0) await uploadLargeFiles(context, [...largeFiles], onUpload)
     if (attempt > 0 || next !== basedOn) await uploadMissingBlobs(context, blobs)
     const committed = await fleet.commitApplication(application, { ...options, revision, basedOn, secrets }, signal)
     if (committed !== 'missing-blobs') return committed

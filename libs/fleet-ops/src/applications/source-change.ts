@@ -15,13 +15,14 @@ export type SourceChangeContent = {
 /** Files that `local` lacks are downloaded. @throws FleetApiError */
 export async function readSourceChange(
   context: OpsContext,
-  { path, before, after, isExecutable }: ApplicationPlan['sources'][number],
+  { path, before, after, isExecutable, sizeBytes }: ApplicationPlan['sources'][number],
   local?: RevisionContent['blobs'],
 ): Promise<SourceChangeContent> {
   const read = async (sha256: string | undefined) =>
     sha256 === undefined ? new Uint8Array() : (local?.get(sha256) ?? (await readBlob(context, sha256)))
   const mode = isExecutable === undefined ? '' : ` (${isExecutable ? 'now' : 'no longer'} executable)`
   const heading = `${path}${before === undefined ? ' (new)' : after === undefined ? ' (removed)' : mode}`
+  if (sizeBytes !== undefined) return { heading, binary: `large, not compared: ${sizeBytes} bytes` }
   const [old, now] = after === undefined || before === after ? [] : await Promise.all([read(before), read(after)])
   if (old === undefined || now === undefined) return { heading }
   const [oldText, newText] = [decodeText(old), decodeText(now)]

@@ -70,3 +70,14 @@ export const applicationProblems = ({ applications }: ClusterFacts): readonly Cl
           : isStuck && 'stuck'
     return code === undefined ? [] : applicationProblem({ code, about: `${name}/`, application })
   })
+
+/** Large files that are lost, that no majority of the members has, or that a member cannot copy. Units that run go on. */
+export const largeFileProblems = ({ applications, store }: ClusterFacts): readonly ClusterProblem[] =>
+  applications.flatMap((application) => {
+    const { name, leastCopied } = application
+    if (leastCopied === undefined) return []
+    const { copies, failures } = leastCopied
+    const members = store?.members.filter((member) => member.name !== '').length ?? 1
+    if (2 * copies > members && failures.length === 0) return []
+    return applicationProblem({ code: copies === 0 ? 'file-lost' : 'few-copies', about: `${name}/`, application })
+  })

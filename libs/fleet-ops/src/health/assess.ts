@@ -8,7 +8,7 @@ import type {
 } from '@cluster/fleet-api/browser'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
-import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
+import { applicationProblems, largeFileProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
 import { assessBackups } from './backup-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
@@ -113,6 +113,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   addressMismatchProblems,
   hostNameProblems,
   applicationProblems,
+  largeFileProblems,
   jobProblems,
   unitProblems,
 ]

@@ -286,6 +286,17 @@ export const applicationProblem = renderedBy(({ code, application }: Application
     const remedy = fleetctl(`rollback ${name}/`, `apply a corrected version, or stay with revision ${good}`)
     return text(`revision ${newest.number} failed, and was rolled back`, remedy, failures)
   }
+  if (code === 'file-lost' || code === 'few-copies') {
+    const { path, copies, failures = [] } = application.leastCopied ?? {}
+    const reasons = failures.map((failure) => `on ${failure.machine}, ${failure.text}`)
+    return code === 'file-lost'
+      ? text(`no member has its file ${path}`, { text: 'apply its directory again, which uploads the file' }, [])
+      : text(
+          `its file ${path} is on only ${copies} of the members`,
+          { text: 'the others keep trying to copy it' },
+          reasons,
+        )
+  }
   const waits = groups.flatMap((group) => (group.waitsFor ? `${group.name}: ${group.waitsFor.message}` : []))
   return text(`the update to revision ${wanted} is waiting`, fleetctl(`status ${name}/`), waits)
 })

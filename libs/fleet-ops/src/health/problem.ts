@@ -96,7 +96,7 @@ export type CertificateFinding =
   | About<'backup', { at: string | undefined; error: string | undefined }>
 
 export type ApplicationFinding = About<
-  'halted' | 'rolled-back' | 'failed-later' | 'stuck',
+  'halted' | 'rolled-back' | 'failed-later' | 'stuck' | 'file-lost' | 'few-copies',
   { application: ApplicationStatus }
 >
 

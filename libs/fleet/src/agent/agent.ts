@@ -40,7 +40,7 @@ import { isReloadRunning } from './unit-fsm.ts'
 import { createUnitUpdates } from './updates.ts'
 
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStepEnded'> &
-  Pick<FileSetsOptions, 'fileSetStorage' | 'readBlob'> & {
+  Pick<FileSetsOptions, 'fileSetStorage' | 'readBlob' | 'largeFiles'> & {
     readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
     readonly names: Pick<NameMirror, 'table'>
     readonly secretSets: SecretSets

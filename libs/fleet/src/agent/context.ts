@@ -1,5 +1,6 @@
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { DaemonContext, LocalMachineIdentity, MachineRebooter, MachineShutdown } from '../controller.ts'
+import type { LargeFiles } from '../large-files/large-files.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { StoreIdentity } from '../registry/store-replacement.ts'
 import type { Checkpointer, CheckpointStorage } from './checkpoint.ts'
@@ -26,6 +27,7 @@ export type AgentContext = DaemonContext & {
   readonly units: UnitManager
   readonly prober: HealthProber
   readonly fileSetStorage?: FileSetStorage | undefined
+  readonly largeFiles?: LargeFiles | undefined
   readonly dataJobs?: DataJobs | undefined
   readonly storeIdentity: StoreIdentity
   readonly secretSets: SecretSets

@@ -1,16 +1,26 @@
-/** Brings the files of units from the store to this machine, and removes them when no unit has needed them for a while. */
+/** Brings the files of units from the store and the members to this machine, and removes them when no unit has needed them for a while. */
+import { readBytes } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import { createKeyedSerialQueue, excerpt } from '@cluster/prelude/internal'
-import { revisionLimits, sha256Hex } from '@cluster/rollout/internal'
+import type { FileEntry } from '@cluster/rollout'
+import { isLargeFile, type LargeFileEntry, revisionLimits, sha256Hex } from '@cluster/rollout/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
+import type { LargeFiles } from '../large-files/large-files.ts'
 import { decodeFileSet } from '../registry/application-codecs.ts'
+
+/** Content on this machine's disk. A chunk is valid only until the next is asked for. */
+type StreamedContent = {
+  readonly sha256: string
+  readonly sizeBytes: number
+  readonly read: () => AsyncIterable<Uint8Array>
+}
 
 /** A file, or a directory if it has no content. */
 type Entry = {
   readonly path: string
-  readonly content?: Uint8Array | undefined
+  readonly content?: Uint8Array | StreamedContent | undefined
   readonly isExecutable?: true | undefined
 }
 
@@ -31,6 +41,8 @@ export type FileSetsOptions = {
   readonly fileSetStorage?: FileSetStorage | undefined
   /** Resolves to `undefined` if the store lacks the blob. */
   readonly readBlob: (sha256: string, signal: AbortSignal) => Promise<Uint8Array | undefined>
+  /** Absent: units with large files cannot run on this machine. */
+  readonly largeFiles?: Pick<LargeFiles, 'withCopies' | 'read'> | undefined
   readonly events: Pick<FleetEvents, 'agentFailed'>
   readonly clock: Clock
 }
@@ -41,7 +53,7 @@ export type FileSets = ReturnType<typeof createFileSets>
 const keepUnusedMs = 600_000
 const readsAtOnce = 4
 
-export function createFileSets({ fileSetStorage: storage, readBlob, events, clock }: FileSetsOptions) {
+export function createFileSets({ fileSetStorage: storage, readBlob, largeFiles, events, clock }: FileSetsOptions) {
   /** The sets on this machine, each with the time since which it is unused. */
   const unusedSinceMs = new Map<string, number | undefined>()
   let isListed = false
@@ -53,12 +65,28 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
     throw invalidFiles(`${what} is ${bytes === undefined ? 'missing' : 'damaged'} in the store`)
   }
 
-  async function download(sha256: string, signal: AbortSignal): Promise<readonly Entry[]> {
+  async function download(sha256: string, write: (entries: readonly Entry[]) => Promise<void>, signal: AbortSignal) {
     const manifest = decodeFileSet(await readChecked(sha256, 'the list of its files', signal))
     if (!manifest.ok) throw invalidFiles(`the list of its files is invalid: ${manifest.error.message}`)
+    const large = manifest.value.files.filter(isLargeFile)
+    const small = await readSmallFiles(
+      manifest.value.files.filter((file) => !isLargeFile(file)),
+      signal,
+    )
+    if (large.length === 0) return await write(small)
+    if (largeFiles === undefined) throw new FleetError('fleet/unit-files', 'this fleetd cannot fetch large files')
+    await largeFiles.withCopies(large, signal, async () => {
+      const copied: (readonly Entry[])[] = []
+      for (const file of large) copied.push(await entriesOf(file, largeFiles.read))
+      // A unit may name a directory and a path below it, and so get a file twice.
+      await write([...new Map([...copied.flat(), ...small].map((entry) => [entry.path, entry])).values()])
+    })
+  }
+
+  async function readSmallFiles(files: readonly FileEntry[], signal: AbortSignal): Promise<readonly Entry[]> {
     const entries: Entry[] = []
     let sizeBytes = 0
-    await forEachLimited(manifest.value.files, readsAtOnce, async ({ path, sha256: blob, isExecutable }) => {
+    await forEachLimited(files, readsAtOnce, async ({ path, sha256: blob, isExecutable }) => {
       if (sizeBytes > revisionLimits.totalBytesMax) return
       const content = blob === undefined ? undefined : await readChecked(blob, `its file ${excerpt(path)}`, signal)
       sizeBytes += content?.length ?? 0
@@ -79,7 +107,8 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
         if (storage === undefined) throw new FleetError('fleet/unit-files', 'this fleetd has no directory for files')
         const onDisk = <T>(call: Promise<T>): Promise<T> => call.catch((cause) => Promise.reject(diskError(cause)))
         unusedSinceMs.set(sha256, undefined)
-        if (!(await onDisk(storage.has(sha256)))) await onDisk(storage.write(sha256, await download(sha256, signal)))
+        if (await onDisk(storage.has(sha256))) return
+        await download(sha256, (entries) => onDisk(storage.write(sha256, entries)), signal)
       }),
     /** Removes the sets that have been unused for ten minutes, in the background. Call it in every round. */
     collect(findUsed: () => ReadonlySet<string>): void {
@@ -103,6 +132,26 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
       }
     },
   }
+}
+
+/** The entry of a large file, or the entries in an archive: see `archive.ts` of `@cluster/rollout`. */
+async function entriesOf(file: LargeFileEntry, read: LargeFiles['read']): Promise<readonly Entry[]> {
+  const entryAt = (offset: number, entry: FileEntry): Entry => {
+    if (!isLargeFile(entry)) return { path: entry.path }
+    const { path, sha256, sizeBytes, isExecutable } = entry
+    return { path, isExecutable, content: { sha256, sizeBytes, read: () => read(file.sha256, offset, sizeBytes) } }
+  }
+  if (!file.isArchive) return [entryAt(0, file)]
+  const start = await readBytes(read(file.sha256, 0, Math.min(file.sizeBytes, revisionLimits.fileBytesMax)))
+  let offset = start.indexOf(0x0a) + 1
+  const list = decodeFileSet(start.subarray(0, offset))
+  const listedBytes = list.ok ? list.value.files.reduce((sum, { sizeBytes = 0 }) => sum + sizeBytes, offset) : 0
+  if (!list.ok || listedBytes !== file.sizeBytes) throw invalidFiles(`its archive ${excerpt(file.path)} is invalid`)
+  return list.value.files.map((entry) => {
+    const found = entryAt(offset, entry)
+    offset += entry.sizeBytes ?? 0
+    return found
+  })
 }
 
 const invalidFiles = (message: string): FleetError =>

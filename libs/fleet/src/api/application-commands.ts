@@ -24,6 +24,7 @@ import {
   foreignUnitRefusals,
   groupOf,
   isInstanceAffected,
+  isLargeFile,
   missingSecretRefusals,
   newestNumber,
   promoteApplication,
@@ -51,6 +52,7 @@ import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { enableFeatures, featureRefusal, planVersionRaise } from './features.ts'
+import { keepLargeFiles, lostFileRefusals, planUploads } from './large-files.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
 
@@ -64,6 +66,7 @@ type Planned = {
   readonly plan: Plan
   readonly restores: readonly NamedBackupRecord[]
   readonly features: readonly ClusterFeature[]
+  readonly uploads: ApplicationPlan['uploads']
 }
 
 type Command = {
@@ -309,13 +312,19 @@ async function planCommand(
   const unsafe = isForced ? [] : transferRefusals(name, proposal, view)
   const features = featuresOf(content, plan, givesSecrets)
   const tooEarly = [featureRefusal(view, features) ?? []].flat()
+  const files = content && planUploads(context, view, content)
+  const lost = files?.refusals ?? (proposal.cause?.kind === 'rollback' ? lostFileRefusals(view, proposal.revision) : [])
   return ok({
     stored,
     view,
     proposal,
     restores,
     features,
-    plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored, ...unsafe, ...tooEarly] },
+    uploads: files?.uploads,
+    plan: {
+      ...plan,
+      refusals: [...refusals, ...missing, ...plan.refusals, ...unrestored, ...unsafe, ...lost, ...tooEarly],
+    },
   })
 }
 
@@ -328,6 +337,7 @@ function featuresOf(content: Revision | undefined, plan: Plan, givesSecrets = fa
   }
   if (plan.groups.some(({ instances }) => instances.some(({ dataOf }) => dataOf !== undefined)))
     features.add('dataSuccessors')
+  if (content?.sources.some(isLargeFile)) features.add('largeFiles')
   return [...features]
 }
 
@@ -371,7 +381,7 @@ async function writeProposal(
   context: ApiContext,
   { name, user, signal }: RouteRequest,
   { stored, proposal, plan, restores }: Planned,
-  { isForced, action }: Command,
+  { isForced, action, content }: Command,
 ): Promise<Result<boolean, ErrorReply>> {
   const { blobs, applications } = context.registry
   const bytes = encodeRevision(proposal.revision)
@@ -381,11 +391,16 @@ async function writeProposal(
     ...record,
     stopped: action === 'submit' ? stoppedUnits(plan) : [],
   })
+  // Also for the same content again, which repairs a cluster that has lost files. A new secret or count needs none.
+  const needsFiles = content !== undefined || proposal.cause?.kind === 'rollback'
+  const lacking = needsFiles ? await keepLargeFiles(context, proposal.revision, signal) : []
+  if (lacking.length > 0) return err(missingBlobsReply(lacking))
   if (proposal.cause === undefined) return ok(await commitIfChanged(context, stored, next))
 
   const files = await checkRevisionFiles(blobs, proposal.revision, signal)
   if (files.kind === 'invalid') return err(refusalReply([files.refusal], 400))
   if (files.kind === 'missing') return err(missingBlobsReply(files.blobs))
+  if (content !== undefined && files.unlisted !== undefined) return err(refusalReply([files.unlisted], 400))
   const had = new Set(wantedRevision(stored)?.groups.map((group) => group.name))
   const added = proposal.revision.groups.filter((group) => !had.has(group.name))
   const { taken, release } = await applications.reserve(
@@ -500,10 +515,17 @@ function authorizeUnits(
   return undefined
 }
 
-function toReply({ stored, view, proposal, plan, features }: Planned): ApplicationPlan {
+function toReply({ stored, view, proposal, plan, features, uploads }: Planned): ApplicationPlan {
   const basedOn = newestNumber(stored.application)
   const revision = proposal.cause === undefined ? basedOn : basedOn + 1
-  return { ...plan, application: stored.name, basedOn, revision, versionRaise: planVersionRaise(view, features) }
+  return {
+    ...plan,
+    application: stored.name,
+    basedOn,
+    revision,
+    uploads,
+    versionRaise: planVersionRaise(view, features),
+  }
 }
 
 function conflict({ name, application }: ApplicationEntry): Refusal {

@@ -16,6 +16,7 @@ import {
   changedSources,
   findDowngrades,
   groupOf,
+  isLargeFile,
   keptAfterFailure,
   revisionInstances,
   wantedRecord,
@@ -28,6 +29,7 @@ import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
+import { findLeastCopied, findMissingLargeFiles } from './large-files.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
@@ -71,13 +73,19 @@ export const getApplication: RouteHandler<'getApplication'> = async (
   return await runYielding(describeApplication(stored, application, view, nowMs()), signal)
 }
 
-export const getApplicationHistory: RouteHandler<'applicationHistory'> = async ({ registry }, { name, signal }) => {
+export const getApplicationHistory: RouteHandler<'applicationHistory'> = async (
+  { registry, readView },
+  { name, signal },
+) => {
   const { application, revisions } = await registry.applications.read(name, signal)
   if (application === undefined) return applicationNotFoundReply()
   const sourcesOf = (at: number) => revisions.get(application.revisions[at]?.number ?? 0)?.sources ?? []
+  const hasLargeFiles = [...revisions.values()].some(({ sources }) => sources.some(isLargeFile))
+  const view = hasLargeFiles ? await readView(1, signal) : undefined
   return application.revisions.map((record, at) => ({
     ...toHistoryFields(record),
     isGood: record.number === application.good ? (true as const) : undefined,
+    lacksFiles: (view && findMissingLargeFiles(view, revisions.get(record.number)).length > 0) || undefined,
     sources: changedSources(sourcesOf(at - 1), sourcesOf(at)),
   }))
 }
@@ -167,7 +175,8 @@ export function* describeApplication(
   }
   const status = { name: stored.name, state, newest, wanted, good, rollbackFailure: toFailure(rollbackFailure), groups }
   const left = hasFailed(application) ? groupsLeftAhead(stored, view) : {}
-  return { ...status, ...left, isStuck: isStuck(status, view, nowMs) || undefined }
+  const leastCopied = findLeastCopied(view, revision)
+  return { ...status, ...left, leastCopied, isStuck: isStuck(status, view, nowMs) || undefined }
 }
 
 function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {

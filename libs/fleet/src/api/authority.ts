@@ -32,7 +32,8 @@ const withAuthority =
   }
 
 const revokeMachine = withAuthority<'revokeMachine'>(
-  async ({ authority, store, clusterInfo, clock }, { name, input, request, noteChange, noteRequest }) => {
+  async (context, { name, input, request, signal, noteChange, noteRequest }) => {
+    const { authority, store, clusterInfo } = context
     if (name === authority.machine) {
       const message = 'a member cannot revoke itself: use another member'
       return errorReply(request.peer.kind === 'tcp' ? 503 : 409, message)
@@ -45,7 +46,7 @@ const revokeMachine = withAuthority<'revokeMachine'>(
     const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false
     const member = (mayBeMember ? await store?.list() : undefined)?.find((one) => one.name === name)
     if (member !== undefined) await authority.checkKey()
-    const refusal = store && member && (await removeMember(store, clock, member.id))
+    const refusal = member && (await removeMember(context, member.id, signal))
     if (refusal !== undefined) return refusal
     return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)
   },

@@ -7,7 +7,7 @@ import {
   type Revision,
   type RevisionGroup,
 } from '@cluster/rollout'
-import { encodeRevision, groupOf, instanceName, revisionLimits } from '@cluster/rollout/internal'
+import { encodeRevision, groupOf, instanceName, isLargeFile, revisionLimits } from '@cluster/rollout/internal'
 import { checkUnit, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'
@@ -123,11 +123,12 @@ function* checkGroup(
 
 /** The blobs that a revision names, or those that are missing, or what is wrong with its file sets. */
 export type RevisionFiles =
-  | { readonly kind: 'complete'; readonly blobs: readonly string[] }
+  /** `unlisted`: a file set has a large file that `sources` lacks. Only a rollback that keeps some groups makes that. */
+  | { readonly kind: 'complete'; readonly blobs: readonly string[]; readonly unlisted: Refusal | undefined }
   | { readonly kind: 'missing'; readonly blobs: readonly string[] }
   | { readonly kind: 'invalid'; readonly refusal: Refusal }
 
-/** Checks that the store has every file of a revision, and that together they are within the limit. */
+/** Checks that the store has every file of a revision but the large ones, and that together they are within the limit. */
 export async function checkRevisionFiles(
   store: BlobStore,
   revision: Revision,
@@ -148,13 +149,21 @@ export async function checkRevisionFiles(
   }
   const clash = lists.map(findPathClash).find((path) => path !== undefined)
   if (clash !== undefined) return refuse(`${clash} is listed twice, or is both a file and a directory`)
-  const files = new Set(lists.flat().flatMap(({ sha256 }) => sha256 ?? []))
+  const files = new Set(lists.flat().flatMap((file) => (isLargeFile(file) ? [] : (file.sha256 ?? []))))
   const blobs = [...new Set([...fileSets, ...files])]
   if (!blobs.every(isStored)) return { kind: 'missing', blobs: blobs.filter((sha256) => !isStored(sha256)) }
   const totalBytes = [...files].reduce((sum, sha256) => sum + (index.get(sha256)?.sizeBytes ?? 0), 0)
-  if (totalBytes <= revisionLimits.totalBytesMax) return { kind: 'complete', blobs }
+  if (totalBytes <= revisionLimits.totalBytesMax)
+    return { kind: 'complete', blobs, unlisted: checkListed(revision, lists) }
   const text = `the files have ${totalBytes} bytes, and a revision has at most ${revisionLimits.totalBytesMax}`
-  return refuse(text, 'put large files into an image or a package')
+  return refuse(text)
+}
+
+/** The quota, the cluster version and `status` go by `sources` alone. */
+function checkListed({ sources }: Revision, lists: readonly (readonly FileEntry[])[]): Refusal | undefined {
+  const sizes = new Map(sources.filter(isLargeFile).map(({ sha256, sizeBytes }) => [sha256, sizeBytes]))
+  const unlisted = lists.flat().find((file) => isLargeFile(file) && sizes.get(file.sha256) !== file.sizeBytes)
+  return unlisted && invalid(`the large file ${unlisted.path} is not among the sources`, rebuildHint)
 }
 
 function findPathClash(entries: readonly FileEntry[]): string | undefined {

@@ -12,6 +12,7 @@ import type { Clock, Trigger } from '@cluster/prelude'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'
 import type { AuditEntry, FleetEvents } from '../events.ts'
+import type { LargeFiles } from '../large-files/large-files.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules, CredentialUsage } from '../registry/codec.ts'
 import type { EventSubject } from '../registry/event-codec.ts'
@@ -114,6 +115,10 @@ export type ApiContext = {
   readonly logs?: RemoteLogs | undefined
   /** Absent when the API runs without a daemon. */
   readonly streams?: StreamHub | undefined
+  /** Present on a member, but not in a worker thread. */
+  readonly largeFiles?: LargeFiles['member']
+  /** Present on a member. */
+  readonly largeFileQuotaBytes?: number | undefined
   readonly readUsage?: ReadMachineUsage | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined

@@ -23,6 +23,7 @@ import { listEvents } from './event-log.ts'
 import { exec } from './exec.ts'
 import { importWhatIf } from './import-what-if.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
+import { getLargeFile, putLargeFile } from './large-files.ts'
 import { readLog } from './log.ts'
 import { streamLogs } from './log-stream.ts'
 import { listMachines, patchMachines } from './machines.ts'
@@ -68,6 +69,8 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   findMissingBlobs,
   getBlob,
   putBlob,
+  getLargeFile,
+  putLargeFile,
   listSecrets,
   grantHistory,
   setSecret,

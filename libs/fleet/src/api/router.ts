@@ -280,7 +280,7 @@ async function runAdmitted(
     workerBytesMin === undefined &&
     new TextDecoder().decode(body).split(/[,[{]|\\u/, jsonValuesMax + 1).length > jsonValuesMax
       ? { response: errorResponse(errorReply(413, `the body has more than ${jsonValuesMax} values: send fewer`)) }
-      : ((await reauthorize()) ?? (await runJob(context, job, signal, admitted))),
+      : ((await reauthorize()) ?? (await runJob(context, job, signal, admitted, route.hasRawBody && stream))),
   )
 }
 
@@ -288,12 +288,13 @@ type Scheduling = Pick<RouteRequest, 'nextTurn' | 'whileIdle'>
 /** A worker thread has one request, and nothing else to do. */
 const unscheduled: Scheduling = { nextTurn: async () => undefined, whileIdle: (waiting) => waiting }
 
-/** Runs the handler of a request that has its route's right, on the calling thread. */
+/** Runs the handler of a request that has its route's right, on the calling thread. `rawBody` replaces the job's body. */
 export async function runJob(
   context: ApiContext,
   job: Job,
   signal: AbortSignal,
   { nextTurn, whileIdle }: Scheduling = unscheduled,
+  rawBody?: HttpRequest['body'],
 ): Promise<JobResult> {
   const { name, caller } = job
   const entry = table.find(({ routeName }) => routeName === job.routeName)
@@ -306,7 +307,7 @@ export async function runJob(
   }
   const response = await handle(context, entry, {
     name,
-    request: { ...job.request, query: new URLSearchParams(job.query), body: body(), signal },
+    request: { ...job.request, query: new URLSearchParams(job.query), body: rawBody ?? body(), signal },
     signal,
     user: principalName(caller),
     roles: caller.kind === 'user' ? caller.roles : [],

@@ -5,7 +5,8 @@ import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { listProbedMembers } from '../disk-probe.ts'
 import { FleetError } from '../errors.ts'
-import type { ApiContext, RouteHandler, StoreMembers } from './context.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { checkCopiesWithout } from './large-files.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
@@ -75,18 +76,21 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
   return await replyToChange(store.add(peerUrl))
 }
 
-export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store, clock }, { name, input }) =>
-  store === undefined ? noMembers() : await removeMember(store, clock, name, input)
+export const removeStoreMember: RouteHandler<'removeStoreMember'> = async (context, { name, input, signal }) =>
+  await removeMember(context, name, signal, input)
 
 /** Removes a member by its ID, or returns why not. */
 export async function removeMember(
-  store: StoreMembers,
-  clock: ApiContext['clock'],
+  context: ApiContext,
   id: string,
+  signal: AbortSignal,
   { isForced = false, isDryRun }: Parameters<typeof removeStoreMember>[1]['input'] = {},
 ): Promise<ErrorReply | undefined> {
+  const { store, clock } = context
+  if (store === undefined) return noMembers()
   const members = await listProbedMembers(store, clock)
-  if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
+  const leaving = members.find((member) => member.id === id)
+  if (leaving === undefined) return errorReply(404, `the store has no member ${id}`)
   const others = members.filter((member) => member.id !== id)
   if (!others.some(({ votes }) => votes))
     return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
@@ -96,7 +100,9 @@ export async function removeMember(
     const missing = missingVoters(others)
     return errorReply(409, `the others would be no majority, because ${missing} ${why} or remove that one first`)
   }
-  return isDryRun ? undefined : await replyToChange(store.remove(id, { isForced }))
+  if (isDryRun) return undefined
+  const copying = isForced ? undefined : await checkCopiesWithout(context, leaving.name, signal)
+  return copying ?? (await replyToChange(store.remove(id, { isForced })))
 }
 
 /** Turns the result of a membership change into a reply. The store itself validates each change. */

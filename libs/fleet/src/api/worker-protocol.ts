@@ -53,7 +53,9 @@ export type JobResult = {
   readonly requested?: readonly Parameters<RouteRequest['noteRequest']>[]
 }
 
-export type WorkerSettings = Pick<ApiContext, 'policy' | 'version' | 'agent'> & { readonly prefix: string }
+export type WorkerSettings = Pick<ApiContext, 'policy' | 'version' | 'agent' | 'largeFileQuotaBytes'> & {
+  readonly prefix: string
+}
 
 export type StoreCall = { readonly key: string } & (
   | { readonly method: 'range'; readonly options: RangeOptions | undefined }

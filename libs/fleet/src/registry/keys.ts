@@ -12,6 +12,7 @@ import * as codec from './codec.ts'
 import { eventLogCodec } from './event-codec.ts'
 import { jobRunsCodec } from './job-runs-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
+import { largeFileCodec } from './large-files.ts'
 import { namePageCodec } from './name-codec.ts'
 import * as placementCodecs from './placement-codecs.ts'
 import * as rebootCodecs from './reboot-codecs.ts'
@@ -372,6 +373,8 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /** Which members have a large file on their disks: see `large-files.ts`. */
+  largeFile: { path: '/large-files/{sha256}', codec: largeFileCodec, writers: ['api', 'engine'], isRecord: true },
   /** A file, a file set's manifest or a revision, under the SHA-256 of its bytes. */
   blob: { path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */

@@ -2,6 +2,8 @@
  * Archives: many small files as a few large ones, for an application whose files do not fit into the store. An archive
  * is one line of JSON, which lists its files, and then their bytes in that order.
  */
+import { groupBy } from '@cluster/prelude/internal'
+import type { FileEntry } from '../revision.ts'
 import { sha256Hex } from './encoding.ts'
 
 /** A file, or an empty directory if it has no content. `path` is relative to the application's directory. */
@@ -14,7 +16,26 @@ export type ArchivedFile = {
 /** An archive has no further file once its files have this size, or are this many. */
 const archiveLimits = { bytes: 4 * 1024 * 1024, files: 1024 } as const
 
-export const hashOfPath = (path: string): string => sha256Hex(new TextEncoder().encode(path))
+const hashOfText = (text: string): string => sha256Hex(new TextEncoder().encode(text))
+
+/** The path of an archive's entry. It follows from its first file, and so stays when contents change. */
+export const archivePath = (directory: string, [first]: readonly ArchivedFile[]): string =>
+  `${directory === '' ? '' : `${directory}/`}.fleet-archive-${hashOfText(first?.path ?? '').slice(-12)}`
+
+/** The path by which users know a file. For an archive that is its directory, with a slash at its end. */
+export const shownPath = ({ path, isArchive }: FileEntry): string =>
+  isArchive ? path.replace(/[^/]*$/, '') || './' : path
+
+/** The entries as users know them: the archives of one directory count as one large file. */
+export function withArchivesAsDirectories(files: readonly FileEntry[]): readonly FileEntry[] {
+  const archives = files.filter(({ isArchive }) => isArchive)
+  const directories = Array.from(groupBy(archives, shownPath), ([path, all]) => ({
+    path,
+    sha256: hashOfText(all.map(({ sha256 }) => sha256).join()),
+    sizeBytes: all.reduce((sum, { sizeBytes = 0 }) => sum + sizeBytes, 0),
+  }))
+  return [...files.filter(({ isArchive }) => !isArchive), ...directories]
+}
 
 /**
  * Divides files, sorted by path, into archives. One path in 256 begins an archive because of its hash, so a file that is
@@ -26,7 +47,7 @@ export function splitIntoArchives(files: readonly ArchivedFile[]): readonly (rea
   for (const file of files) {
     const last = archives.at(-1)
     const isFull = sizeBytes >= archiveLimits.bytes || last?.length === archiveLimits.files
-    const begins = last === undefined || isFull || hashOfPath(file.path).startsWith('00')
+    const begins = last === undefined || isFull || hashOfText(file.path).startsWith('00')
     if (begins) archives.push([file])
     else last.push(file)
     sizeBytes = (begins ? 0 : sizeBytes) + (file.content?.length ?? 0)

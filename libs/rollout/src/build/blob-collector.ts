@@ -2,7 +2,7 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import { holdsPrivateKey, isUnitSourcePath } from '@cluster/quadlet/internal'
 import { type FileEntry, revisionLimits } from '../revision.ts'
-import { type ArchivedFile, encodeArchive, hashOfPath, splitIntoArchives } from './archive.ts'
+import { type ArchivedFile, archivePath, encodeArchive, shownPath, splitIntoArchives } from './archive.ts'
 import { sha256Hex } from './encoding.ts'
 import { type LargeFile, streamOfContent } from './large-file.ts'
 import { errorAt, type SourceLine, type SourceProblem } from './problem.ts'
@@ -72,15 +72,14 @@ export function createBlobCollector(problems: SourceProblem[]) {
 
   /** Adds the small files and empty directories below `directory` as archives. */
   function addArchives(directory: string, found: readonly FoundEntry[], at: SourceLine): readonly FileEntry[] {
-    const prefix = directory === '' ? '' : `${directory}/`
     const addArchive = (files: readonly ArchivedFile[]): FileEntry => {
       const bytes = encodeArchive(files)
       const [sha256, sizeBytes] = [sha256Hex(bytes), bytes.length]
       // Encoded again for the upload, so that the client does not hold each file twice.
       const { readAt } = streamOfContent(() => ok(encodeArchive(files)))
-      largeFiles.set(sha256, { path: prefix || './', sizeBytes, at, readAt })
-      const path = `${prefix}.fleet-archive-${hashOfPath(files[0]?.path ?? '').slice(-12)}`
-      return keep({ path, sha256, sizeBytes, isArchive: true })
+      const entry = keep({ path: archivePath(directory, files), sha256, sizeBytes, isArchive: true })
+      largeFiles.set(sha256, { path: shownPath(entry), sizeBytes, at, readAt })
+      return entry
     }
     const read = () => found.flatMap((each) => readArchived(each, at) ?? [])
     const added = archives.get(directory) ?? splitIntoArchives(read()).map(addArchive)

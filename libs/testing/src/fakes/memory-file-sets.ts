@@ -1,9 +1,14 @@
 /** A machine's directories of `${FLEET_FILES}`, in memory. */
 import type { FileSetStorage } from '@cluster/fleet'
+import { readBytes } from '@cluster/http/internal/portable'
+
+type Entry = Omit<Parameters<FileSetStorage['write']>[1][number], 'content'> & {
+  readonly content?: Uint8Array | undefined
+}
 
 export type MemoryFileSets = FileSetStorage & {
   /** The entries of each set that the machine has, by its SHA-256. */
-  readonly sets: Map<string, Parameters<FileSetStorage['write']>[1]>
+  readonly sets: Map<string, readonly Entry[]>
   /** While true, every write fails. */
   isFull: boolean
 }
@@ -17,7 +22,15 @@ export function createMemoryFileSets(): MemoryFileSets {
     has: async (sha256) => storage.sets.has(sha256),
     async write(sha256, entries) {
       if (storage.isFull) throw new Error('ENOSPC: no space left on device')
-      storage.sets.set(sha256, entries)
+      const written: Entry[] = []
+      for (const { content, ...entry } of entries) {
+        const isWhole = content === undefined || content instanceof Uint8Array
+        written.push({
+          ...entry,
+          content: isWhole ? content : await readBytes(content.read(), { sizeBytesMax: Infinity }),
+        })
+      }
+      storage.sets.set(sha256, written)
     },
     remove: async (sha256) => void storage.sets.delete(sha256),
   }

@@ -140,7 +140,7 @@ export async function createPlayground(script: Script, nowMs = 1_577_836_800_000
     const { method, path, body } = request
     if (/\/logs?\b/.test(path)) graceMs = requestGraceMs
     const response = await transport(request)
-    if (method !== 'GET' && response.status < 400 && !isQuestion(method, path))
+    if (method !== 'GET' && typeof body !== 'object' && response.status < 400 && !isQuestion(method, path))
       record({ kind: 'request', method, path, body })
     return response
   }

@@ -1,0 +1,181 @@
+/** The routes of large files, an extension of fleet's API, and what such files mean for plans, commits and membership. */
+import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
+import { errorCodeHeader } from '@cluster/fleet-api/internal'
+import { describeError, isClusterError } from '@cluster/prelude'
+import type { Refusal, Revision } from '@cluster/rollout'
+import { isLargeFile, type LargeFileEntry, revisionLimits, shownPath } from '@cluster/rollout/internal'
+import type { FleetErrorCode } from '../errors.ts'
+import { forEachLimited } from '../for-each-limited.ts'
+import { renderBytes } from '../large-files/partial-copy.ts'
+import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
+import { chargedBytes, isMajority, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { enableFeatures } from './features.ts'
+import { customReply, type ErrorReply, errorReply } from './reply.ts'
+
+type Reason = Pick<Refusal, 'text' | 'hint'>
+
+const replyOf = (status: number, { text, hint }: Reason): ErrorReply => errorReply(status, `${text}\n  ${hint}`)
+
+const noMembers: Reason = {
+  text: "files above 1 MiB are kept on the members' disks, but this cluster has an external store, or members without certificates",
+  hint: 'put the file into an image or a package, or use a cluster that "fleetctl cluster init" has made',
+}
+
+function checkQuota(
+  view: ClusterView,
+  added: readonly { sizeBytes: number }[],
+  quotaBytes: number,
+): Reason | undefined {
+  const [usedBytes, addedBytes] = [chargedBytes(view.records.largeFile.values()), chargedBytes(added)]
+  if (added.length === 0 || usedBytes + addedBytes <= quotaBytes) return undefined
+  return {
+    text: `${renderBytes(addedBytes)} more would exceed the quota of ${renderBytes(quotaBytes)} for large files, of which ${renderBytes(usedBytes)} are used`,
+    hint: 'raise large_files_quota in the fleet.conf of each member, or destroy an application. Unused files are deleted after about ten minutes',
+  }
+}
+
+const describeFailures = (view: ClusterView, failures: LargeFileRecord['failures']): string =>
+  failures.map(({ machine, text }) => `; on ${machineNamer(view)(machine)}, ${text}`).join('')
+
+export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name, input, request, user, signal }) => {
+  const { largeFiles, largeFileQuotaBytes, readView } = context
+  const { sizeBytes, offset } = input
+  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return replyOf(409, noMembers)
+  if (sizeBytes < 1 || sizeBytes > revisionLimits.largeFileBytesMax)
+    return errorReply(413, `a large file has 1 to ${revisionLimits.largeFileBytesMax} bytes`)
+  const admit = async (): Promise<ErrorReply | undefined> => {
+    const excess = checkQuota(await readView(1, signal), [input], largeFileQuotaBytes)
+    return excess === undefined ? await enableFeatures(context, ['largeFiles'], { signal }) : replyOf(409, excess)
+  }
+  const part = { sha256: name, sizeBytes, offset, user, body: request.body, admit }
+  try {
+    const outcome = await largeFiles.uploads.receive(part, signal)
+    switch (outcome.kind) {
+      case 'incomplete':
+        return { receivedBytes: outcome.receivedBytes, isStored: false }
+      case 'stored':
+        return { receivedBytes: sizeBytes, isStored: true }
+      case 'refused':
+        return outcome.reply
+      case 'wrong-content':
+        return errorReply(422, `the content does not have the SHA-256 ${name} and ${sizeBytes} bytes`)
+      case 'too-many':
+        return errorReply(429, `${user} has ${outcome.uploadsMax} unfinished uploads\n  they expire after five minutes`)
+      case 'no-majority': {
+        const text = `no majority of the members can store it${describeFailures(await readView(1, signal), outcome.failures)}`
+        return replyOf(409, { text, hint: 'correct that, or start the members that are down, and try again' })
+      }
+    }
+  } catch (error) {
+    if (!isClusterError(error, 'fleet/no-space')) throw signal.aborted ? signal.reason : error
+    const text = describeError(error).filter((line) => line !== error.hint)
+    const here = context.describeServer?.().hostName ?? 'the member'
+    // After a status of 500 or more, a client with several endpoints asks the next member.
+    return replyOf(507, { text: `on ${here}, ${text.join(': ')}`, hint: error.hint ?? '' })
+  }
+}
+
+export const getLargeFile: RouteHandler<'getLargeFile'> = async (context, { name, request, user, signal }) => {
+  const { largeFiles, registry } = context
+  if (largeFiles === undefined) return errorReply(409, 'only the members of a cluster have large files')
+  if (!(await registry.api.keys.largeFile(name).get(signal))?.isStored) return errorReply(404, 'blob does not exist')
+  const { status, headers = [], body = '' } = await largeFiles.respondToUser(user, name, request)
+  if (typeof body !== 'string') return customReply(body, { status, headers })
+  const others = headers.filter(([header]) => header !== 'Content-Type')
+  return errorReply(status === 404 ? 503 : status, body.trim(), others)
+}
+
+/** The large files of a revision that the cluster lacks, each once. */
+export function findMissingLargeFiles(view: ClusterView, revision: Revision | undefined): readonly LargeFileEntry[] {
+  const missing = (revision?.sources ?? [])
+    .filter(isLargeFile)
+    .filter((file) => !isStoredAs(recordOf(view, file), file))
+  return [...new Map(missing.map((file) => [file.sha256, { ...file, path: shownPath(file) }])).values()]
+}
+
+const recordOf = ({ records }: ClusterView, { sha256 }: LargeFileEntry) => records.largeFile.get(sha256)
+
+const isStoredAs = (record: LargeFileRecord | undefined, { sizeBytes }: LargeFileEntry): record is LargeFileRecord =>
+  record?.isStored === true && record.sizeBytes === sizeBytes
+
+/** What an `apply` of this revision has to upload, and why it cannot. */
+export function planUploads(
+  { largeFileQuotaBytes }: ApiContext,
+  view: ClusterView,
+  revision: Revision,
+): { readonly uploads: ApplicationPlan['uploads']; readonly refusals: readonly Refusal[] } {
+  const missing = findMissingLargeFiles(view, revision)
+  const [largest] = missing.toSorted((one, other) => other.sizeBytes - one.sizeBytes)
+  if (largest === undefined) return { uploads: undefined, refusals: [] }
+  const added = missing.filter((file) => recordOf(view, file) === undefined)
+  const reason = largeFileQuotaBytes === undefined ? noMembers : checkQuota(view, added, largeFileQuotaBytes)
+  return {
+    uploads: missing.map(({ path, sha256, sizeBytes }) => ({ path, sha256, sizeBytes })),
+    refusals:
+      reason === undefined
+        ? []
+        : [{ kind: 'not-possible', source: largest.path, ...reason, text: `${largest.path}: ${reason.text}` }],
+  }
+}
+
+/** Refuses a rollback to a revision whose large files have been deleted. */
+export const lostFileRefusals = (view: ClusterView, revision: Revision): readonly Refusal[] =>
+  findMissingLargeFiles(view, revision)
+    .slice(0, 1)
+    .map(({ path }) => ({
+      kind: 'not-possible',
+      text: `the cluster no longer has the large file ${path} of that revision`,
+      hint: 'apply the directory as it was then',
+    }))
+
+/** Starts the grace period of a revision's large files again. Resolves to the hashes of those that the cluster lacks. */
+export async function keepLargeFiles({ registry }: ApiContext, { sources }: Revision, signal: AbortSignal) {
+  const missing: string[] = []
+  await forEachLimited(sources.filter(isLargeFile), 8, async (file) => {
+    const renew = (record: LargeFileRecord | undefined) => (isStoredAs(record, file) ? renewed(record) : undefined)
+    if (!(await updateRecord(registry.api.keys.largeFile(file.sha256), renew, signal))) missing.push(file.sha256)
+  })
+  return missing
+}
+
+/** The large file of a revision that the fewest members have. */
+export function findLeastCopied(view: ClusterView, revision: Revision | undefined): ApplicationStatus['leastCopied'] {
+  const files = (revision?.sources ?? []).filter(isLargeFile).map((file) => {
+    const { holders = [], failures = [] } = recordOf(view, file) ?? {}
+    return { path: shownPath(file), copies: holders.length, failures }
+  })
+  return files.sort((one, other) => one.copies - other.copies)[0]
+}
+
+/**
+ * Refuses to remove a member while a large file that it has is on no majority of the others. A member that is down can
+ * give no copy, so waiting for it would gain nothing.
+ */
+export async function checkCopiesWithout(
+  { largeFiles, readView }: ApiContext,
+  leaving: string,
+  signal: AbortSignal,
+): Promise<ErrorReply | undefined> {
+  if (largeFiles === undefined) return undefined
+  const [view, members] = await Promise.all([readView(1, signal), largeFiles.listMembers()])
+  const others = members.filter((id) => id !== leaving)
+  const pending = [...view.records.largeFile.values()].filter(
+    ({ isStored, holders }) =>
+      isStored &&
+      holders.includes(leaving) &&
+      !isMajority(others.filter((id) => holders.includes(id)).length, others.length),
+  )
+  if (pending.length === 0 || !view.machines.has(leaving)) return undefined
+  const name = machineNamer(view)(leaving)
+  const failures = pending.find((record) => record.failures.length > 0)?.failures ?? []
+  const text = `the other members have yet to copy ${renderBytes(chargedBytes(pending))} of large files from ${name}${describeFailures(view, failures)}`
+  const reply = replyOf(409, {
+    text,
+    hint: `wait for that, or give the copies up: fleetctl store remove --force ${name}`,
+  })
+  // A client waits for copies that are under way, but not for a member that cannot make them.
+  return failures.length > 0 ? reply : { ...reply, headers: [[errorCodeHeader, copiesPending]] }
+}
+
+const copiesPending: FleetErrorCode = 'fleet/copies-pending'

@@ -1,0 +1,59 @@
+import { createHash } from 'node:crypto'
+import { ok } from '@cluster/prelude'
+import { expect, it } from 'vitest'
+import { splitIntoArchives } from './archive.ts'
+import { buildRevision } from './build-revision.ts'
+import { digestChunks } from './large-file.ts'
+import { createSourceTree, type SourceEntry } from './source-tree.ts'
+
+const sha256 = 'a'.repeat(64)
+const sizeBytes = 2 ** 30
+const huge: SourceEntry = {
+  kind: 'file',
+  sizeBytes,
+  read: () => expect.unreachable('a large file is read whole'),
+  stream: { digest: () => ok({ sha256, holdsPrivateKey: false }), readAt: () => undefined },
+}
+const container = (lines: string): string => `[Container]\nImage=docker.io/library/nginx:1\n${lines}\n`
+const build = (files: Parameters<typeof createSourceTree>[0]) =>
+  buildRevision({ name: 'shop', files: createSourceTree(files) })
+
+it.each([
+  ['File=', { 'a.service': '[Service]\nExecStart=/bin/a\n[X-Fleet]\nFile=big\n' }, 'a.service:4'],
+  ['a read-only mount', { 'a.container': container('Volume=./big:/big:ro') }, 'a.container:3'],
+  [
+    'a build context',
+    { 'a.build': '[Build]\nImageTag=localhost/a\nSetWorkingDirectory=./big\n', 'big/Containerfile': 'FROM scratch' },
+    'a.build:3',
+  ],
+])('a large file of %s is named by its hash, and not held in memory', (_, files, place) => {
+  const built = build({ ...files, 'big/file': huge })
+  if (!built.ok) return expect.unreachable(JSON.stringify(built.error))
+  const { revision, blobs, largeFiles } = built.value
+  const { at } = largeFiles.get(sha256) ?? {}
+  expect(revision.sources).toContainEqual({ path: 'big/file', sha256, sizeBytes })
+  expect([blobs.has(sha256), `${at?.path}:${at?.line}`]).toEqual([false, place])
+})
+
+const key = `-----BEGIN ${'PRIVATE'} KEY-----\nMIIEvQ`
+
+it('a large text with a private key is refused, but not a program that holds one', () => {
+  const isAccepted = (start: string) =>
+    build({ 'a.service': '[Service]\nExecStart=/bin/a\n[X-Fleet]\nFile=big\n', big: start.padEnd(2 ** 20 + 9) + key })
+      .ok
+  expect([isAccepted('text'), isAccepted('\x7fELF\0')]).toEqual([false, true])
+})
+
+it('a private key is found wherever the chunks are cut', () => {
+  const bytes = new TextEncoder().encode(`${' '.repeat(300)}${key}${' '.repeat(300)}`)
+  const expected = { sha256: createHash('sha256').update(bytes).digest('hex'), holdsPrivateKey: true }
+  for (let at = 290; at < 350; at++) expect(digestChunks([bytes.subarray(0, at), bytes.subarray(at)])).toEqual(expected)
+})
+
+it('a new file changes at most two archives', () => {
+  const files = Array.from({ length: 3000 }, (_, at) => ({ path: `lib/${at}.js`, content: new Uint8Array(1) }))
+  const archivesOf = (all: typeof files) => splitIntoArchives(all).map((each) => each.map(({ path }) => path).join())
+  const [before, after] = [archivesOf(files.slice(1)), archivesOf(files)]
+  expect(before.length).toBeGreaterThan(5)
+  expect(after.filter((each) => !before.includes(each)).length).toBeLessThanOrEqual(2)
+})
