@@ -129,6 +129,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
   ]),
   ...listed({ section: 'Check a change before you make it' }, [
+    ['convert', 'Turn a Compose file into Quadlet files', () => import('./commands/convert.ts')],
     ['lint', 'Find mistakes in unit files', () => import('./commands/lint.ts')],
     ['what-if', 'Show what a change would do, without making it', () => import('./commands/what-if.ts')],
   ]),

@@ -79,6 +79,8 @@ export const secretName = v.pipe(v.string(invalidSecretName), v.regex(/^[A-Za-z\
 
 /** The most secrets that one request may change. */
 export const secretsAtOnceMax = 16
+/** The most secrets that may change with one revision. A Compose project has one for each service. */
+const secretsPerCommitMax = 64
 
 const applyFields = {
   revision,
@@ -93,7 +95,7 @@ export const planRequest = wireObject({
   ...applyFields,
   secrets: withOpenApiDescription(
     'Plan as if these secrets had new values',
-    v.optional(limitedArray(v.object({ name: secretName }), secretsAtOnceMax)),
+    v.optional(limitedArray(v.object({ name: secretName }), secretsPerCommitMax)),
   ),
 })
 
@@ -103,7 +105,7 @@ export const commitRequest = wireObject({
   mayPrune: option,
   secrets: withOpenApiDescription(
     'The versions that POST secrets has staged; they take effect with the revision',
-    v.optional(limitedArray(v.object({ name: secretName, version: count }), secretsAtOnceMax)),
+    v.optional(limitedArray(v.object({ name: secretName, version: count }), secretsPerCommitMax)),
   ),
 })
 

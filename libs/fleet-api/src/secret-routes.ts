@@ -103,6 +103,10 @@ export const secretRoutes = {
           'Change nothing yet: the values are deleted unless the commit of a revision names them within ten minutes',
           v.optional(v.boolean()),
         ),
+        isComparison: withOpenApiDescription(
+          'In a dry run: isChanged says whether each value differs from the stored one. Otherwise it is always true',
+          v.optional(v.boolean()),
+        ),
         isForced,
         isDryRun,
       },

@@ -13,6 +13,7 @@ export {
   renderUpdateFailure,
 } from './applications/outcome-text.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
+export { findChangedSecrets } from './applications/secret-values.ts'
 export { readSourceChange } from './applications/source-change.ts'
 export { waitsForItself } from './applications/watch-application.ts'
 export {

@@ -3,7 +3,9 @@
  * @packageDocumentation
  */
 
-export { listFilesToLint, readDirectoriesForLint } from './files/directory-lint.ts'
+export { findComposeFile } from './files/build-application.ts'
+export { isComposePath } from './files/compose-file.ts'
+export { listFilesToLint, readDirectoriesForLint, toFinding } from './files/directory-lint.ts'
 export { readFileWriterWarnings } from './files/file-writer-log.ts'
 export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from './files/quadlet-units.ts'
-export { readApplication } from './files/read-application.ts'
+export { type LocalApplication, type ReadApplicationOptions, readApplication } from './files/read-application.ts'

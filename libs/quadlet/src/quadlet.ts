@@ -178,7 +178,8 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Quotes a word for an `Exec…=` line if necessary. `%` and `$` are not escaped, so that systemd expands them. */
 export const quoteWord = (word: string): string =>
-  word === '' || /[\s\0-\x20\x7f"'\\]/.test(word)
+  // systemd would take a bare semicolon for the end of the command.
+  word === '' || word === ';' || /[\s\0-\x20\x7f"'\\]/.test(word)
     ? `"${word.replace(/[\0-\x20\x7f"\\]/g, (character) => escapes[character] ?? hexEscape(character))}"`
     : word
 

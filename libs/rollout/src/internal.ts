@@ -9,6 +9,7 @@ export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.
 export { isResolvedByApply } from './build/lint-units.ts'
 export { errorAt, warningAt } from './build/problem.ts'
 export { findHiddenUnitDirectory, readUnitSources } from './build/read-units.ts'
+export { walkTree } from './build/source-tree.ts'
 export { expandUnitPath } from './build/unit-paths.ts'
 export {
   downgradeCommand,

@@ -1,16 +1,17 @@
 /** The first half of `apply`, and all of `diff`: reads a directory, asks for its plan, and shows it. Writes nothing. */
 
-import { renderLines, stringFlag } from '@cluster/cli'
+import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { CommitOptions, RevisionContent } from '@cluster/fleet-ops'
 import {
-  type LineLocator,
+  findChangedSecrets,
   locateLine,
   quadletSuffix,
   readKnownMachinesOrNone,
   readRevisionFacts,
   toPlanOptions,
 } from '@cluster/fleet-ops/internal'
+import type { LocalApplication } from '@cluster/fleet-ops/internal/quadlet'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
@@ -23,26 +24,23 @@ import { detectTextStyle } from '../print/text-style.ts'
 import { askAbout } from './application-command.ts'
 import { renderPlan } from './plan-text.ts'
 import { renderManualChanges, renderSourceChanges } from './source-diff.ts'
+import { defaultSourceFlags, readSource, type SourceFlags } from './source-flags.ts'
 
-export const nameFlag = stringFlag({ placeholder: 'NAME', help: "The application's name; default: the directory's" })
-
-export type PlannedDirectory = {
+export type PlannedDirectory = Pick<LocalApplication, 'locate' | 'placeOf' | 'newStorage'> & {
   readonly content: RevisionContent
   readonly plan: ApplicationPlan
-  /** The directory as it was typed, with a slash at its end; `''` for the working directory. */
-  readonly directory: string
-  readonly locate: (source: string) => LineLocator
+  /** The new values of secrets: those of `--secret`, and those of a Compose project that have changed. */
+  readonly secrets: NonNullable<CommitOptions['secrets']>
 }
 
 /** Builds the revision of a directory or a file, and prints its warnings and errors. */
 export async function readDirectory(
   context: FleetContext,
   path: string,
-  name?: string,
+  flags: SourceFlags = defaultSourceFlags,
   secrets?: CommitOptions['secrets'],
 ) {
-  const { readApplication } = await import('../files/quadlet-files.ts')
-  const read = await readApplication(context.files, path, { ...(await readRevisionFacts(context, secrets)), name })
+  const read = await readSource(context, path, flags, await readRevisionFacts(context, secrets))
   printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
   return read
 }
@@ -51,43 +49,57 @@ export async function readDirectory(
 export async function planDirectory(
   context: FleetContext,
   path: string,
-  { name, ...options }: CommitOptions & { readonly name: string },
+  flags: SourceFlags,
+  options: CommitOptions = {},
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
   const { fleet, signal } = context
-  const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined, options.secrets)
+  const read = await readDirectory(context, path, flags, options.secrets)
   if (!read.ok) return err(read.error)
-  const { name: application, revision, blobs, directory, locate } = read.value
-  const request = fleet.planApplication(
-    application,
-    { ...toPlanOptions(options), isNamed: name !== '', revision },
-    signal,
-  )
-  return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory, locate })
+  const { name, revision, blobs } = read.value
+  const { changed, isCompared } = await askAbout(context, name, findChangedSecrets(context, name, read.value.secrets))
+  if (!isCompared) printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${name}/`)
+  const secrets = { ...changed, ...options.secrets }
+  const request = { ...toPlanOptions({ ...options, secrets }), isNamed: flags.name !== '', revision }
+  const plan = await askAbout(context, name, fleet.planApplication(name, request, signal))
+  return ok({ ...read.value, content: { revision, blobs }, plan, secrets })
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
 export async function renderDirectoryPlan(
   context: FleetContext,
-  { plan, content }: PlannedDirectory,
+  { plan, content, newStorage, placeOf }: PlannedDirectory,
   linesMax: number,
 ): Promise<string> {
   const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
   const sources = await renderSourceChanges(context, plan.basedOn === 0 ? [] : plan.sources, content.blobs, style)
-  return renderPlan(plan, style) + sources + (await renderManualChanges(context, plan, content, style))
+  const empty = newStorage.map(({ kind, name, at }) => {
+    const { path, line } = placeOf(at.path, at.line)
+    return escapeControlCharacters(`  ${kind} ${name} starts empty (${path}:${line})`)
+  })
+  const advice =
+    empty.length > 0 ? ["  Docker's volumes are not used. Data stays only if this cluster has had it before."] : []
+  return (
+    renderPlan(plan, style) +
+    renderLines([...empty, ...advice]) +
+    sources +
+    (await renderManualChanges(context, plan, content, style))
+  )
 }
 
 /** Prints each refusal with its file and line, its reasons and its remedy. */
 export async function printRefusals(
   context: FleetContext,
-  { directory, locate }: PlannedDirectory,
+  { locate, placeOf }: PlannedDirectory,
   refusals: ApplicationPlan['refusals'],
 ): Promise<void> {
-  const placeOf = (source: string, line: string | undefined): string => {
-    const found = line === undefined ? { file: `${directory}${source}`, line: 1 } : locate(source)(line)
+  const cite = (source: string | undefined, line: string | undefined): string => {
+    const { path, line: first } = placeOf(source ?? '', 1)
+    if (source === undefined) return path
+    const found = line === undefined ? { file: path, line: first } : locate(source)(line)
     return `${found.file}:${found.line}`
   }
   const lines = refusals.flatMap(({ source, line, text, reasons = [], hint }) => [
-    `${source === undefined ? directory || '.' : placeOf(source, line)}: error: ${text}`,
+    `${cite(source, line)}: error: ${text}`,
     ...[line, ...reasons, hint].flatMap((detail) => (detail ? `  ${detail}` : [])),
   ])
   if (lines.length > 0) context.io.stderr.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))

@@ -14,7 +14,6 @@ import {
   watchFlags,
 } from '../applications/application-command.ts'
 import {
-  nameFlag,
   onlyAddsUnits,
   planDirectory,
   printFailedLine,
@@ -23,6 +22,7 @@ import {
 } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
 import { parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
+import { sourceFlags } from '../applications/source-flags.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
@@ -32,7 +32,7 @@ const diffLinesMax = 60
 
 const applyFlags = {
   force: forceFlag,
-  name: nameFlag,
+  ...sourceFlags,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
   restart: booleanFlag({ help: 'Restart all instances, also those that have not changed' }),
   restore: booleanFlag({ help: 'Start the new units that have Backup= with the data of their newest snapshots' }),
@@ -43,15 +43,17 @@ const applyFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--name NAME] [--yes] [--prune] DIRECTORY|FILE',
+  usage: '[--name NAME] [--overlay DIRECTORY] [--yes] [--prune] DIRECTORY|FILE',
   description:
-    'Checks the unit files, Quadlet files and plain files of a directory, shows the plan, and asks to confirm.\n' +
+    'Checks the unit files, Quadlet files and plain files of a directory, or a Compose file, shows the plan, and asks to confirm.\n' +
     'The cluster then updates a few instances at a time, and rolls back if one fails. The same content again\n' +
     'changes nothing, but starts instances that were stopped by hand.\n' +
     'Exits with 0 when the update is done or paused for a canary, and with 1 if it is refused, rolled back or\n' +
     'halted. The update continues after Ctrl-C. A unit with Backup= then gets its first backup, which must succeed too.',
   examples: [
     { line: 'fleetctl apply shop/', about: 'Deploy or update the application "shop"' },
+    { line: 'fleetctl apply compose.yaml', about: 'A Compose project, with its .env' },
+    { line: 'fleetctl apply shop/ --overlay production/', about: 'With the drop-ins and files of one environment' },
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
     { line: 'fleetctl apply --restart shop/', about: 'Restart all instances, a few at a time' },
     { line: 'fleetctl apply --restore shop/', about: 'In a new cluster: create it from its backups' },
@@ -91,7 +93,7 @@ export async function applyDirectory(
     isRestore: flags.restore,
     secrets,
   }
-  const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch(printRefused)
+  const planned = await planDirectory(context, path, flags, options).catch(printRefused)
   if (!planned.ok) {
     if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
     return printErrorLines(context, 'Nothing done')
@@ -118,7 +120,12 @@ export async function applyDirectory(
     },
   )
   if (ended !== undefined) return ended
-  const committing = commitRevision(context, plan, content, { ...options, isNamed: flags.name !== '', mayPrune })
+  const committing = commitRevision(context, plan, content, {
+    ...options,
+    secrets: planned.value.secrets,
+    isNamed: flags.name !== '',
+    mayPrune,
+  })
   const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
     (error: unknown) => {
       if (!isOutcomeUnknown(error)) throw error

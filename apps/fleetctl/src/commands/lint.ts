@@ -9,7 +9,7 @@ import {
   printJson,
   stringFlag,
 } from '@cluster/cli'
-import { readDirectoriesForLint } from '@cluster/fleet-ops/internal/quadlet'
+import { findComposeFile, isComposePath, readDirectoriesForLint, toFinding } from '@cluster/fleet-ops/internal/quadlet'
 import {
   fixUnits,
   type LintFile,
@@ -20,6 +20,7 @@ import {
   sarifLog,
 } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
+import { readSource, sourceFlags } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
 import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
 import { createFileReader, unitFileBytesMax } from '../files/local-files.ts'
@@ -29,6 +30,7 @@ import { detectTextStyle } from '../print/text-style.ts'
 import { version } from '../version.ts'
 
 const lintFlags = {
+  envFile: sourceFlags.envFile,
   fix: booleanFlag({ help: 'Repair the files in place; comments and order stay' }),
   maxFindings: integerFlag({ default: 200, help: 'Show at most N findings per file, worst first (0 = all)' }),
   name: stringFlag({ placeholder: 'UNIT', default: 'stdin.service', help: 'Name of the unit on stdin' }),
@@ -38,6 +40,7 @@ const lintFlags = {
     placeholder: 'FORM',
     help: 'Output format: text, json or sarif',
   }),
+  overlay: sourceFlags.overlay,
   severity: choiceFlag({
     choices: ['error', 'warning', 'info'],
     default: 'warning',
@@ -55,10 +58,15 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   if (args.length === 0) return printUsage(context, 'Name files or folders of units, or - for stdin', 'lint units/')
   const rank = ranks[flags.severity]
   const isShown = (finding: LintFinding): boolean => ranks[finding.severity] <= rank
-  const found = await find(context, args, flags.name)
+  const applications = await lintApplications(context, args, flags)
+  const found = await find(
+    context,
+    args.filter((arg) => !applications.has(arg)),
+    flags.name,
+  )
   const { files, unreadable } = found
   for (const { path, why, remedy } of unreadable) io.stderr.write(`Cannot lint ${path}: ${why}\n${remedy}\n`)
-  if (files.length === 0) return exitCodes.failed
+  if (files.length + applications.size === 0) return exitCodes.failed
 
   const readDirectories = (asked: readonly LintFile[]) =>
     readDirectoriesForLint({ asked, directories: found.directories, files: createFileReader(process.cwd()) })
@@ -76,14 +84,19 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   const linted = lintReport([...fixed.files, ...directories.generated], lintContext, {
     findingsMax: flags.maxFindings > 0 ? flags.maxFindings : Infinity,
   })
-  const findings = directories.complete(linted.findings.filter(directories.holds))
+  const findings = [
+    ...directories.complete(linted.findings.filter(directories.holds)),
+    ...[...applications.values()].flat(),
+  ]
   const { omissions } = linted
   const shown = findings.filter(isShown)
   const shownOmissions = omissions.flatMap((omission) => shownPart(omission, rank))
   // With `--fix -`, stdout carries the fixed text, so findings must go to stderr.
   const stream = flags.fix && args.includes('-') ? 'stderr' : 'stdout'
   if (flags.output === 'text' || stream === 'stderr') {
-    const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...others] }
+    // No line of an application's own files is shown: a Compose file may have a password in it.
+    const unquoted = Array.from(applications.keys(), (path) => ({ path, text: '' }))
+    const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...others, ...unquoted] }
     io[stream].write(renderLintReport(report, detectTextStyle(context, stream).paint))
     io.stderr.write(`${renderLintSummary(report)}\n`)
   } else if (flags.output === 'json')
@@ -91,6 +104,27 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   else printJson(io, sarifLog(shown, { name: 'fleetctl', version }, shownOmissions))
   const isWhole = unreadable.length === 0 && isWritten && omissions.every(({ why }) => why === undefined)
   return !isWhole || findings.some((finding) => finding.severity === 'error') ? exitCodes.failed : exitCodes.done
+}
+
+/** The findings of the arguments that can be checked only as `apply` reads them: Compose projects, and any with an overlay. */
+async function lintApplications(
+  context: CommandContext,
+  args: readonly string[],
+  flags: Invocation<typeof lintFlags>['flags'],
+) {
+  const findings = new Map<string, readonly LintFinding[]>()
+  for (const path of args) {
+    const directory = await context.files.openDirectory(path)
+    const isCompose =
+      directory === undefined ? isComposePath(path) : findComposeFile(directory.tree, undefined) !== undefined
+    if (!isCompose && flags.overlay.length === 0 && flags.envFile === '') continue
+    const read = await readSource(context, path, { ...flags, name: '' })
+    findings.set(
+      path,
+      (read.ok ? read.value.warnings : read.error).map((problem) => toFinding(problem, new Map())),
+    )
+  }
+  return findings
 }
 
 async function find({ io }: CommandContext, args: readonly string[], nameOfStdin: string): Promise<FoundLintFiles> {
@@ -150,6 +184,7 @@ export const command = defineCommand({
     'Exits with 1 if there are errors.',
   examples: [
     { line: 'fleetctl lint units/', about: 'A directory, with its drop-ins' },
+    { line: 'fleetctl lint compose.yaml', about: 'A Compose project' },
     { line: 'fleetctl lint --fix units/web@.service', about: 'Repair mistakes that have only one solution' },
     { line: 'fleetctl lint --output sarif units/', about: 'For a code host' },
     { line: 'fleetctl lint --name web.service - < draft', about: 'A unit on stdin' },

@@ -14,7 +14,11 @@ export function openDirectory(directory: string): LocalDirectory | undefined {
   if (tryOrUndefined(() => statSync(directory))?.isDirectory() !== true) return undefined
   const root = realpathSync(directory)
   const entries = new Map<string, SourceEntry | undefined>()
-  return { name: basename(directory), tree: { get: (path) => getOrCreate(entries, path, () => readEntry(root, path)) } }
+  return {
+    name: basename(directory),
+    realPath: root,
+    tree: { get: (path) => getOrCreate(entries, path, () => readEntry(root, path)) },
+  }
 }
 
 /** The permission bits, and the numeric `UID:GID`. */

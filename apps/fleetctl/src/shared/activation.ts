@@ -12,7 +12,16 @@ import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 import { confirmSubmission, submitAndPrint } from '../print/submit-events.ts'
 
-const applyDefaults = { name: '', prune: false, restart: false, restore: false, retry: true, secret: [] }
+const applyDefaults = {
+  name: '',
+  envFile: '',
+  overlay: [],
+  prune: false,
+  restart: false,
+  restore: false,
+  retry: true,
+  secret: [],
+}
 
 /** A first deployment that has halted does not count, because it may not have created all units. */
 async function isDeployed(context: FleetContext, path: string): Promise<boolean> {

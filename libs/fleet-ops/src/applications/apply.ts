@@ -1,18 +1,20 @@
 /** `apply` of `FleetOps`: build, plan, commit and wait, with every failure as an error. */
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
-import { buildRevision, createSourceTree } from '@cluster/rollout'
+import { createSourceTree } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
+import { buildApplication } from '../files/build-application.ts'
 import { runOperation } from '../wait/poll.ts'
 import { type CommitOptions, commitRevision, toPlanOptions } from './commit-revision.ts'
 import { renderApplicationOutcome } from './outcome-text.ts'
 import { readRevisionFacts } from './revision-facts.ts'
+import { findChangedSecrets } from './secret-values.ts'
 import { watchApplication } from './watch-application.ts'
 
-/** The contents of an application's directory by relative path: unit files, Quadlet files and plain files. */
+/** The contents of an application's directory by relative path: unit files, Quadlet files and plain files, or a Compose project. */
 export type ApplicationFiles = Readonly<Record<string, string | Uint8Array>>
 
 /** Builds a revision from `files` and commits it. Resolves to the committed plan. */
@@ -22,8 +24,9 @@ export async function commitFiles(
   files: ApplicationFiles,
   options: CommitOptions,
 ): Promise<ApplicationPlan> {
-  const built = buildRevision({
+  const built = await buildApplication({
     name,
+    directoryName: name,
     files: createSourceTree(files),
     ...(await readRevisionFacts(context, options.secrets)),
   })
@@ -32,7 +35,8 @@ export async function commitFiles(
     const lines = errors.map(({ path, line, message }) => `${path === '' ? name : `${path}:${line}`}: ${message}`)
     throw new FleetOpsError('fleet-ops/invalid-unit', lines.join('\n'), { hint: errors[0]?.remedy })
   }
-  const named = { ...options, isNamed: true }
+  const { changed } = await findChangedSecrets(context, name, built.value.secrets)
+  const named = { ...options, isNamed: true, secrets: { ...changed, ...options.secrets } }
   const plan = await context.fleet.planApplication(
     name,
     { ...toPlanOptions(named), revision: built.value.revision },

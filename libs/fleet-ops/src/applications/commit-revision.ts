@@ -1,9 +1,9 @@
 /** Uploads the files of a revision that the cluster lacks, and commits it. */
 import type { ApplicationPlan } from '@cluster/fleet-api/browser'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { ApplyOptions, Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
+import { encodeBase64, type SecretValues, stageSecrets } from './secret-values.ts'
 
 /** A revision and the bytes of its files by SHA-256, as `buildRevision` of `@cluster/rollout` returns them. */
 export type RevisionContent = { readonly revision: Revision; readonly blobs: ReadonlyMap<string, Uint8Array> }
@@ -16,8 +16,8 @@ export type CommitOptions = ApplyOptions & {
   readonly isRestore?: boolean | undefined
   /** Remove the units that the revision no longer has. */
   readonly mayPrune?: boolean | undefined
-  /** New values of up to 16 secrets and 90 KiB, by name; text is encoded as UTF-8. They take effect with the revision, or not at all. */
-  readonly secrets?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** New values of up to 64 secrets. They take effect with the revision, or not at all. */
+  readonly secrets?: SecretValues | undefined
 }
 
 /** The options for `client.planApplication`, which gets the names of the secrets and not their values. */
@@ -52,20 +52,6 @@ export async function commitRevision(
   throw new FleetOpsError('fleet-ops/refused', `the cluster lacks files of ${application}`, { hint })
 }
 
-async function stageSecrets(
-  { fleet, signal }: OpsContext,
-  application: string,
-  values: NonNullable<CommitOptions['secrets']>,
-) {
-  const secrets = Object.entries(values).map(([name, value]) => ({
-    name,
-    base64: encodeBase64(typeof value === 'string' ? new TextEncoder().encode(value) : value),
-  }))
-  if (secrets.length === 0) return undefined
-  const staged = await fleet.setSecrets(application, { secrets, isStaged: true }, signal)
-  return staged.secrets.map(({ name, version }) => ({ name, version }))
-}
-
 async function uploadMissingBlobs({ fleet, signal }: OpsContext, blobs: RevisionContent['blobs']): Promise<void> {
   const missing = new Set(await fleet.findMissingBlobs([...blobs.keys()], signal))
   const queue = [...blobs].filter(([sha256]) => missing.has(sha256)).values()
@@ -81,5 +67,3 @@ export async function readBlob({ fleet, signal }: OpsContext, sha256: string): P
   // The outcome cannot be mistaken for content: base64 has no dash.
   return base64 === 'no-such-blob' ? undefined : Uint8Array.from(atob(base64), (char) => char.charCodeAt(0))
 }
-
-const encodeBase64 = (bytes: Uint8Array): string => btoa(portableLatin1Codec.latin1Slice(bytes, 0, bytes.length))

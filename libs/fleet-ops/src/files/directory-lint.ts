@@ -242,7 +242,11 @@ const wholeLine = (line: number, text = '') => ({
   end: { line, column: text.trimEnd().length + 1 },
 })
 
-function toFinding({ path, line, severity, message, remedy }: SourceProblem, texts: ReadonlyMap<string, string>) {
+/** A problem of `apply` or `start` as a finding, which marks the whole line if `texts` has its file. */
+export function toFinding(
+  { path, line, severity, message, remedy }: SourceProblem,
+  texts: ReadonlyMap<string, string>,
+) {
   const range = wholeLine(line, texts.get(path)?.split('\n')[line - 1])
   return { id: severity === 'error' ? 'QL001' : 'QL002', severity, path, range, message, remedy } as const
 }

@@ -1,48 +1,98 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
 import { err, ok, type Result } from '@cluster/prelude'
+import { isPathWithin } from '@cluster/prelude/internal'
 import { directoryOf, fileNameOf } from '@cluster/quadlet/internal'
-import { type BuiltRevision, buildRevision, type RevisionSource, type SourceProblem } from '@cluster/rollout'
-import { homeUnitOf, readUnitSources } from '@cluster/rollout/internal'
+import type { SourceProblem } from '@cluster/rollout'
+import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt } from '@cluster/rollout/internal'
+import {
+  type ApplicationSource,
+  type BuiltApplication,
+  buildApplication,
+  findComposeFile,
+} from './build-application.ts'
+import { layerTrees } from './overlay.ts'
 import { createLineLocator } from './quadlet-units.ts'
-import type { UnitFileReader } from './read-unit-files.ts'
+import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import type { LineLocator } from './unit-argument.ts'
 
-type LocalApplication = BuiltRevision & {
-  readonly name: string
-  /** The directory as it was typed, with a slash at its end; `''` for a file in the working directory. */
-  readonly directory: string
+export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName'> & {
+  /** The paths of directories whose files replace those of the application; a later one takes precedence. */
+  readonly overlays?: readonly string[] | undefined
+}
+
+/** The paths of its warnings, of `placeOf` and of `locate` start as the user has typed them. */
+export type LocalApplication = BuiltApplication & {
   /** Finds the lines of the stored text that is made from a file, by the `source` of its group. */
   readonly locate: (source: string) => LineLocator
 }
 
-/**
- * Builds the revision of a path. The paths of problems and warnings start with `path`, as the user has typed it. The name
- * defaults to that of the directory, or of the file without its suffix.
- */
+/** A directory, and how the paths of its files start. */
+type Layer = LocalDirectory & { readonly prefix: string }
+
+const prefixOf = (directory: string): string => directory.replace(/\/*$/, '/').replace(/^\.\//, '')
+
+/** Builds the revision of a path. The paths of problems start with `path`, or with that of an overlay. */
 export async function readApplication(
   files: UnitFileReader,
   path: string,
-  source: Omit<RevisionSource, 'name' | 'files' | 'only'> & { readonly name?: string | undefined } = {},
+  { overlays: overlayPaths = [], ...source }: ReadApplicationOptions = {},
 ): Promise<Result<LocalApplication, readonly SourceProblem[]>> {
   const whole = path === '' ? undefined : await files.openDirectory(path)
   const only = whole === undefined ? fileNameOf(path) : undefined
-  const directory = whole === undefined ? directoryOf(path) : path.replace(/\/*$/, '/')
-  const opened = whole ?? (await files.openDirectory(directory))
-  if (opened?.tree.get(only ?? '') === undefined || only === '') {
-    const remedy = 'check the name, its permissions, or the directory you are in'
-    return err([{ path, line: 1, severity: 'error', message: 'there is no such file or directory', remedy }])
+  const opened = whole ?? (await files.openDirectory(directoryOf(path)))
+  if (opened?.tree.get(only ?? '') === undefined || only === '') return err([notFound(path, 'file or directory')])
+  const base = { ...opened, prefix: prefixOf(whole === undefined ? directoryOf(path) || '.' : path) }
+  const overlays: Layer[] = []
+  for (const overlay of overlayPaths) {
+    const found = overlay === '' ? undefined : await files.openDirectory(overlay)
+    if (found === undefined) return err([notFound(overlay, 'directory')])
+    overlays.push({ ...found, prefix: prefixOf(overlay) })
   }
-  const name = source.name ?? only?.replace(/(?:@.*)?\.[^.]*$/, '') ?? opened.name
-  const built = buildRevision({ ...source, name, files: opened.tree, only })
-  const asTyped = (problem: SourceProblem) => ({
-    ...problem,
-    path: problem.path === '' ? path : `${directory.replace(/^\.\//, '')}${problem.path}`,
-  })
+  const tree = overlays.reduce((below, above) => layerTrees(below, above.tree), base.tree)
+  const nested = overlays.find(({ realPath }) => realPath && base.realPath && isPathWithin(realPath, base.realPath))
+  if (nested !== undefined && findComposeFile(tree, only) === undefined) {
+    const message = "the overlay is inside the application's directory, where its files count for every environment"
+    return err([errorAt({ path: nested.prefix, line: 1 }, message, 'move it beside that directory')])
+  }
+
+  const built = await buildApplication({ ...source, files: tree, only, directoryName: base.name })
+  const typed = (file: string): string => {
+    if (file === '' || file === source.envFile?.path) return file || path
+    return `${(overlays.findLast(({ tree }) => tree.get(file) !== undefined) ?? base).prefix}${file}`
+  }
+  const asTyped = (problem: SourceProblem) => ({ ...problem, path: typed(problem.path) })
   if (!built.ok) return err(built.error.map(asTyped))
-  const locate = (source: string): LineLocator => {
-    const unit = built.value.revision.groups.find((group) => group.source === source && group.name !== homeUnitOf(name))
-    return createLineLocator(directory, readUnitSources(opened.tree, only).sources, unit?.name ?? '', source)
+  const { revision, name, unitFiles, warnings } = built.value
+  const placeOf: BuiltApplication['placeOf'] = (file, line) => {
+    const place = built.value.placeOf(file, line)
+    return { ...place, path: typed(place.path) }
   }
-  return ok({ ...built.value, name, directory, locate, warnings: built.value.warnings.map(asTyped) })
+  const locate: LocalApplication['locate'] = (file) => (generated) => {
+    const unit = revision.groups.find((group) => group.source === file && group.name !== homeUnitOf(name))
+    const sources = readUnitSources(unitFiles, unitFiles === tree ? only : undefined).sources
+    const found = createLineLocator('', sources, unit?.name ?? '', file)(generated)
+    const place = placeOf(found.file, found.line)
+    return { file: place.path, line: place.line, text: found.text }
+  }
+  const unused = overlays.flatMap((overlay) => findUnusedFiles(overlay, built.value))
+  return ok({ ...built.value, placeOf, locate, warnings: [...warnings.map(asTyped), ...unused] })
+}
+
+const notFound = (path: string, what: string): SourceProblem =>
+  errorAt({ path, line: 1 }, `there is no such ${what}`, 'check the name, its permissions, or the directory you are in')
+
+/** A misspelled name in an overlay would leave production with the settings of the base. */
+function findUnusedFiles({ tree, prefix }: Layer, { revision, inputs }: BuiltApplication): readonly SourceProblem[] {
+  const used = new Set([...inputs, ...revision.sources.map(({ path }) => path)])
+  return walkTree(tree, '')
+    .filter(({ path, entry }) => entry.kind === 'file' && !used.has(path))
+    .slice(0, 10)
+    .map(({ path }) =>
+      warningAt(
+        { path: prefix + path, line: 1 },
+        'no unit uses this file of the overlay',
+        'give it the path that it has in the application',
+      ),
+    )
 }

@@ -13,7 +13,12 @@ import {
 } from './unit-argument.ts'
 
 /** A local directory: the last element of its absolute path, and its contents. */
-export type LocalDirectory = { readonly name: string; readonly tree: SourceTree }
+export type LocalDirectory = {
+  readonly name: string
+  readonly tree: SourceTree
+  /** Its absolute path without links, if it is on a disk. */
+  readonly realPath?: string | undefined
+}
 
 /** Reads local unit files. fleetctl implements it with the file system; see {@link createMemoryFileReader}. */
 export type UnitFileReader = {

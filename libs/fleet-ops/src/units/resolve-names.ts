@@ -6,6 +6,7 @@ import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@
 import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
+import { composeFileOf, composeSubdirectory } from '../files/compose-file.ts'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
 import {
   baseName,
@@ -190,8 +191,9 @@ async function findApplication({ fleet, files, signal }: NameContext, nameOrPath
   if (!isApplicationName(name)) return undefined
   const status = await catchUnsupportedRoute(fleet.getApplication(name, signal))
   if (typeof status === 'string') return undefined
-  const hasSource = status.groups.some(
-    ({ source }) => source !== undefined && directory?.tree.get(source) !== undefined,
-  )
-  return directory === undefined || hasSource ? status : undefined
+  if (directory === undefined) return status
+  const has = (source: string): boolean =>
+    directory.tree.get(source) !== undefined ||
+    (source.startsWith(`${composeSubdirectory}/`) && composeFileOf(directory.tree) !== undefined)
+  return status.groups.some(({ source }) => source !== undefined && has(source)) ? status : undefined
 }

@@ -47,7 +47,7 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
   const { name: application } = call
   const { isForced, isDryRun, isStaged } = request
   const names = request.secrets.map(({ name }) => name)
-  call.noteChange(`secret ${names.join(', ')}`)
+  call.noteChange(`secret ${names.join(', ')}${request.isComparison ? ': compared' : ''}`)
   const prepared = await prepareValues(context, call, request)
   if (!prepared.ok) return prepared
   const changed = prepared.value.flatMap(({ sealed, ...value }) => (sealed === undefined ? [] : { ...value, sealed }))
@@ -82,7 +82,8 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
 }
 
 /** Checks all values, and encrypts those that are new. The others have no `sealed`, and keep their version. Writes nothing. */
-async function prepareValues(context: ApiContext, call: RouteRequest, { secrets, isDryRun, isStaged }: Request) {
+async function prepareValues(context: ApiContext, call: RouteRequest, request: Request) {
+  const { secrets, isDryRun, isStaged, isComparison } = request
   const { registry } = context
   const { name: application, user, signal } = call
   const denial = authorizeSecrets(call)
@@ -112,7 +113,11 @@ async function prepareValues(context: ApiContext, call: RouteRequest, { secrets,
     const text = `${application} has ${versions.size} secrets, and the limit is ${secretsPerApplicationMax}`
     return err(secretRefusal(text, 'remove one: fleetctl secret list'))
   }
-  if (isStaged && listVersions(index).filter(({ isPending }) => isPending).length >= pendingPerApplicationMax)
+  if (
+    isStaged &&
+    !isDryRun &&
+    listVersions(index).filter(({ isPending }) => isPending).length >= pendingPerApplicationMax
+  )
     return err(secretRefusal(`${application} has too many staged values`, 'wait ten minutes, until they are deleted'))
 
   const values = []
@@ -124,8 +129,8 @@ async function prepareValues(context: ApiContext, call: RouteRequest, { secrets,
     // The values are compared in clear: a stored hash would let a reader of the store guess a password.
     const old = before && (await vault.openSecret({ application, name, version: before.version }, signal))
     const isSame = old?.ok === true && isSameBytes(old.value.value, value) && old.value.only.join() === only.join()
-    // A dry run must not tell whether a guess is the stored value.
-    const kept = isSame && !isDryRun ? before?.version : undefined
+    // A dry run tells whether a guess is the stored value only if it asks for that, which the audit log records.
+    const kept = isSame && (!isDryRun || isComparison) ? before?.version : undefined
     const sealed = kept === undefined ? await vault.cipher.encrypt(value, [recipient]) : undefined
     values.push({ ...facts, version: kept ?? nextVersion(index, stored, name), sealed })
   }

@@ -33,6 +33,8 @@ export type RevisionSource = {
   /** The name of the application. */
   readonly name: string
   readonly files: SourceTree
+  /** Units that a program has generated. They are read from here, and `files` is not searched for any. */
+  readonly unitFiles?: SourceTree | undefined
   /** The name of one file at the top of `files`. Then only that unit is taken, with what it needs. */
   readonly only?: string | undefined
   /**
@@ -69,16 +71,16 @@ const wholeDirectory = { path: '', line: 1 }
  * @returns on failure all errors and warnings, sorted by file and line
  */
 export function buildRevision(source: RevisionSource): Result<BuiltRevision, readonly SourceProblem[]> {
-  const { name, files: tree, only, cluster = new Map() } = source
+  const { name, files: tree, unitFiles = tree, only, cluster = new Map() } = source
   const nameProblems = checkName(name)
   const usableName = nameProblems.length === 0 ? name : 'app'
   const secrets = source.secretsOf?.(name)
-  const read = readUnits({ name: usableName, files: tree, only, cluster, secrets, skipsLint: source.skipsLint })
+  const read = readUnits({ name: usableName, files: unitFiles, only, cluster, secrets, skipsLint: source.skipsLint })
   const problems = [...nameProblems, ...read.problems]
   const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
   const collector = createBlobCollector(problems)
   for (const { path } of read.sources) {
-    const entry = tree.get(path)
+    const entry = unitFiles.get(path)
     if (entry?.kind === 'file') collector.addSource({ path, entry }, { path, line: 1 })
   }
   problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))

@@ -1,0 +1,43 @@
+/** The flags that say what an application is built from. `apply`, `diff`, `lint` and `convert` share them. */
+import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
+import type { ReadApplicationOptions } from '@cluster/fleet-ops/internal/quadlet'
+import { err } from '@cluster/prelude'
+import type { CommandContext } from '../context.ts'
+
+export const sourceFlags = {
+  envFile: stringFlag({ placeholder: 'FILE', help: 'For a Compose project: read this file or pipe in place of .env' }),
+  name: stringFlag({ placeholder: 'NAME', help: "The application's name; default: the directory's" }),
+  overlay: repeatedFlag({
+    placeholder: 'DIRECTORY',
+    help: 'Lay the drop-ins and files of this directory over the others; may repeat',
+  }),
+}
+
+export type SourceFlags = FlagValues<typeof sourceFlags>
+
+export const defaultSourceFlags: SourceFlags = { envFile: '', name: '', overlay: [] }
+
+const envFileBytesMax = 1024 * 1024
+
+/** Builds the revision of a directory or a file. */
+export async function readSource(
+  { files, host, signal }: CommandContext,
+  path: string,
+  flags: SourceFlags,
+  options: ReadApplicationOptions = {},
+) {
+  const read = flags.envFile === '' ? undefined : await host.readFileOrPipe(flags.envFile, envFileBytesMax, signal)
+  if (read !== undefined && (!read.ok || read.value.length > envFileBytesMax)) {
+    const message = read.ok ? 'it has more than 1 MiB' : `it cannot be read (${read.error})`
+    return err([
+      { path: flags.envFile, line: 1, severity: 'error', message, remedy: 'check the value of --env-file' } as const,
+    ])
+  }
+  const { readApplication } = await import('../files/quadlet-files.ts')
+  return await readApplication(files, path, {
+    ...options,
+    name: flags.name.replace(/\/$/, '') || undefined,
+    overlays: flags.overlay,
+    envFile: read && { path: flags.envFile, text: new TextDecoder().decode(read.value) },
+  })
+}

@@ -1,0 +1,74 @@
+/** Converts a loaded project to Quadlet files and the values of secrets. docs/coming-from/compose.md has the table of keys. */
+import type { Result } from '@cluster/prelude'
+import type { ClusterUnits } from '@cluster/quadlet'
+import { resolvePath } from '../directory.ts'
+import type { Project } from '../load/load-project.ts'
+import { type ComposeProblem, createProblems } from '../problem.ts'
+import { writeContainer } from './container.ts'
+import type { Context, NewStorage } from './context.ts'
+import { planStartOrder } from './dependencies.ts'
+import { checkRenamedDirectory, readDeployed } from './deployed.ts'
+import type { GeneratedFile } from './quadlet-writer.ts'
+
+/** The options of `convertProject`. */
+export type ConvertOptions = {
+  /** The name of a subdirectory for the generated files. `apply` keeps the files of a subdirectory on one machine. */
+  readonly subdirectory?: string | undefined
+  /** The cluster's units. With them, a project joins the networks of others, and a rename that loses data is refused. */
+  readonly cluster?: ClusterUnits | undefined
+}
+
+/** The result of `convertProject`. */
+export type Conversion = {
+  /** Sorted by path. No password is in them. */
+  readonly files: readonly GeneratedFile[]
+  /** The values of the secrets that the files name, by name. The cluster must have the others. */
+  readonly secrets: ReadonlyMap<string, Uint8Array>
+  /** The files and directories of the project that the units need, sorted. One that does not exist is an empty directory. */
+  readonly shipped: readonly string[]
+  readonly newStorage: readonly NewStorage[]
+  /** Those of the project too. */
+  readonly warnings: readonly ComposeProblem[]
+}
+
+/**
+ * Converts a project. Service `db` of project `shop` becomes `shop-db.container`.
+ *
+ * @returns on failure all errors and warnings, sorted by file and line
+ */
+export function convertProject(
+  project: Project,
+  { subdirectory, cluster = new Map() }: ConvertOptions = {},
+): Result<Conversion, readonly ComposeProblem[]> {
+  const problems = createProblems(project.warnings)
+  const secretPaths = [...project.secrets.values()].flatMap(({ file }) =>
+    file === undefined ? [] : resolvePath(file.text),
+  )
+  const context: Context = {
+    project,
+    problems,
+    deployed: readDeployed(cluster, project.name),
+    prefix: subdirectory === undefined ? '' : `${subdirectory}/`,
+    files: new Map(),
+    secrets: new Map(),
+    secretFiles: new Set(secretPaths.flatMap((resolved) => (resolved.kind === 'project' ? resolved.path : []))),
+    shipped: new Set(),
+    newStorage: new Map(),
+  }
+  checkRenamedDirectory(project, context.deployed, problems)
+  const order = planStartOrder(context)
+  for (const [name, service] of project.services) writeContainer(context, name, service, order)
+  const [variable] = [...project.services]
+    .filter(([name]) => context.secrets.has(`${name}.env`) || context.secrets.has(`${name}.podman.env`))
+    .flatMap(([, { environment, at }]) => (environment.size > 0 ? at : []))
+  if (variable !== undefined) {
+    const message = "podman writes a container's variables to the machine's disk in plain text"
+    problems.warn(variable, message, 'for a password, prefer secrets with a variable such as POSTGRES_PASSWORD_FILE')
+  }
+  return problems.conclude({
+    files: [...context.files.values()].sort((one, other) => (one.path < other.path ? -1 : 1)),
+    secrets: context.secrets,
+    shipped: [...context.shipped].sort(),
+    newStorage: [...context.newStorage.values()],
+  })
+}

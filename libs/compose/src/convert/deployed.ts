@@ -1,0 +1,58 @@
+/** What the cluster has already: networks to join, and data that a renamed service or directory must not lose. */
+import { groupBy } from '@cluster/prelude/internal'
+import type { ClusterUnits } from '@cluster/quadlet'
+import { applicationKey, createdResourceName } from '@cluster/quadlet/internal'
+import { findLocalData } from '@cluster/unit-file/internal'
+import type { Project } from '../load/load-project.ts'
+import type { Problems } from '../problem.ts'
+
+/** The labels that Compose gives each container. Programs such as Traefik read them, and so does this module. */
+export const composeLabels = { project: 'com.docker.compose.project', service: 'com.docker.compose.service' } as const
+
+export type Deployed = ReturnType<typeof readDeployed>
+
+export function readDeployed(cluster: ClusterUnits, project: string) {
+  const foreignNetworks = new Map<string, string>()
+  const volumes = new Set<string>()
+  const containers = [...cluster].flatMap(([unit, options]) => {
+    const find = (prefix: string) => options.find(({ name, value }) => `${name}=${value}`.startsWith(prefix))?.value
+    const [network, owner = unit] = [createdResourceName(options, 'network'), find(`${applicationKey}=`)]
+    if (network !== undefined && owner !== project) foreignNetworks.set(network, owner)
+    const data = findLocalData(options).flatMap(({ source }) => source ?? [])
+    for (const source of data) volumes.add(source)
+    const [of, service] = Object.values(composeLabels).map((label) => find(`Label=${label}=`)?.slice(label.length + 1))
+    return of === undefined || service === undefined ? [] : { project: of, service, data }
+  })
+  return {
+    /** The application that has each network, by its name in podman. */
+    foreignNetworks,
+    /** The volumes and paths that units write to. */
+    volumes,
+    /** The containers of each Compose project. */
+    projects: groupBy(containers, (container) => container.project),
+  }
+}
+
+/**
+ * Refuses a project that looks like a deployed one in a renamed directory. The names of its volumes begin with the
+ * project's name, so it would start beside the other one, on empty volumes.
+ */
+export function checkRenamedDirectory(
+  { name, isNamed, services }: Project,
+  { projects }: Deployed,
+  problems: Problems,
+): void {
+  const [first] = services.values()
+  if (isNamed || projects.has(name) || first === undefined) return
+  const namesOf = (names: Iterable<string>): string => [...new Set(names)].sort().join()
+  for (const [other, containers] of projects) {
+    if (namesOf(containers.map(({ service }) => service)) !== namesOf(services.keys())) continue
+    if (!containers.some(({ data }) => data.length > 0)) continue
+    const message = `the application ${other} has the same services, and ${name} would not find its data`
+    problems.error(
+      first.at,
+      message,
+      `to update it, write "name: ${other}" in this file; for a new one, write "name: ${name}"`,
+    )
+  }
+}

@@ -1,0 +1,73 @@
+/** Decides which files of the project's directory travel with the units. */
+import { fileNameOf, holdsPrivateKey } from '@cluster/quadlet/internal'
+import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
+import type { Place } from '../problem.ts'
+import type { Context } from './context.ts'
+
+export type ShippingRules = {
+  readonly at: Place
+  /** What to do about a file that cannot travel. */
+  readonly remedy: string
+  readonly bytesMax?: number
+  readonly isIgnored?: (path: string, entry: DirectoryEntry) => boolean
+}
+
+const entriesMax = 15_000
+
+/** Whether a file holds variables or secrets. Every machine can read the files of a revision, so it is never one. */
+export const isWithheld = ({ project, secretFiles }: Context, path: string): boolean =>
+  secretFiles.has(path) ||
+  /\.env$|(?:^|\/)\.env\.(?!example$|sample$|template$|dist$)[^/]*$/.test(path) ||
+  [...project.inputs].some((input) => fileNameOf(input) === fileNameOf(path))
+
+/** Why other users, or other machines, must not see a file; `undefined` if they may. */
+export function privacyOf(entry: DirectoryEntry): string | undefined {
+  if (entry.kind !== 'file') return undefined
+  if (entry.privateAt !== undefined) return 'is private'
+  const content = readBytes(entry, textBytesMax)
+  return content.ok && holdsPrivateKey(content.value) ? 'holds a private key' : undefined
+}
+
+/**
+ * Ships a path with all that is below it, and stops at the first entry that cannot travel.
+ *
+ * @returns the hidden names at the top of the directory, which travel only if a unit names them
+ */
+export function ship(
+  context: Context,
+  start: string,
+  { at, remedy, bytesMax = Infinity, isIgnored }: ShippingRules,
+): readonly string[] {
+  const { project, problems, shipped } = context
+  const hidden: string[] = []
+  const open = [start]
+  let totalBytes = 0
+  for (const path of open) {
+    const entry = project.directory.get(path)
+    if (entry === undefined || (path !== start && isIgnored?.(path, entry))) continue
+    if (entry.kind === 'file' && isWithheld(context, path)) {
+      const message = `${path} is not copied with ./${start}, because it holds variables or secrets`
+      if (!/\.ya?ml$/.test(path)) problems.warn(at, message, 'if a container needs it, mount that file by itself')
+      continue
+    }
+    totalBytes += entry.kind === 'file' ? entry.sizeBytes : 0
+    const isTooLarge = totalBytes > bytesMax || open.length > entriesMax
+    const why = isTooLarge ? undefined : entry.kind === 'unusable' ? `cannot be copied: ${entry.why}` : privacyOf(entry)
+    if (isTooLarge || why !== undefined) {
+      problems.error(
+        at,
+        isTooLarge ? `./${start} is too large to be copied to the machine` : `./${path} ${why}`,
+        remedy,
+      )
+      return []
+    }
+    if (entry.kind !== 'masked') shipped.add(path)
+    if (start === '' && /^\.[^/]*$/.test(path)) hidden.push(path)
+    for (const name of entry.kind === 'directory' ? entry.names.toSorted() : [])
+      if (name !== '.git') open.push(joinPath(path, name))
+  }
+  return hidden
+}
+
+/** Quotes a path for the keys of `[X-Fleet]` that take a list. */
+export const quoteFleetPath = (path: string): string => (/\s/.test(path) ? `"${path}"` : path).replaceAll('%', '%%')

@@ -1,0 +1,66 @@
+/** The project's directory, and the paths that a Compose file names in it. */
+import { ok, type Result } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
+
+/** Why an entry cannot be used, and what to do. */
+type Refusal = { readonly why: string; readonly remedy: string }
+
+/** What a path leads to, after symbolic links. */
+export type DirectoryEntry =
+  | {
+      readonly kind: 'file'
+      readonly sizeBytes: number
+      readonly read: () => Result<Uint8Array, Refusal>
+      /** The path of the file, or of a directory above it, that other users may not read. */
+      readonly privateAt?: string | undefined
+    }
+  | { readonly kind: 'directory'; readonly names: readonly string[] }
+  /** A link to /dev/null. */
+  | { readonly kind: 'masked' }
+  | ({ readonly kind: 'unusable' } & Refusal)
+
+/** A directory. Paths are relative, and `''` is the directory itself. A `SourceTree` of `@cluster/rollout` is one. */
+export type ProjectDirectory = { readonly get: (path: string) => DirectoryEntry | undefined }
+
+/** A directory in memory, from the texts of its files by path. */
+export function createProjectDirectory(files: Readonly<Record<string, string>>): ProjectDirectory {
+  const entries = new Map<string, DirectoryEntry>()
+  const children = new Map([['', new Set<string>()]])
+  for (const [path, text] of Object.entries(files)) {
+    const bytes = new TextEncoder().encode(text)
+    entries.set(path, { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes) })
+    const parts = path.split('/')
+    for (const [at, name] of parts.entries())
+      getOrCreate(children, parts.slice(0, at).join('/'), () => new Set()).add(name)
+  }
+  for (const [path, names] of children) entries.set(path, { kind: 'directory', names: [...names] })
+  return entries
+}
+
+/** The size limit of a Compose file, an env file and a Dockerfile. */
+export const textBytesMax = 1024 * 1024
+
+/** Reads a file that is known to exist. A link to /dev/null is empty. */
+export function readBytes(entry: DirectoryEntry, bytesMax: number): Result<Uint8Array, Refusal> {
+  if (entry.kind === 'masked') return ok(new Uint8Array())
+  if (entry.kind === 'file' && entry.sizeBytes <= bytesMax) return entry.read()
+  const why = entry.kind === 'directory' ? 'it is a directory' : `it has more than ${bytesMax / 1024} KiB`
+  return { ok: false, error: entry.kind === 'unusable' ? entry : { why, remedy: 'name another file' } }
+}
+
+/** `project`: relative to the directory, which is `''`. `host`: absolute. */
+export type ResolvedPath = { readonly kind: 'project' | 'host'; readonly path: string } | { readonly kind: 'outside' }
+
+/** Normalizes a path of a Compose file. `~` is root's home, because root runs the containers. */
+export function resolvePath(written: string): ResolvedPath {
+  const path = written.replace(/^~(?=\/|$)/, '/root')
+  const isAbsolute = path.startsWith('/')
+  const parts: string[] = []
+  for (const part of path.split('/')) {
+    if (part === '..' && parts.pop() === undefined && !isAbsolute) return { kind: 'outside' }
+    if (!['', '.', '..'].includes(part)) parts.push(part)
+  }
+  return isAbsolute ? { kind: 'host', path: `/${parts.join('/')}` } : { kind: 'project', path: parts.join('/') }
+}
+
+export const joinPath = (directory: string, name: string): string => (directory === '' ? name : `${directory}/${name}`)

@@ -1,0 +1,210 @@
+/** Reads a Compose project: `.env`, the Compose file and its override, and then the env files that these name. */
+import { err, type Result } from '@cluster/prelude'
+import { type ProjectDirectory, readBytes, resolvePath, textBytesMax } from '../directory.ts'
+import { type ComposeProblem, createProblems, type Place } from '../problem.ts'
+import { literal, type Value } from '../value.ts'
+import { fromFile, parseDotenv, parseRawEnv } from './dotenv.ts'
+import { interpolate, type Lookup } from './interpolate.ts'
+import { mergeDocuments } from './merge.ts'
+import { type ReadContext, texts } from './readers.ts'
+import {
+  type FileDefinition,
+  type Network,
+  type Service,
+  type ServiceKeys,
+  service,
+  topLevel,
+  type Volume,
+} from './schema.ts'
+import { parseYaml, type YamlNode } from './yaml-nodes.ts'
+
+/** The input of `loadProject`. */
+export type LoadOptions = {
+  readonly directory: ProjectDirectory
+  /** The project's name if nothing else gives one. */
+  readonly directoryName: string
+  /** The Compose file, at the top of the directory. If it has one of Compose's default names, its override is read too. */
+  readonly file: string
+  /** Takes precedence over `COMPOSE_PROJECT_NAME` in `.env`, and over `name`. */
+  readonly name?: string | undefined
+  /** Replaces `.env`. `path` appears in problems. */
+  readonly envFile?: { readonly path: string; readonly text: string } | undefined
+}
+
+/** A Compose project after interpolation and merging, without the services whose profiles are not selected. */
+export type Project = {
+  readonly name: string
+  /** False if the name is only that of the directory. */
+  readonly isNamed: boolean
+  readonly directory: ProjectDirectory
+  readonly services: ReadonlyMap<string, Service>
+  readonly networks: ReadonlyMap<string, Network>
+  readonly volumes: ReadonlyMap<string, Volume>
+  readonly secrets: ReadonlyMap<string, FileDefinition>
+  readonly configs: ReadonlyMap<string, FileDefinition>
+  /** The variables of `.env`. */
+  readonly variables: ReadonlyMap<string, Value>
+  /** The paths of the Compose files and env files that were read. Any of them may hold a password. */
+  readonly inputs: ReadonlySet<string>
+  readonly warnings: readonly ComposeProblem[]
+}
+
+type Loader = ReadContext & {
+  readonly lookup: Lookup
+  /** Returns the text of a file of the project; `undefined` if it is absent or was refused. */
+  readonly read: (path: string, at: Place) => string | undefined
+}
+
+/**
+ * Loads a project. Variables come from `.env` and never from a shell, so the same files give the same project everywhere.
+ *
+ * @returns on failure all errors and warnings, sorted by file and line
+ */
+export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
+  const { directory, file } = options
+  const problems = createProblems()
+  const inputs = new Set(options.envFile && [options.envFile.path])
+  const read = (path: string, at: Place = { path, line: 1 }): string | undefined => {
+    const entry = directory.get(path)
+    const content = entry && readBytes(entry, textBytesMax)
+    if (!content?.ok) return content && problems.error(at, `${path}: ${content.error.why}`, content.error.remedy)
+    inputs.add(path)
+    const text = new TextDecoder().decode(content.value)
+    return text.includes('\0') ? problems.error(at, `${path} is not text in UTF-8`, 'save it as UTF-8') : text
+  }
+  const envText = options.envFile?.text ?? read('.env')
+  const variables = parseDotenv(options.envFile?.path ?? '.env', envText ?? '', () => undefined, problems)
+  const top = { path: file, line: 1 }
+  if (directory.get(file) === undefined) problems.error(top, 'there is no such file', 'check the name')
+  const texts = [file, ...overrideOf(file, directory)].map((path) => ({ path, text: read(path) ?? '' }))
+  const parse = (toValue: (text: string, at: Place) => Value) =>
+    mergeDocuments(texts.flatMap(({ path, text }) => parseYaml(path, text, toValue, problems)))
+
+  // The name is itself a variable, so a first pass finds it.
+  const written = childOf(parse(literal), 'name')
+  const given =
+    variables.get('COMPOSE_PROJECT_NAME')?.text ||
+    (written?.kind === 'scalar' &&
+      interpolate(written.value.text, written.at, (name) => variables.get(name)?.text, problems).text)
+  const name =
+    options.name ??
+    (given || options.directoryName)
+      .toLowerCase()
+      .replace(/[^a-z\d_-]/g, '')
+      .replace(/^[_-]+/, '')
+  // `$PWD/data` is a common way to write `./data`.
+  const builtIn = new Map(Object.entries({ COMPOSE_PROJECT_NAME: name, PWD: variables.get('PWD')?.text ?? '.' }))
+  const lookup: Lookup = (name) => builtIn.get(name) ?? variables.get(name)?.text
+  const root = problems.hasErrors() ? undefined : parse((text, at) => interpolate(text, at, lookup, problems))
+  if (problems.hasErrors()) return err(problems.sorted())
+
+  const loader = { problems, hasEnvFile: envText !== undefined, lookup, read }
+  const others = variables.get('COMPOSE_FILE')
+  if (others !== undefined)
+    problems.warn(others.at, 'COMPOSE_FILE is ignored', 'put the additions into compose.override.yaml')
+  const { networks, volumes, secrets, configs } = (root && topLevel(root, loader)) ?? {}
+  const services = readServices(childOf(root, 'services'), loader)
+  if (services.size === 0 && !problems.hasErrors())
+    problems.error(
+      top,
+      'there is no service to run',
+      'add one below services, or select its profile with COMPOSE_PROFILES in .env',
+    )
+  return problems.conclude({
+    name,
+    isNamed: options.name !== undefined || Boolean(given),
+    directory,
+    services,
+    networks: networks ?? new Map(),
+    volumes: volumes ?? new Map(),
+    secrets: secrets ?? new Map(),
+    configs: configs ?? new Map(),
+    variables,
+    inputs,
+  })
+}
+
+const childOf = (node: YamlNode | undefined, key: string) => (node?.kind === 'map' ? node.entries.get(key) : undefined)
+
+/** Compose takes the first override that exists, whichever default name the main file has. */
+function overrideOf(file: string, directory: ProjectDirectory): readonly string[] {
+  const names = ['compose', 'docker-compose'].flatMap((stem) => [`${stem}.override.yml`, `${stem}.override.yaml`])
+  return /^(?:docker-)?compose\.ya?ml$/.test(file)
+    ? names.filter((name) => directory.get(name) !== undefined).slice(0, 1)
+    : []
+}
+
+function readServices(node: YamlNode | undefined, loader: Loader): ReadonlyMap<string, Service> {
+  const { problems, lookup } = loader
+  const selected =
+    lookup('COMPOSE_PROFILES')
+      ?.split(',')
+      .map((profile) => profile.trim()) ?? []
+  const services = new Map<string, Service>()
+  for (const [name, child] of node?.kind === 'map' ? node.entries : []) {
+    const listed = childOf(child, 'profiles')
+    const profiles = (listed && texts(listed, loader)) ?? []
+    const [first] = profiles
+    if (first !== undefined && !selected.includes('*') && !profiles.some(({ text }) => selected.includes(text))) {
+      problems.warn(
+        first.at,
+        `${name} is left out: its profile is not selected`,
+        `to run it, add ${first.text} to COMPOSE_PROFILES in .env`,
+      )
+      continue
+    }
+    if (!/^[\w.-]+$/.test(name))
+      problems.error(child.at, `${name} cannot be the name of a service`, 'use letters, digits, ".", "_" and "-"')
+    const keys = service(child, loader)
+    if (keys !== undefined) services.set(name, resolveVariables(keys, loader))
+  }
+  return services
+}
+
+/** `environment` takes precedence over the env files, and a later file over an earlier one. */
+function resolveVariables({ environment, env_file = [], build, ...keys }: ServiceKeys, loader: Loader): Service {
+  const resolve = (own: typeof environment, values = new Map<string, Value>()): ReadonlyMap<string, Value> => {
+    for (const [name, { value, at }] of own ?? []) {
+      const inherited = loader.lookup(name)
+      if (value !== undefined) values.set(name, value)
+      else if (inherited !== undefined) values.set(name, fromFile(name, inherited, at))
+      else {
+        values.delete(name)
+        loader.problems.warn(
+          at,
+          `${name} has no value, and is left out`,
+          'set it in .env; the variables of the shell are not read',
+        )
+      }
+    }
+    return values
+  }
+  const fromFiles = new Map<string, Value>()
+  const lookup: Lookup = (name) =>
+    loader.lookup(name) ?? environment?.get(name)?.value?.text ?? fromFiles.get(name)?.text
+  for (const file of env_file)
+    for (const [name, value] of readEnvFile(file, { ...loader, lookup })) fromFiles.set(name, value)
+  return {
+    ...keys,
+    environment: resolve(environment, fromFiles),
+    build: build && { ...build, args: resolve(build.args) },
+  }
+}
+
+function readEnvFile(
+  { at, path: written, required, format }: NonNullable<ServiceKeys['env_file']>[number],
+  { problems, lookup, read }: Loader,
+): ReadonlyMap<string, Value> {
+  const resolved = resolvePath(written?.text ?? '')
+  if (resolved.kind !== 'project') {
+    problems.error(at, `${written?.text} is outside the project's directory`, 'copy the file into the directory')
+    return new Map()
+  }
+  const { path } = resolved
+  const text = read(path, at)
+  if (text !== undefined)
+    return format === undefined ? parseDotenv(path, text, lookup, problems) : parseRawEnv(path, text, lookup)
+  if (required?.value !== false)
+    problems.error(at, `the env file ${path} cannot be read`, 'create it, or write required: false')
+  return new Map()
+}

@@ -1,0 +1,129 @@
+/** Parses YAML into a tree without aliases and merge keys, in which each node has its line. */
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  type ParsedNode,
+  parseAllDocuments,
+  type Scalar,
+  visit,
+} from 'yaml'
+import type { Place, Problems } from '../problem.ts'
+import type { Value } from '../value.ts'
+
+export type YamlNode = {
+  /** The line of its key, or of its item in a list. */
+  readonly at: Place
+  /** The nearest key above it, for messages. */
+  readonly key: string
+  /** `!reset` removes what an earlier file has set, and `!override` replaces it. */
+  readonly tag?: string | undefined
+} & (
+  | { readonly kind: 'null' }
+  | { readonly kind: 'scalar'; readonly value: Value }
+  | { readonly kind: 'list'; readonly items: readonly YamlNode[] }
+  | { readonly kind: 'map'; readonly entries: ReadonlyMap<string, YamlNode> }
+)
+
+/** Aliases can make a small file expand to billions of nodes, or to itself. */
+const limits = { nodes: 100_000, depth: 64 }
+
+/** The documents of a file. `toValue` interpolates each scalar. */
+export function parseYaml(
+  path: string,
+  text: string,
+  toValue: (text: string, at: Place) => Value,
+  problems: Problems,
+): readonly YamlNode[] {
+  const lineCounter = new LineCounter()
+  const placeOf = (offset = 0): Place => ({ path, line: Math.max(lineCounter.linePos(offset).line, 1) })
+  // The failsafe schema leaves every scalar as text, and plain errors quote no line, which may hold a password.
+  const options = {
+    lineCounter,
+    schema: 'failsafe',
+    prettyErrors: false,
+    uniqueKeys: false,
+    logLevel: 'silent',
+  } as const
+  const targets = new Map<unknown, unknown>()
+  let count = 0
+
+  function convert(source: unknown, key: string, at: Place, depth: number): YamlNode {
+    const node = isAlias(source) ? targets.get(source) : source
+    const base = { at, key, tag: isScalar(node) || isMap(node) || isSeq(node) ? node.tag : undefined }
+    if (isAlias(source) && node === undefined)
+      problems.error(at, 'no anchor has the name of this alias', 'define it above, with &NAME')
+    if (++count > limits.nodes || depth > limits.depth) {
+      count = Infinity
+      problems.error(placeOf(), 'the file is too large or too deep with its aliases expanded', 'use fewer aliases')
+      return { ...base, kind: 'null' }
+    }
+    if (isSeq<ParsedNode>(node))
+      return {
+        ...base,
+        kind: 'list',
+        items: node.items.map((item) => convert(item, key, placeOf(item?.range?.[0]), depth + 1)),
+      }
+    if (!isMap<ParsedNode>(node)) {
+      const text = isScalar(node) ? textOf(node) : undefined
+      return text === undefined ? { ...base, kind: 'null' } : { ...base, kind: 'scalar', value: toValue(text, at) }
+    }
+    const [own, merged] = [new Map<string, YamlNode>(), new Map<string, YamlNode>()]
+    for (const pair of node.items) {
+      const [written, place] = [isAlias(pair.key) ? targets.get(pair.key) : pair.key, placeOf(pair.key?.range?.[0])]
+      const name = isScalar(written) ? `${written.value ?? ''}` : undefined
+      const child = convert(pair.value, name ?? key, place, depth + 1)
+      if (name === undefined) problems.error(place, 'a key must be text', 'put it in quotes')
+      else if (own.has(name)) problems.error(place, `the key ${name} appears twice`, 'remove one of the two')
+      else if (name !== '<<') own.set(name, child)
+      else
+        for (const each of child.kind === 'list' ? child.items : [child]) {
+          if (each.kind !== 'map') problems.error(place, '<< takes only mappings', 'name the anchor of a mapping')
+          else for (const [name, entry] of each.entries) if (!merged.has(name)) merged.set(name, entry)
+        }
+    }
+    return { ...base, kind: 'map', entries: new Map([...merged, ...own]) }
+  }
+
+  return parseAllDocuments(text, options).flatMap((document) => {
+    // Compose's parser accepts a comment directly after a quote, and continuation lines that are not indented.
+    const [error] = document.errors.filter(
+      ({ code, message }) => code !== 'MISSING_CHAR' || !message.startsWith('Comments'),
+    )
+    if (error !== undefined) {
+      const reason = error.message.split(/: | "/, 1).join()
+      return (
+        problems.error(placeOf(error.pos[0]), `invalid YAML: ${reason}`, 'correct the line, or its indentation') ?? []
+      )
+    }
+    const anchors = new Map<string, unknown>()
+    visit(document, {
+      Alias: (_, alias) => void targets.set(alias, anchors.get(alias.source)),
+      Value: (_, node) => void (node.anchor && anchors.set(node.anchor, node)),
+    })
+    return convert(document.contents, '', placeOf(document.contents?.range[0]), 0)
+  })
+}
+
+/**
+ * The text that Compose makes of a scalar; `undefined` for null. Its parser reads `22:22` and `no` as text, but `0440`
+ * as the number 288, and `1.10` as 1.1.
+ */
+function textOf({ value, type, tag }: Scalar): string | undefined {
+  const text = `${value ?? ''}`
+  if (type !== 'PLAIN' || tag?.endsWith(':str')) return text
+  if (/^(?:~|null|Null|NULL|)$/.test(text)) return undefined
+  if (/^(?:True|TRUE|False|FALSE)$/.test(text)) return text.toLowerCase()
+  const digits = /^[-+.\d]/.test(text) ? text.replaceAll('_', '') : ''
+  const [, sign, integer] = /^([-+]?)(0x[\da-f]+|0o?[0-7]+|0b[01]+|0|[1-9]\d*)$/i.exec(digits) ?? []
+  const whole =
+    integer === undefined ? undefined : BigInt(integer.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1n : 1n)
+  if (whole !== undefined && whole >= -(2n ** 63n) && whole < 2n ** 64n) return `${whole}`
+  const number = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i.test(digits) ? Number(digits) : Number.NaN
+  if (!Number.isFinite(number)) return text
+  // Go's %v.
+  const isExponential = number !== 0 && (Math.abs(number) < 1e-4 || Math.abs(number) >= 1e21)
+  return isExponential ? number.toExponential().replace(/e([-+])(\d)$/, 'e$10$2') : `${number}`
+}

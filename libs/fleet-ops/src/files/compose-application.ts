@@ -1,0 +1,70 @@
+/** Builds the revision of a Compose project, by way of Quadlet files in memory. Loaded only for such a project. */
+import { type Conversion, convertProject, loadProject } from '@cluster/compose'
+import { err, ok, type Result } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { directoryOf, fileNameOf, isError } from '@cluster/quadlet/internal'
+import {
+  buildRevision,
+  createSourceTree,
+  type SourceEntry,
+  type SourceProblem,
+  type SourceTree,
+} from '@cluster/rollout'
+import type { ApplicationSource, BuiltApplication } from './build-application.ts'
+import { composeSubdirectory } from './compose-file.ts'
+import { layerTrees } from './overlay.ts'
+
+export function buildComposeApplication(
+  file: string,
+  { files: directory, directoryName, name, envFile, isConverted, only: _, ...facts }: ApplicationSource,
+): Result<BuiltApplication, readonly SourceProblem[]> {
+  const project = loadProject({ directory, directoryName, file, name, envFile })
+  if (!project.ok) return project
+  const converted = convertProject(project.value, {
+    subdirectory: isConverted ? undefined : composeSubdirectory,
+    cluster: facts.cluster,
+  })
+  if (!converted.ok) return converted
+  const { files: generated, secrets, newStorage, warnings } = converted.value
+  const unitFiles = createSourceTree(Object.fromEntries(generated.map(({ path, text }) => [path, text])))
+  const shipped = shippedTree(directory, converted.value)
+  // The generated files are not listed, or a mount of the whole directory would have them.
+  const files: SourceTree = {
+    get: (path) => (generated.some((each) => each.path === path) ? unitFiles : shipped).get(path),
+  }
+  const placeOf = (path: string, line: number) => {
+    const origins = generated.find((each) => each.path === path)?.origins
+    return origins?.[line - 1] ?? origins?.at(-1) ?? { path: path || file, line }
+  }
+  const cite = (problem: SourceProblem): SourceProblem => ({ ...problem, ...placeOf(problem.path, problem.line) })
+  // The findings of lint would concern lines that the user has not written.
+  const built = buildRevision({ ...facts, name: project.value.name, files, unitFiles, skipsLint: true })
+  if (!built.ok) return err([...warnings, ...built.error.filter(isError).map(cite)])
+  return ok({
+    ...built.value,
+    warnings: [...warnings, ...built.value.warnings.map(cite)],
+    name: project.value.name,
+    files: layerTrees(shipped, unitFiles),
+    unitFiles,
+    placeOf,
+    inputs: project.value.inputs,
+    secrets: Object.fromEntries(secrets),
+    newStorage,
+  })
+}
+
+/** The part of the directory that the units need, in which a missing path is an empty directory. */
+function shippedTree(directory: SourceTree, { shipped }: Conversion): SourceTree {
+  const children = new Map([['', new Set<string>()]])
+  for (const start of shipped) {
+    getOrCreate(children, start, () => new Set())
+    for (let path = start; path !== ''; path = directoryOf(path).slice(0, -1))
+      getOrCreate(children, directoryOf(path).slice(0, -1), () => new Set()).add(fileNameOf(path))
+  }
+  return {
+    get(path): SourceEntry | undefined {
+      const [names, entry = { kind: 'directory' } as const] = [children.get(path), directory.get(path)]
+      return names && (entry.kind === 'directory' ? { ...entry, names: [...names] } : entry)
+    },
+  }
+}

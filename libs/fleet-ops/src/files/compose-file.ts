@@ -1,0 +1,13 @@
+/** Recognizes Compose files by their names, without loading the library that reads them. */
+import type { SourceTree } from '@cluster/rollout'
+
+/** Where the generated Quadlet files are. `apply` keeps a subdirectory on one machine, also its templates. */
+export const composeSubdirectory = 'compose'
+
+export const isComposePath = (path: string): boolean => /\.ya?ml$/.test(path)
+
+/** The file that Compose would choose in a directory. */
+export const composeFileOf = (directory: SourceTree): string | undefined =>
+  ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'].find(
+    (name) => directory.get(name) !== undefined,
+  )
