@@ -81,6 +81,7 @@ export const systemSuites = [
   ...[
     'agent',
     'apt-repository',
+    'artifacts',
     'doctor',
     'documented-settings',
     'false-claims',

@@ -95,6 +95,7 @@ export async function openFaultyCluster() {
     cluster,
     members,
     cutOff,
+    files,
     ports,
     failureTolerance,
     fleetctlOn,

@@ -10,7 +10,7 @@ export { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
 export type { FakeBackups, FakeSnapshot } from './fakes/fake-backups.ts'
 export type { FakeHost, FakeProcess, FakeProcessRequest } from './fakes/fake-host.ts'
 export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
-export type { MemberNetwork } from './fakes/member-network.ts'
+export { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
 export type { MemoryLargeFiles } from './fakes/memory-large-files.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
 export {

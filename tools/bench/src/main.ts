@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { agentBenchCases, benchAgents } from './agents/agents.ts'
+import { benchArtifacts } from './artifacts/artifacts.ts'
 import { type BenchContext, type Report, reportHeading } from './bench.ts'
 import { benchConsole, consoleBenchCases } from './console/console.ts'
 import { benchData, dataBenchCases } from './data/data.ts'
@@ -76,6 +77,8 @@ rollout    the time that a step of an update adds, the writes for a global unit,
 data       how long move --with-data stops a unit with 1 GiB, beside restic alone; needs root and 6 GiB of disk
   --only PART     ${dataBenchCases.join(', ')}
   --rounds N      as above
+artifacts  1 GiB to three members by fleetctl apply, beside curl; needs 6 GiB of disk for each round
+  --rounds N      as above, but at most 3
 logs       how soon fleetctl logs -f shows a line, and its rate beside journalctl; needs root
   --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
@@ -197,6 +200,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'data: the pause of a move, and restic alone',
     parts: dataBenchCases,
     run: (only, { rounds }, context) => benchData({ parts: chosen(dataBenchCases, only), rounds }, context),
+  },
+  artifacts: {
+    title: 'artifacts: fleetctl apply and curl',
+    parts: [],
+    run: (_, { rounds }, context) => benchArtifacts({ rounds: Math.min(rounds, 3) }, context),
   },
   logs: {
     title: 'logs: fleetctl logs and journalctl',

@@ -7,6 +7,7 @@ import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
 import { invariantBugs } from './bugs/invariants.ts'
+import { largeFileBugs } from './bugs/large-files.ts'
 import { leaseBugs } from './bugs/leases.ts'
 import { memoryBugs } from './bugs/memory.ts'
 import { oldImageBugs } from './bugs/old-images.ts'
@@ -37,6 +38,7 @@ export const plantedBugs = Object.entries({
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
   streams: streamBugs,
+  'large-files': largeFileBugs,
   'old-images': oldImageBugs,
   hosts: hostBugs,
   idle: idleBugs,

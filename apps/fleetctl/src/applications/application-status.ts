@@ -8,9 +8,12 @@ import {
   describeBackup,
   instancesOf,
   jobProblems,
+  largeFileProblems,
   machineLabel,
+  pluralize,
   readKnownMachines,
   renderApplicationOutcome,
+  undefinedIfNotFound,
   waitsForItself,
 } from '@cluster/fleet-ops/internal'
 import { isBackupUnit } from '@cluster/rollout/internal'
@@ -54,7 +57,10 @@ export async function printApplicationStatus(
   const units = allUnits.filter((unit) => own.has(unit.name) && unit.lastRuns !== undefined)
   const states = units.length === 0 ? [] : await fleet.listStates({}, signal)
   const badRuns = jobProblems({ units, states, applications: [status] })
+  const store = status.leastCopied && (await fleet.store(signal).catch(undefinedIfNotFound))
+  const ofFiles = largeFileProblems({ applications: [status], store })
   const isWell =
+    ofFiles.length === 0 &&
     !isCrashing &&
     problems.length === 0 &&
     badRuns.length === 0 &&
@@ -83,7 +89,10 @@ export async function printApplicationStatus(
     )
     const ofData = [
       ...backups.map((backup) => describeBackup(backup, clock.nowMs())),
-      ...[...problems, ...badRuns].flatMap(({ message, next }) => [message, `  -> ${next}`]),
+      ...(status.leastCopied?.copies
+        ? [`Large files: each is on at least ${pluralize(status.leastCopied.copies, 'member')}`]
+        : []),
+      ...[...problems, ...badRuns, ...ofFiles].flatMap(({ message, next }) => [message, `  -> ${next}`]),
     ]
     const lines = [heading, ...[...details, ...waits, ...ofData].map((line) => `  ${line}`), '']
     io.stdout.write(renderLines(forTerminal(lines, machines)))

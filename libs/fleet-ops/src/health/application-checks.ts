@@ -72,7 +72,10 @@ export const applicationProblems = ({ applications }: ClusterFacts): readonly Cl
   })
 
 /** Large files that are lost, that no majority of the members has, or that a member cannot copy. Units that run go on. */
-export const largeFileProblems = ({ applications, store }: ClusterFacts): readonly ClusterProblem[] =>
+export const largeFileProblems = ({
+  applications,
+  store,
+}: Pick<ClusterFacts, 'applications' | 'store'>): readonly ClusterProblem[] =>
   applications.flatMap((application) => {
     const { name, leastCopied } = application
     if (leastCopied === undefined) return []

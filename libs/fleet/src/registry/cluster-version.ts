@@ -18,7 +18,7 @@ export const clusterFeatures = {
   dataSuccessors: { version: 3, title: 'giving the data of one unit to another' },
   secretBatches: { version: 3, title: 'changing a secret together with files or other secrets' },
   rollingReplacements: { version: 3, title: 'replacing a running unit in steps' },
-  largeFiles: { version: 3, title: 'a file above 1 MiB' },
+  largeFiles: { version: 3, title: 'shipping large files' },
   globalRestarts: { version: 3, title: 'restarting a global unit in steps' },
 } as const satisfies Record<string, { readonly version: number; readonly title: string }>
 

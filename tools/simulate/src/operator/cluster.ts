@@ -1,8 +1,10 @@
 /** The simulated machines with their real fleetd, the store's quorum, and the faults of both. */
+import type { LargeFileOptions } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import {
+  connectToMembers,
   createFakeSystemd,
   createManualClock,
   createModelKv,
@@ -11,6 +13,7 @@ import {
   type FakeSystemd,
   type ModelKv,
   type TestMachine,
+  testMachineId,
 } from '@cluster/testing'
 import { isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
 import { type BackupHost, spawnBackup } from './backup-program.ts'
@@ -56,6 +59,7 @@ export function createCluster(
   const cancelCrashes: (() => void)[] = []
   let isStoreStopped = false
 
+  const network = { members: new Set(Array.from({ length: Number(memberCount) }, (_, index) => testMachineId(index))) }
   const machines = Array.from({ length: Number(count) }, (_, index) => createMachine(index))
   const members = machines.slice(0, Number(memberCount))
   const isReachable = ({ daemon, isCut, outage }: Machine): boolean =>
@@ -86,6 +90,7 @@ export function createCluster(
         processes.findLast((each) => each.unit === unit && each.machine === name && isListening(each))
           ? undefined
           : 'connection refused',
+      largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
         ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
         readLog: async function* () {},
@@ -116,12 +121,22 @@ export function createCluster(
       address: `10.0.0.${index + 1}`,
       systemd,
       zoneText,
+      files: daemon.files,
       daemon,
       isCut: false,
       outage: undefined,
       disconnectedMs: 0,
       connectedMs: 0,
       unreachableMs: 0,
+    }
+  }
+
+  function largeFilesOf(id: string): Omit<LargeFileOptions, 'storage'> {
+    const reach = (wanted: string) => machines.find((each) => each.id === wanted && isReachable(each))?.daemon
+    const member = { listMembers: async () => [...network.members], quotaBytes: 2 ** 30 }
+    return {
+      peers: connectToMembers(network, id, (other) => reach(id) && reach(other)),
+      member: network.members.has(id) ? member : undefined,
     }
   }
 

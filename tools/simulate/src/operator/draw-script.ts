@@ -44,8 +44,14 @@ export function drawScript(seed: number): readonly string[] {
     ])
     lines.push(...round(), maybe(0.3, 'sleep 1', 'sleep 5', 'sleep 20'), maybe(0.25, 'check'))
   }
-  return [...lines, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
+  // Each version of a large file is hashed on every member, so only a quarter of the seeds have one.
+  const shipped = members > 0 && seed % 4 === 0 ? lines.map(withLargeFile) : lines
+  return [...shipped, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
 }
+
+/** Gives the web server of an application a program that is too large for the store. */
+const withLargeFile = (line: string): string =>
+  line.startsWith('write shop/web@.service') ? `${line} File=web.bin` : line
 
 function setSecrets({ files, name }: Folder): readonly string[] {
   const hasSecret = files.some(({ settings }) => settings.includes('Secret='))

@@ -19,7 +19,7 @@ import { checkVersions } from '../oracle/versions.ts'
 import { checkServerStop, checkWork } from '../oracle/work.ts'
 import { type Cluster, createCluster } from './cluster.ts'
 import { type CommandStep, parseScript, type Settings, type Step } from './script.ts'
-import { renderUnitFile, stemOf } from './unit-files.ts'
+import { renderLargeFile, renderUnitFile, stemOf } from './unit-files.ts'
 
 export type ScriptOutcome = {
   /** The first failure of each promise and cause, with the index of the line during which it was found. */
@@ -178,6 +178,8 @@ function createRun(settings: Settings) {
     if (content === undefined) return void [files.delete(path), computer.files.delete(path)]
     files.set(path, content)
     computer.files.set(path, renderUnitFile(path, content))
+    if (content['File'])
+      computer.files.set(path.replace(/[^/]*$/, content['File']), renderLargeFile(content['version']))
     getOrCreate(folders, stemOf(path), () => new Set()).add(path.replace(/[^/]*$/, ''))
   }
 

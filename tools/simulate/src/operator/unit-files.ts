@@ -42,6 +42,9 @@ export function renderUnitFile(path: string, settings: Settings): string {
     .join('\n')
 }
 
+/** The content of the large file that `File=` names. It is binary, and differs for each version. */
+export const renderLargeFile = (version: string | number = 0): string => `\0${version}`.padEnd(2 ** 20 + 1)
+
 /** The last value of a key in the text of a unit. */
 export const readSetting = (text: string, key: string): string | undefined =>
   text.split(`\n${key}=`).slice(1).at(-1)?.split('\n', 1)[0]

@@ -1,6 +1,6 @@
 /** All that the oracle may see: the simulated machines, and the commands with their output. It has no store. */
 import type { Session } from '@cluster/cluster-view'
-import type { FakeSnapshot, FakeSystemd } from '@cluster/testing'
+import type { FakeSnapshot, FakeSystemd, TestMachine } from '@cluster/testing'
 import type { MachineFault, Settings } from '../operator/script.ts'
 import { readSetting, stemOf } from '../operator/unit-files.ts'
 import type { Failure, PromiseName } from './promises.ts'
@@ -47,6 +47,7 @@ export type ObservedMachine = {
   readonly id: string
   readonly address: string
   readonly systemd: Pick<FakeSystemd, 'runtimeOf' | 'textOf' | 'crash'>
+  readonly files: TestMachine['files']
   readonly zoneText: () => string | undefined
   readonly isCut: boolean
   readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined

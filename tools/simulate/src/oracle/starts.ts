@@ -1,5 +1,5 @@
 /** Looks for the command that justifies each start of a process. */
-import { readSetting, stemOf } from '../operator/unit-files.ts'
+import { readSetting, renderLargeFile, stemOf } from '../operator/unit-files.ts'
 import {
   affects,
   type Command,
@@ -15,7 +15,14 @@ import {
 const startingCommands = ['start', 'restart', 'apply', 'rollback', 'scale', 'secret set']
 
 export function checkStart(observation: Observation, process: Process): void {
-  const rules = [startsLoadedJob, startsUnsubmittedVersion, startsStoppedUnit, repeatsJob, runsTwice]
+  const rules = [
+    startsLoadedJob,
+    startsUnsubmittedVersion,
+    startsWithWrongFile,
+    startsStoppedUnit,
+    repeatsJob,
+    runsTwice,
+  ]
   for (const rule of rules) {
     const [cause, text] = rule(observation, process) ?? []
     if (cause !== undefined)
@@ -44,6 +51,15 @@ const startsUnsubmittedVersion: Rule = (observation, { unit, flags: { version = 
     [...files].some(([path, settings]) => stemOf(path) === stemOf(unit) && Number(settings['version'] ?? 0) === version)
   const isSubmitted = commandsSince(observation, 0, 'apply', 'start', 'load', 'submit').some(hasVersion)
   return isSubmitted ? undefined : ['unsubmitted-version', `no command has submitted version ${version}`]
+}
+
+const startsWithWrongFile: Rule = (observation, { machine, text, flags: { version } }) => {
+  const path = readSetting(text, 'File')
+  if (path === undefined) return undefined
+  const files = findMachine(observation, machine)?.files.sets.get(readSetting(text, 'FileSet') ?? '')
+  const isRight =
+    new TextDecoder().decode(files?.find((file) => file.path === path)?.content) === renderLargeFile(version)
+  return isRight ? undefined : ['wrong-file', `the machine lacks the ${path} of its version`]
 }
 
 const startsStoppedUnit: Rule = (observation, process) => {

@@ -1,0 +1,80 @@
+/** Bugs against the promises for files above 1 MiB. */
+import type { PlantedBug } from '../planted-bug.ts'
+
+const tests = 'libs/fleet/test/large-files.test.ts'
+const guide = 'docs/own-program.md'
+
+export const largeFileBugs: readonly PlantedBug[] = [
+  {
+    name: 'large-file-on-one-member',
+    about: 'An upload succeeds when one member has the file.',
+    promise: ['ARCHITECTURE.md', 'commits a large file that no majority of the members has had on disk'],
+    file: 'libs/fleet/src/registry/large-files.ts',
+    find: '2 * count > members',
+    replace: 'count > 0 * members',
+    test: [tests, 'succeeds only when a majority'],
+  },
+  {
+    name: 'large-file-unchecked',
+    about: 'A file gets its name whatever its content.',
+    promise: ['ARCHITECTURE.md', 'a machine uses a copy with another hash'],
+    file: 'libs/fs/src/large-file-directory.ts',
+    find: "if (hash.digest('hex') !== sha256) return false",
+    replace: '',
+    test: ['libs/fs/src/large-file-directory.test.ts', 'gets its name only if it has that hash'],
+  },
+  {
+    name: 'large-file-for-any-certificate',
+    about: "A user's certificate fetches large files.",
+    promise: ['docs/security.md', '[^file-readers]'],
+    file: 'libs/fleet/src/large-files/serve.ts',
+    find: "role !== 'agent' && role !== 'member'",
+    replace: 'role === undefined',
+    test: [tests, 'only to the certificate of a machine'],
+  },
+  {
+    name: 'large-file-streams-unlimited',
+    about: 'One machine may take all downloads of a member.',
+    promise: ['docs/security.md', '[^file-streams]'],
+    file: 'libs/fleet/src/large-files/serve.ts',
+    find: 'callerMax: 4',
+    replace: 'callerMax: 32',
+    test: [tests, 'limit the downloads of each machine'],
+  },
+  {
+    name: 'large-file-uploads-unlimited',
+    about: 'A user may leave any number of uploads unfinished.',
+    promise: ['docs/security.md', '[^file-uploads]'],
+    file: 'libs/fleet/src/large-files/uploads.ts',
+    find: 'uploadsMax = 8',
+    replace: 'uploadsMax = 8000',
+    test: [tests, 'at most eight unfinished uploads'],
+  },
+  {
+    name: 'large-file-fills-the-disk',
+    about: "An upload may fill the disk of the store's log.",
+    promise: ['docs/security.md', '[^file-reserve]'],
+    file: 'libs/fleet/src/large-files/partial-copy.ts',
+    find: 'reserveBytes = 1024 ** 3',
+    replace: 'reserveBytes = 0',
+    test: [tests, 'less than 1 GiB free'],
+  },
+  {
+    name: 'large-file-of-previous-revision-deleted',
+    about: 'Only the files of the good revision are kept.',
+    promise: [guide, 'the last good one, and the good one before that'],
+    file: 'libs/rollout/src/application.ts',
+    find: 'good, previous?.number,',
+    replace: 'good,',
+    test: [tests, 'keep the files of the last two good revisions'],
+  },
+  {
+    name: 'member-leaves-with-the-copies',
+    about: 'A member is removed before the others have its files.',
+    promise: [guide, 'wait until a majority of the other members has the files'],
+    file: 'libs/fleet/src/api/store.ts',
+    find: 'return copying ?? (',
+    replace: 'return (',
+    test: [tests, 'let none of them leave'],
+  },
+]
