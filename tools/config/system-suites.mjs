@@ -127,6 +127,7 @@ export const systemSuites = [
     'docker',
     'exec',
     'files',
+    'image-digests',
     'name-docker',
     'name-podman',
     'podman',

@@ -18,6 +18,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   scale: ['web@ 1'],
   'secret init': ['--force'],
   'secret set': ['shop/pw'],
+  'secret login': ['--username ci blog/ ghcr.io'],
   'secret remove': ['shop/pw'],
   'secret rotate-key': [''],
   start: ['--replace next/shop/', '--replace d*'],
@@ -105,6 +106,7 @@ const deployedWorld = readOnlyWorld(async () => {
     'secret init',
     'secret set shop/pw',
     'secret set blog/pw',
+    'secret login --username ci blog/ ghcr.io',
     'apply --yes shop/',
   )
   world.files.set('shop/web@.service', web('Nice=2'))

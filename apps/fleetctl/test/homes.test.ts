@@ -242,6 +242,18 @@ describe('a container whose path is missing', () => {
     expect(world.cluster.runsOn('med.service')).toEqual([1])
   })
 
+  it('is told to install podman on a machine without it, and gets no home there', async () => {
+    const world = await worldWith({ 'med/med.container': `${media}[X-Fleet]\nMachineID=${first}\n` })
+    const { systemd } = world.cluster.machine(0)
+    systemd.slowStart('med.service')
+    world.meanwhile = () =>
+      systemd.upNames().includes('med.service') && systemd.crash('med.service', { kind: 'exited', status: 203 })
+    expect(await run(world, 'apply med/', 1)).toContain('apt install podman')
+    world.files.set('med/med.container', `${media}[X-Fleet]\nMachineID=${second}\n`)
+    await run(world, 'apply med/')
+    expect(world.cluster.runsOn('med.service')).toEqual([1])
+  })
+
   it('keeps the home at which it has run', async () => {
     const world = await lackingOn([])
     await run(world, 'apply med/')

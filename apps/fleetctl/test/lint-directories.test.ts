@@ -147,7 +147,7 @@ it('does not tie units together with --fix that start keeps together anyway', as
   expect(readFileSync(join(root, 'app/b.timer'), 'utf8')).toBe(timer)
 })
 
-it('says at the line of Image= that the latest image cannot be rolled back', async () => {
+it('says at the line of Image= that the image has no version', async () => {
   const files = { 'app/a.container': '[Container]\nExec=true\nImage=docker.io/library/busybox\n' }
   expect(await lint(files, '--severity=info', 'app')).toEqual(['app/a.container:3 UF135'])
 })

@@ -31,6 +31,7 @@ async function fleetOptions(config: Partial<FleetdConfig>) {
     probeExec: () => expect.unreachable(),
     openSession: () => expect.unreachable(),
     readUsage: () => expect.unreachable(),
+    resolveTag: () => expect.unreachable(),
   })
   using create = vi.spyOn(await import('@cluster/fleet'), 'createFleet').mockRejectedValue(new Error('creating'))
   const closers: (() => unknown)[] = []

@@ -242,6 +242,7 @@ describe("fleetd's client of an external store", () => {
       probeExec: () => expect.unreachable(),
       openSession: () => expect.unreachable(),
       readUsage: () => expect.unreachable(),
+      resolveTag: () => expect.unreachable(),
     })
     using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd').mockImplementation(() => {
       throw new Error('connecting')

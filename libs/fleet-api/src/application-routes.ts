@@ -55,6 +55,15 @@ export const applicationRoutes = {
     bodyBytesMax: revisionBodyBytesMax,
     reply: applications.plan,
   }),
+  /** Takes an entry of a plan's `images`. Needs `submit` for its group. */
+  resolveImage: route('POST', '/fleet/v1/apps/{name}/images', 'submit-some', {
+    summary: 'Have a machine pull a tag, and tell its digest',
+    ...ofApplication,
+    isIdempotent: true,
+    timeoutMs: 3_600_000,
+    body: applications.resolveRequest,
+    reply: applications.resolution,
+  }),
   applicationHistory: route('GET', '/fleet/v1/apps/{name}/history', 'read', {
     summary: 'The revisions of an application, oldest first',
     ...noSuchApplication,

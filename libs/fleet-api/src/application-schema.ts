@@ -84,8 +84,37 @@ export const secretsAtOnceMax = 16
 /** The most secrets that may change with one revision. A Compose project has one for each service. */
 const secretsPerCommitMax = 64
 
+const imageName = limitedString(512)
+
+/** The most tags that one plan asks to resolve, and that one commit can bring. */
+export const digestsAtOnceMax = 256
+
+export const resolveRequest = wireObject({
+  group: limitedString(),
+  image: imageName,
+  client: imageName,
+  machines: limitedArray(limitedString(), 3000),
+})
+
+/** `skipped`: the image may be on the machines only, or no machine can be asked. */
+export const resolution = wireObject({
+  kind: v.picklist(['resolved', 'skipped', 'failed']),
+  digest: optionalText,
+  machine: optionalText,
+  text: optionalText,
+  hint: optionalText,
+})
+
 const applyFields = {
   revision,
+  isPull: option,
+  /** For the tags that are new to the application, or with `isPull` for all. */
+  digests: v.optional(
+    limitedArray(
+      v.object({ image: imageName, digest: v.pipe(text, v.regex(/^sha256:[\da-f]{64}$/)) }),
+      digestsAtOnceMax,
+    ),
+  ),
   isRestart: option,
   isRetry: option,
   isNamed: option,
@@ -178,6 +207,19 @@ export const plan = wireObject({
       rollback: v.optional(v.picklist(['kept', 'downgraded'])),
       jobs: v.optional(v.object({ units: v.array(text), areEnded: v.boolean() })),
     }),
+  ),
+  /** The image tags of each group. `resolve` is for `resolveImage`, and a client adds `problem` if that gives no digest. */
+  images: v.optional(
+    v.array(
+      v.object({
+        group: text,
+        image: text,
+        before: optionalText,
+        digest: optionalText,
+        resolve: v.optional(v.object({ client: text, machines: v.array(text) })),
+        problem: optionalText,
+      }),
+    ),
   ),
   sources: sourceChanges,
   pruned: v.array(text),

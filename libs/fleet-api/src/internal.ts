@@ -4,10 +4,7 @@
  * @packageDocumentation
  */
 
-export {
-  fileEntries as fileEntriesSchema,
-  revision as revisionSchema,
-} from './application-schema.ts'
+export { digestsAtOnceMax, fileEntries as fileEntriesSchema, revision as revisionSchema } from './application-schema.ts'
 export { createFleetClient } from './client.ts'
 export {
   addressLabel,

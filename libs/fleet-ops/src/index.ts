@@ -7,6 +7,7 @@
 
 export type { ApplicationFiles } from './applications/apply.ts'
 export { type CommitOptions, commitRevision, type RevisionContent } from './applications/commit-revision.ts'
+export { type PlanOptions, planRevision } from './applications/plan-revision.ts'
 export type { UploadProgress } from './applications/upload-large-files.ts'
 export { watchApplication } from './applications/watch-application.ts'
 export { watchClusterChanges } from './cluster/changes.ts'

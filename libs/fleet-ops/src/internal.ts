@@ -3,7 +3,6 @@
  * @packageDocumentation
  */
 
-export { toPlanOptions } from './applications/commit-revision.ts'
 export {
   countReady,
   haltedRemedy,

@@ -52,6 +52,7 @@ describe('the API', () => {
     namedHealthChecks: (cluster) => start(cluster, 'a.service', 'Port=443', 'HealthCheck=https /'),
     dataSuccessors: (cluster) => apply(cluster, 'renamed.service', withData),
     secretBatches: ({ client }) => client.setSecrets('shop', { secrets }),
+    registryLogins: ({ client }) => client.setSecret('shop', { name: 'registry-login.ghcr.io', base64: btoa('a:b') }),
     rollingReplacements: ({ client }) =>
       client.putUnitText('web.service', {
         text: '[Service]\nExecStart=/bin/sleep 2\n[X-Fleet]\nMaxUnavailable=1\n',

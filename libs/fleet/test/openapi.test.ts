@@ -119,6 +119,7 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/blobs/{name}/content', emptyBlob],
   ['GET', '/fleet/v1/blobs/{name}/content', emptyBlob],
   ['POST', '/fleet/v1/apps/{name}/plan', 'shop', { revision: revisionOf(1) }],
+  ['POST', '/fleet/v1/apps/{name}/images', 'shop', { group: 'a.service', client: 'podman', image: 'a', machines: [] }],
   ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(1), basedOn: 0 }],
   ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(2), basedOn: 1 }],
   ['POST', '/fleet/v1/apps/{name}/rollback', 'shop', { to: 1 }],

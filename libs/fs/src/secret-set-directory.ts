@@ -8,12 +8,12 @@ import { isAtomicWriteTempName, writeFileAtomic } from './write-file-atomic.ts'
 const isSha256 = (name: string): boolean => /^[0-9a-f]{64}$/.test(name)
 
 /**
- * Keeps sets of secrets below `root`, which it creates when it first needs it. Calls for one set must not overlap. All
+ * Keeps sets of secrets below `root`, which it creates when it first needs it. A set named `HASH.SUFFIX` is not listed. Calls for one set must not overlap. All
  * methods throw the system's errors, and all that use a set refuse a `root` that is not on ramfs or tmpfs.
  */
 export function createSecretSetDirectory(root: string) {
   function directoryOf(sha256: string): string {
-    if (!isSha256(sha256)) throw new RangeError(`"${sha256}" is not a SHA-256`)
+    if (!isSha256(sha256.replace(/\.[a-z]+$/, ''))) throw new RangeError(`"${sha256}" is not a SHA-256`)
     ensureVolatileDirectory(root, 0o700)
     return join(root, sha256)
   }

@@ -54,6 +54,8 @@ export type Proposal = {
 export type ApplyOptions = {
   /** `--restart`: make a revision that restarts every instance. */
   readonly isRestart?: boolean | undefined
+  /** `--pull`: the image tags of the content have the digests that their registries have now. */
+  readonly isPull?: boolean | undefined
   /** `--retry`: accept content that has failed before. */
   readonly isRetry?: boolean | undefined
   /** `--name` was given, so the directory need not share a unit with the application. */
@@ -75,7 +77,7 @@ export function proposeApply(
   stored: StoredApplication,
   units: UnitTexts,
   content: Revision,
-  { isRestart, isRetry, isNamed }: ApplyOptions = {},
+  { isRestart, isPull, isRetry, isNamed }: ApplyOptions = {},
 ): { readonly proposal: Proposal; readonly refusals: readonly Refusal[] } {
   const { name, application } = stored
   const wanted = application?.state === 'destroying' ? undefined : wantedRevision(stored)
@@ -104,7 +106,9 @@ export function proposeApply(
     const reason =
       failed.failure === undefined ? '' : `: ${failed.failure.unit}: ${describeInstanceFailure(failed.failure.reason)}`
     const text = `this content has failed as revision ${failed.number}${reason}`
-    refusals.push({ kind: 'failed-before', text, hint: 'change it, or add --retry to try it again' })
+    const pull = !isPull && content.groups.some((group) => group.text.includes('@sha256:'))
+    const hint = `change it, or add --retry to try it again${pull ? '; --pull takes an image that was pushed since' : ''}`
+    refusals.push({ kind: 'failed-before', text, hint })
   }
   if (!isRestart && !(isStillRunning && failed) && wanted !== undefined && isCurrent(stored, content))
     return { proposal: { revision: wanted, scale }, refusals }
@@ -113,7 +117,12 @@ export function proposeApply(
   // An instance can have a higher generation than the next number if it has outlived an application of the same name.
   const generationOf = (group: string) =>
     isRestart ? Math.max(next, (generations.get(group) ?? 0) + 1) : generations.get(group)
-  const cause: RevisionCause = { kind: 'apply', isRestart: isRestart || undefined, isRetry: failed && true }
+  const cause: RevisionCause = {
+    kind: 'apply',
+    isRestart: isRestart || undefined,
+    isPull: isPull || undefined,
+    isRetry: failed && true,
+  }
   return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
 }
 
@@ -206,15 +215,18 @@ export function proposeSecretChange(
   if (application === undefined || application.state === 'destroying' || wanted === undefined) return undefined
   // A new secret must not downgrade or remove a group that a rollback has left alone.
   const present = withKeptGroups(wanted, keptAfterFailure(stored, units))
-  const named = revisionSecrets(present).filter((each) => names.includes(each.name))
-  if (named.length === 0) return undefined
+  // Binding adds and removes the logins of registries, so both sides count.
+  const bound = bindSecrets(present, name, secrets)
+  const usesIn = (revision: Revision, secret: string): string =>
+    revisionSecrets(revision)
+      .flatMap((each) => (each.name === secret ? `${each.group.name} ${each.version}` : []))
+      .join()
+  if (names.every((secret) => usesIn(present, secret) + usesIn(bound, secret) === '')) return undefined
   const { scale } = application
-  const [first, ...others] = names.filter((secret) =>
-    named.some((each) => each.name === secret && each.version !== secrets.get(secret)?.version),
-  )
+  const [first, ...others] = names.filter((secret) => usesIn(present, secret) !== usesIn(bound, secret))
   if (first === undefined) return { revision: wanted, scale }
   const generations = restartGenerations(stored, units)
-  const revision = withGenerations(bindSecrets(present, name, secrets), (group) => generations.get(group))
+  const revision = withGenerations(bound, (group) => generations.get(group))
   return { revision, scale, cause: { kind: 'secret', name: first, others: others.length === 0 ? undefined : others } }
 }
 

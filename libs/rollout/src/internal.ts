@@ -65,7 +65,7 @@ export {
 export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export { quoteLengthMax } from './facts/failure.ts'
-export { findDowngrades, keptAfterFailure } from './kept-groups.ts'
+export { findDowngrades, keptAfterFailure, withKeptGroups } from './kept-groups.ts'
 export { mayGatherAdditions, onlyAdds } from './name-growth.ts'
 export {
   declaredPorts,
@@ -90,5 +90,5 @@ export { currentOrNextWindow } from './reboot/window.ts'
 export { createPredecessorFinder, homeUnitOf, isHomeUnit } from './renames.ts'
 export { type FileSet, fileSetDirectory, isLargeFile, type LargeFileEntry, revisionLimits } from './revision.ts'
 export { instanceName, replicaCount, revisionInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
-export { bindSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'
+export { bindSecrets, mayNeedSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'
 export { groupOf, groupStepsSchema, rebalanceCause, stepRequestSchema } from './steps.ts'

@@ -10,7 +10,13 @@ import {
   type SecretReference,
   type UnitOption,
 } from '@cluster/unit-file'
-import { secretSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
+import {
+  findNeededLogins,
+  isLoginSecret,
+  loginDirectorySuffix,
+  secretSetsDirectory,
+  secretsPlaceholder,
+} from '@cluster/unit-file/internal'
 import { sha256Hex } from './build/encoding.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 
@@ -36,15 +42,25 @@ function groupSecrets(group: RevisionGroup): readonly GroupSecret[] {
 export const secretSetOf = (application: string, secrets: readonly SecretReference[]): string =>
   sha256Hex(new TextEncoder().encode([application, ...secrets.map(renderReference).sort()].join('\n')))
 
-/** The revision with the versions that hold now. A name that `versions` lacks stays without a version. */
+/** Whether binding may change a revision: it names secrets, or may need the login of a registry. */
+export const mayNeedSecrets = (revision: Revision | undefined): boolean =>
+  revisionSecrets(revision).length > 0 || (revision?.groups.some(({ text }) => containerClient.test(text)) ?? false)
+
+const containerClient = /docker|podman|nerdctl/
+
+/**
+ * The revision with the versions that hold now. A name that `versions` lacks stays without a version. Each unit also gets
+ * the registry logins that it needs.
+ */
 export const bindSecrets = (revision: Revision, application: string, versions: SecretVersions): Revision =>
-  rewriteTexts(revision, (options) => {
+  rewriteTexts(revision, (given) => {
+    const options = withLogins(withoutSecretBinding(given), [...versions.keys()].filter(isLoginSecret))
     const secrets = namesOf(options).map((name) => ({ name, version: versions.get(name)?.version }))
-    if (secrets.length === 0) return withoutSecretBinding(options)
+    if (secrets.length === 0) return options
     const set = secretSetOf(application, secrets)
     const only = [...new Set(secrets.flatMap(({ name }) => versions.get(name)?.only ?? []))].sort()
     const directory = `${secretSetsDirectory}/${set}`
-    const others = withoutSecretBinding(options).filter((option) => !isSetting(option, 'Secret'))
+    const others = options.filter((option) => !isSetting(option, 'Secret'))
     return [
       ...others.map((option) => ({ ...option, value: option.value.replaceAll(secretsPlaceholder, directory) })),
       ...secrets.map((secret) => setting('Secret', renderReference(secret))),
@@ -53,20 +69,32 @@ export const bindSecrets = (revision: Revision, application: string, versions: S
     ]
   })
 
-/** The options without the lines and paths that depend on the versions of secrets, except `Secret=` itself. */
+const loginAssignment = `DOCKER_CONFIG=${secretsPlaceholder}${loginDirectorySuffix}`
+
+function withLogins(options: readonly UnitOption[], logins: readonly string[]): readonly UnitOption[] {
+  const needed = findNeededLogins(options, logins).map((name) => setting('Secret', name))
+  return needed.length === 0
+    ? options
+    : [...options, { section: 'Service', name: 'Environment', value: loginAssignment }, ...needed]
+}
+
+/** The options without the lines and paths that depend on the versions of secrets, except the user's `Secret=`. */
 export function withoutSecretBinding(options: readonly UnitOption[]): readonly UnitOption[] {
   const set = options.findLast((option) => isSetting(option, 'SecretSet'))?.value
   const restore = (value: string) => value.replaceAll(`${secretSetsDirectory}/${set}`, () => secretsPlaceholder)
   return options
     .filter((option) => !isSetting(option, 'SecretSet') && !isSetting(option, 'SecretOnly'))
     .map((option) => (set === undefined ? option : { ...option, value: restore(option.value) }))
+    .filter(
+      (option) => option.value !== loginAssignment && !(isSetting(option, 'Secret') && isLoginSecret(option.value)),
+    )
 }
 
 function rewriteTexts(revision: Revision, change: (options: readonly UnitOption[]) => readonly UnitOption[]): Revision {
   const rewrite = (text: string): string => {
-    const options = text.includes('Secret') ? readOptionsOrEmpty(text) : []
-    const hasSecrets = options.some(({ section, name }) => section === 'X-Fleet' && name.startsWith('Secret'))
-    return hasSecrets ? renderOptions(change(options)) : text
+    const options = text.includes('Secret') || containerClient.test(text) ? readOptionsOrEmpty(text) : []
+    const changed = change(options)
+    return [...options, ...changed].some(isSecretSetting) ? renderOptions(changed) : text
   }
   const groups = revision.groups.map((group) => {
     const instances = group.instances?.map((each) => ({ ...each, text: each.text && rewrite(each.text) }))
@@ -79,4 +107,5 @@ const secretsOf = (options: readonly UnitOption[]) => readFleetSettings('unit.se
 const namesOf = (options: readonly UnitOption[]) => [...new Set(secretsOf(options).map(({ name }) => name))].sort()
 const renderReference = ({ name, version }: SecretReference) => (version === undefined ? name : `${name}@${version}`)
 const isSetting = (option: UnitOption, name: string): boolean => option.section === 'X-Fleet' && option.name === name
+const isSecretSetting = ({ section, name }: UnitOption): boolean => section === 'X-Fleet' && name.startsWith('Secret')
 const setting = (name: string, value: string): UnitOption => ({ section: 'X-Fleet', name, value })

@@ -13,6 +13,7 @@ import { ensureDirectory } from '@cluster/fs'
 import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
+import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import {
   type JobKind,
   type JournalEntry,
@@ -31,6 +32,7 @@ import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { dropOomProtection } from './oom-score.ts'
 import { readProcessJournal, supervisorLogIdentifier } from './process-journal.ts'
+import { processSecretSetsDirectory } from './secret-sets.ts'
 import { isAlive } from './service/process-table.ts'
 import { findRunningSupervisor } from './supervisor-lock.ts'
 import { msSinceBoot } from './unit-controller.ts'
@@ -172,7 +174,8 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     reloadUnit: (name) => order('reload-unit', name),
     async pullImage(image, signal, unit) {
       if (unit !== undefined && hasConfiningFile(unit, [join(directory, 'units')])) return
-      await pullMissingImage(image, (argv) => runClient(argv, environment, signal))
+      const loginDirectory = image.loginDirectory?.replace(secretSetsDirectory, processSecretSetsDirectory(directory))
+      await pullMissingImage({ ...image, loginDirectory }, (argv) => runClient(argv, environment, signal))
     },
     findStoppedRequirements: async (name, requirements) =>
       (await ask({ method: 'stopped-requirements', name, requirements: [...requirements] })).stopped ?? [],

@@ -10,11 +10,13 @@ import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
+  type ContainerImage,
   type JobKind,
   type MachineUsage,
   type OpenUnitSession,
   type ProbingUnitManager,
   SystemdError,
+  type TagResolution,
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import {
@@ -23,6 +25,7 @@ import {
   defaultUnitsDirectory,
   pullMissingImage,
   requireManageableName,
+  resolveImageTag,
   unitNameTakenError,
   unitReloadError,
 } from '@cluster/unit-manager/internal'
@@ -35,7 +38,7 @@ import { isImplicitSlice } from './host-unit-files.ts'
 import { readLastLines } from './journal.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
 import { createReloadJobs } from './reload-jobs.ts'
-import { runAsTransientUnit } from './run-as-unit.ts'
+import { captureTransientUnit, runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { findStoppedRequirements } from './stopped-requirements.ts'
 import { managerCallForUnit } from './systemd-bus.ts'
@@ -66,6 +69,8 @@ export type DbusUnitManager = ProbingUnitManager & {
   readonly openSession: OpenUnitSession
   /** @throws SystemdError `systemd/unavailable`, `systemd/timeout` */
   readonly readUsage: () => Promise<MachineUsage>
+  /** Pulls a tag as root, and tells its digest. Calls for one tag must not overlap. */
+  readonly resolveTag: (image: ContainerImage) => Promise<TagResolution>
 }
 
 /**
@@ -246,6 +251,7 @@ export async function openDbusUnitManager({
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)
     },
     lastLines: readLastLines,
+    resolveTag: (image) => resolveImageTag(image, captureTransientUnit),
     readUsage: async () => readUsage(connection(), await list()),
     async openSession(request, signal) {
       const { unit, mode } = request

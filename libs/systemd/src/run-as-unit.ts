@@ -3,6 +3,7 @@
  * detect that it cannot mount, and cache that result for all other users.
  */
 import { execFile } from 'node:child_process'
+import { err, ok, type Result } from '@cluster/prelude'
 
 /** Resolves to undefined on success, and to the error output on failure. */
 export type CommandRunner = (argv: readonly string[], signal?: AbortSignal) => Promise<string | undefined>
@@ -10,7 +11,13 @@ export type CommandRunner = (argv: readonly string[], signal?: AbortSignal) => P
 /** One hour, because the command may pull a container image of several gigabytes. */
 const timeoutMs = 3_600_000
 
-export const runAsTransientUnit: CommandRunner = (argv, signal) =>
+export const runAsTransientUnit: CommandRunner = async (argv, signal) => {
+  const result = await captureTransientUnit(argv, signal)
+  return result.ok ? undefined : result.error
+}
+
+/** Resolves to the output on success, and to the error output on failure. */
+export const captureTransientUnit = (argv: readonly string[], signal?: AbortSignal): Promise<Result<string, string>> =>
   new Promise((resolve) => {
     // Escape `$`, which systemd would expand as a variable.
     const escaped = argv.map((word) => word.replaceAll('$', '$$$$'))
@@ -19,6 +26,6 @@ export const runAsTransientUnit: CommandRunner = (argv, signal) =>
       'systemd-run',
       words,
       { timeout: timeoutMs, signal, maxBuffer: 64 * 1024 * 1024 },
-      (error, _stdout, stderr) => resolve(error === null ? undefined : stderr || error.message),
+      (error, stdout, stderr) => resolve(error === null ? ok(stdout) : err(stderr || error.message)),
     )
   })

@@ -125,6 +125,9 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   ],
   planApplication: revisions,
   commitApplication: revisions,
+  resolveImage: () => [
+    { body: { group: 'a.service', client: 'podman', image: 'a'.repeat(512), machines: times(3000, String) } },
+  ],
   scaleApplication: fixed({ body: { group: 'w@.service', count: 9999 } }),
   planRebalance: fixed({ body: { maxMoves: 1000 } }),
   startRebalance: () => [{ body: { moves: times(1000, (at) => ({ unit: `w@${at}.service`, from: 'a', to: 'b' })) } }],

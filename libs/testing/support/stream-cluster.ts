@@ -3,7 +3,14 @@ import type { FleetOptions } from '@cluster/fleet'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createMessageSocketPair, type HttpRequest } from '@cluster/http/internal/portable'
 import { createChannel } from '@cluster/prelude/internal'
-import type { JournalEntry, MachineUsage, UnitSession, UnitSessionRequest } from '@cluster/unit-manager'
+import type {
+  ContainerImage,
+  JournalEntry,
+  MachineUsage,
+  TagResolution,
+  UnitSession,
+  UnitSessionRequest,
+} from '@cluster/unit-manager'
 import { createTestCluster } from '../src/cluster.ts'
 import { testMachineId } from '../src/machine.ts'
 import { createApiRequest } from './api-cluster.ts'
@@ -92,12 +99,19 @@ export const requestWithCertificate = (
 type StreamClusterOptions = {
   /** The machine with this index is like one of the previous release: it opens no link. */
   readonly unlinked?: number
+  /** What the machine with this index finds out about an image tag. Default: it has no container engine. */
+  readonly resolveTag?: (index: number, image: ContainerImage) => Promise<TagResolution>
   readonly audit?: FleetOptions['audit']
   readonly secretHistoryFile?: FleetOptions['secretHistoryFile']
 }
 
 /** Three machines. The first is the member, and serves the cluster's client. */
-export async function createStreamCluster({ unlinked, audit, secretHistoryFile }: StreamClusterOptions = {}) {
+export async function createStreamCluster({
+  unlinked,
+  resolveTag,
+  audit,
+  secretHistoryFile,
+}: StreamClusterOptions = {}) {
   const journals = [createJournal(), createJournal(), createJournal()] as const
   const sessions = [createSessions(), createSessions(), createSessions()] as const
   /** What each machine reports. A test replaces the entries. */
@@ -125,6 +139,7 @@ export async function createStreamCluster({ unlinked, audit, secretHistoryFile }
         secretHistoryFile,
         streamPorts: {
           scanLog,
+          resolveTag: resolveTag && ((image: ContainerImage) => resolveTag(index, image)),
           readUsage: () => usages[index]?.() ?? Promise.reject(),
           openSession: (sessions[index] ?? sessions[0]).openSession,
         },

@@ -38,6 +38,14 @@ export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.t
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
 export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
+export {
+  findNeededLogins,
+  isLoginSecret,
+  loginDirectorySuffix,
+  loginSecretOf,
+  registryOfImage,
+  registryOfLogin,
+} from './fleet/registry-logins.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,

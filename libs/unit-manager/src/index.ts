@@ -13,6 +13,7 @@ export { SystemdError, type SystemdErrorCode } from './errors.ts'
 export type { HealthProbe, HealthProber, ProbingUnitManager } from './health-probe.ts'
 export type { JournalEntry, JournalScan } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
+export type { TagResolution } from './resolve-tag.ts'
 export { type ActiveStateCategory, classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
 export type { ContainerImage } from './unit-images.ts'
 export type {

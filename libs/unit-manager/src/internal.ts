@@ -25,6 +25,7 @@ export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
+export { findImageTags, isImageTag, withImageDigests } from './image-tags.ts'
 export {
   isQuotable,
   lastLogLines,
@@ -37,6 +38,7 @@ export {
 } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export { canReload, unitReloadError } from './reload.ts'
+export { resolveImageTag } from './resolve-tag.ts'
 export { hasKnownTimeZone, nextCalendarTime } from './rules/calendar.ts'
 export {
   describeCondition,
@@ -64,5 +66,5 @@ export {
 } from './rules/service-rules.ts'
 export { nextElapse } from './rules/timer-machine.ts'
 export { noDependencies, type UnitGraph } from './rules/transaction.ts'
-export { findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
+export { findUnitImages, installCommandOf, loginRemedy, providesOwnImages, pullMissingImage } from './unit-images.ts'
 export { portsAndHealthCheck } from './unit-ports.ts'

@@ -1,32 +1,58 @@
 /** Finds the container images of a unit, so that they can be pulled before the unit is started. Pure. */
 import type { UnitOption } from '@cluster/unit-file'
-import { expandFleetSpecifiers, findContainerRunCommands } from '@cluster/unit-file/internal'
+import {
+  expandFleetSpecifiers,
+  findContainerRunCommands,
+  loginDirectorySuffix,
+  registryOfImage,
+  secretSetsDirectory,
+} from '@cluster/unit-file/internal'
 import { isConfined } from './confinement.ts'
 import { SystemdError } from './errors.ts'
 import { canPrePull } from './image-pull.ts'
 
 /** An image, and the program that runs it, as the unit names it: `/usr/bin/docker`. */
-export type ContainerImage = { readonly client: string; readonly image: string }
+export type ContainerImage = {
+  readonly client: string
+  readonly image: string
+  /** The directory of the `config.json` with the application's registry logins. */
+  readonly loginDirectory?: string | undefined
+  /** The registry is asked also if the machine has the image, so that a wrong login fails before it is needed. */
+  readonly isLoginNew?: boolean | undefined
+}
+
+/** An image with the word that stands for it in the command, such as `app:${VERSION}`. */
+export type WrittenImage = ContainerImage & { readonly written: string }
+
+/** The value of the `Environment=` line by which a commit gives a unit its logins. */
+const loginAssignment = new RegExp(`^DOCKER_CONFIG=(${secretSetsDirectory}/[\\da-f]{64}\\${loginDirectorySuffix})$`)
 
 /**
  * The images of a unit's `docker run` and the like, except those whose name only systemd can expand. A confined unit has
  * none, because a pull ahead of its start runs as root.
  */
 export function findUnitImages(unit: string, options: readonly UnitOption[]): readonly ContainerImage[] {
+  const [loginDirectory] = valuesOf(options, /^Environment$/).flatMap((line) => loginAssignment.exec(line)?.[1] ?? [])
+  const images = findWrittenImages(unit, options).map(({ client, image }) => ({ client, image, loginDirectory }))
+  return [...new Map(images.map((each) => [`${each.client} ${each.image}`, each])).values()]
+}
+
+/** The images of `findUnitImages`, once for each command. */
+export function findWrittenImages(unit: string, options: readonly UnitOption[]): readonly WrittenImage[] {
   if (isConfined(options)) return []
   // A file may override a variable.
   const assignments = valuesOf(options, /^EnvironmentFile$/).length > 0 ? [] : valuesOf(options, /^Environment$/)
   const pairs = assignments.flatMap((line) => [...line.matchAll(/(?:^|[\s"'])(\w+)=["']?([^\s"']*)/g)])
   const variables = new Map(pairs.map(([, name, value]) => [name, value]))
-  const images = valuesOf(options, /^ExecStart/)
+  const runs = valuesOf(options, /^ExecStart/)
     // Of the values of `--pull`, only `never` rules a pull out.
     .flatMap((line) => findContainerRunCommands(line.replace(/\s--pull[= ](?:always|missing|newer)\b/, '')))
     .map((run) => {
       const image = run.image.replace(/\$\{(\w+)\}/g, (whole, name) => variables.get(name) ?? whole)
-      return { ...run, image: expandFleetSpecifiers(unit, image) }
+      return { ...run, written: run.image, image: expandFleetSpecifiers(unit, image) }
     })
     .filter((run) => canPrePull(run) && !/[%$]/.test(run.client + run.image))
-  return [...new Map(images.map(({ client, image }) => [`${client} ${image}`, { client, image }])).values()]
+  return runs.map(({ client, image, written }) => ({ client, image, written }))
 }
 
 /**
@@ -34,8 +60,8 @@ export function findUnitImages(unit: string, options: readonly UnitOption[]): re
  * daemon or proxy. A failed pull then does not mean that the unit cannot start.
  */
 export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
-  valuesOf(options, /^Environment$/).some((line) =>
-    /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
+  valuesOf(options, /^Environment$/).some(
+    (line) => !loginAssignment.test(line) && /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
   ) ||
   valuesOf(options, /^ExecStart/).some((line) => /\b(?:docker|podman|nerdctl) +-| localhost\//.test(line)) ||
   valuesOf(options, /^ExecStartPre$/).some((line) => /\b(?:login|build|load|import|tag)\b/.test(line)) ||
@@ -52,17 +78,49 @@ const valuesOf = (options: readonly UnitOption[], key: RegExp): readonly string[
  * @param run runs a command, and resolves to its error output if it fails
  */
 export async function pullMissingImage(
-  { client, image }: ContainerImage,
+  found: ContainerImage,
   run: (argv: readonly string[]) => Promise<string | undefined>,
 ): Promise<void> {
-  if ((await run([client, 'image', 'inspect', image])) === undefined) return
-  const failure = await run([client, 'pull', '-q', image])
-  if (failure === undefined) return
+  const { client, image, isLoginNew } = found
+  const isPresent = (await run([client, 'image', 'inspect', image])) === undefined
+  if (isPresent && !isLoginNew) return
+  const failure = await run(withLogin(found, [client, 'pull', '-q', image]))
+  if (failure === undefined || (isPresent && !isLoginRefused(failure))) return
   throw new SystemdError(
     'systemd/refused',
     `the image ${image} cannot be pulled: ${failure.trim().split('\n').at(-1)}`,
     {
-      hint: `check its name, and that "${client} pull ${image}" works on the machine`,
+      hint: pullRemedy(found, failure),
     },
   )
+}
+
+function pullRemedy({ client, image }: ContainerImage, failure: string): string {
+  if (isLoginRefused(failure)) return loginRemedy(image)
+  if (image.includes('@') && /manifest unknown|manifest for .* not found/.test(failure)) return deletedDigestRemedy
+  return `check its name, and that "${client} pull ${image}" works on the machine`
+}
+
+export const deletedDigestRemedy =
+  'the registry lacks this digest: push it again, or take the one that the tag has now with "fleetctl apply --pull"'
+
+/** The command with the variable by which both docker and podman find the logins. */
+export const withLogin = ({ loginDirectory }: ContainerImage, argv: readonly string[]): readonly string[] =>
+  loginDirectory === undefined ? argv : ['/usr/bin/env', `DOCKER_CONFIG=${loginDirectory}`, ...argv]
+
+/** Matches the errors of docker and podman for a missing or wrong login. Registries give them for unknown names too. */
+export const refusedLoginPattern =
+  /pull access denied|access to the resource is denied|unauthorized|no basic auth credentials|invalid username\/password|authentication required|: denied\b/i
+
+export const isLoginRefused = (output: string): boolean => refusedLoginPattern.test(output)
+
+export const loginRemedy = (image: string, application = 'APP'): string =>
+  `check the name; if the image is private: fleetctl secret login --username USER ${application}/ ${registryOfImage(image)}`
+
+const packages: Readonly<Record<string, string>> = { podman: 'podman', docker: 'docker.io' }
+
+/** The command that installs a container client on Debian; `undefined` for any other program. */
+export function installCommandOf(program: string): string | undefined {
+  const name = program.slice(program.lastIndexOf('/') + 1)
+  return Object.hasOwn(packages, name) ? `apt install ${packages[name]}` : undefined
 }

@@ -54,7 +54,7 @@ ExecStop=/usr/bin/podman stop www-%i\n${settings}\nPort=auto\nFile=site`,
   })
 
   it('keeps serving when the next image does not exist', async () => {
-    const { code, stdout } = await underLoad(`sed -i s/busybox/absent/ ${directory}/*.*; ${apply}`)
+    const { code, stdout } = await underLoad(`sed -i s/busybox/absent/ ${directory}/*.*; ${apply} --force`)
     expect([code, stdout]).toEqual([1, expect.stringContaining('library/absent')])
   })
 })

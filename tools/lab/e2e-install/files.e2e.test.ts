@@ -87,7 +87,7 @@ Recover=no`,
   await untilPrints('docker exec page cat /files/index.html', 'hello')
   const invocation = await invocationOf('page')
   await page('busybox:missing')
-  expect(await failureOf('fleetctl apply --yes page/')).toContain('the image busybox:missing cannot be pulled')
+  expect(await failureOf('fleetctl apply --yes --force page/')).toContain('the image busybox:missing cannot be pulled')
   expect(await invocationOf('page')).toBe(invocation)
 
   const untilReason = (text: string) =>

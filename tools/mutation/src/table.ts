@@ -6,6 +6,7 @@ import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
+import { imageBugs } from './bugs/images.ts'
 import { invariantBugs } from './bugs/invariants.ts'
 import { leaseBugs } from './bugs/leases.ts'
 import { memoryBugs } from './bugs/memory.ts'
@@ -37,6 +38,7 @@ export const plantedBugs = Object.entries({
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
   streams: streamBugs,
+  images: imageBugs,
   'old-images': oldImageBugs,
   hosts: hostBugs,
   idle: idleBugs,

@@ -1,15 +1,14 @@
 /** The first half of `apply`, and all of `diff`: reads a directory, asks for its plan, and shows it. Writes nothing. */
 
-import { renderLines } from '@cluster/cli'
+import { booleanFlag, renderLines, startProgress } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import type { CommitOptions, RevisionContent } from '@cluster/fleet-ops'
+import { type PlanOptions, planRevision, type RevisionContent } from '@cluster/fleet-ops'
 import {
   findChangedSecrets,
   locateLine,
   quadletSuffix,
   readKnownMachinesOrNone,
   readRevisionFacts,
-  toPlanOptions,
 } from '@cluster/fleet-ops/internal'
 import type { LocalApplication } from '@cluster/fleet-ops/internal/quadlet'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -26,11 +25,14 @@ import { renderPlan } from './plan-text.ts'
 import { renderManualChanges, renderSourceChanges } from './source-diff.ts'
 import { defaultSourceFlags, readSource, type SourceFlags } from './source-flags.ts'
 
+export const pullFlag = booleanFlag({ help: 'Have a machine pull each image tag, and take its digest if it has moved' })
+
 export type PlannedDirectory = Pick<LocalApplication, 'locate' | 'placeOf' | 'newStorage'> & {
+  readonly isPull: boolean
   readonly content: RevisionContent
   readonly plan: ApplicationPlan
   /** The new values of secrets: those of `--secret`, and those of a Compose project that have changed. */
-  readonly secrets: NonNullable<CommitOptions['secrets']>
+  readonly secrets: NonNullable<PlanOptions['secrets']>
 }
 
 /** Builds the revision of a directory or a file, and prints its warnings and errors. */
@@ -38,7 +40,7 @@ export async function readDirectory(
   context: FleetContext,
   path: string,
   flags: SourceFlags = defaultSourceFlags,
-  secrets?: CommitOptions['secrets'],
+  secrets?: PlanOptions['secrets'],
 ) {
   const read = await readSource(context, path, flags, await readRevisionFacts(context, secrets))
   printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
@@ -50,9 +52,8 @@ export async function planDirectory(
   context: FleetContext,
   path: string,
   flags: SourceFlags,
-  options: CommitOptions = {},
+  options: PlanOptions,
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
-  const { fleet, signal } = context
   const read = await readDirectory(context, path, flags, options.secrets)
   if (!read.ok) return err(read.error)
   const { name, revision, blobs, placeOf } = read.value
@@ -65,15 +66,17 @@ export async function planDirectory(
   const { changed, isCompared } = await askAbout(context, name, findChangedSecrets(context, name, read.value.secrets))
   if (!isCompared) printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${name}/`)
   const secrets = { ...changed, ...options.secrets }
-  const request = { ...toPlanOptions({ ...options, secrets }), isNamed: flags.name !== '', revision }
-  const plan = await askAbout(context, name, fleet.planApplication(name, request, signal))
-  return ok({ ...read.value, content: { revision, blobs, largeFiles }, plan, secrets })
+  const progress = startProgress(context.io, context.clock, { quietMs: 0 })
+  const onPull = (image: string): void => progress.show(`A machine pulls ${image}`)
+  const request = planRevision(context, name, revision, { ...options, secrets, isNamed: flags.name !== '', onPull })
+  const plan = await askAbout(context, name, request.finally(progress.clear))
+  return ok({ ...read.value, content: { revision, blobs, largeFiles }, plan, secrets, isPull: options.isPull === true })
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
 export async function renderDirectoryPlan(
   context: FleetContext,
-  { plan, content, newStorage, placeOf }: PlannedDirectory,
+  { plan, content, newStorage, placeOf, isPull }: PlannedDirectory,
   linesMax: number,
 ): Promise<string> {
   const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
@@ -84,9 +87,10 @@ export async function renderDirectoryPlan(
   })
   const advice =
     empty.length > 0 ? ["  Docker's volumes are not used. Data stays only if this cluster has had it before."] : []
+  const isSettled = isPull && plan.images?.every(({ before, digest, problem }) => before === digest && !problem)
   return (
     renderPlan(plan, style) +
-    renderLines([...empty, ...advice]) +
+    renderLines([...empty, ...advice, isSettled ? 'No image tag has moved.' : undefined]) +
     sources +
     (await renderManualChanges(context, plan, content, style))
   )

@@ -2,7 +2,7 @@
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
 import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
@@ -47,10 +47,13 @@ export function renderGroups(plan: ApplicationPlan, style: TextStyle): string {
   const removed = new Set(
     groups.flatMap(({ instances }) => instances.flatMap(({ unit, change }) => (change === 'remove' ? unit : []))),
   )
+  const images = groupBy(plan.images ?? [], ({ group }) => group)
   const lines = groups.flatMap((group) => {
-    const [first = 'unchanged', ...more] = [...actionsOf(group), ...notesOf(group, removed, style)].map(
-      escapeControlCharacters,
-    )
+    const [first = 'unchanged', ...more] = [
+      ...actionsOf(group),
+      ...(images.get(group.name) ?? []).flatMap(imageNoteOf),
+      ...notesOf(group, removed, style),
+    ].map(escapeControlCharacters)
     const mark = markOf(group)
     return [
       `  ${colours[mark](`${mark} ${group.name.padEnd(width)}`)}  ${first}`,
@@ -104,6 +107,17 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
   ]
     .map((part) => (part ? `, ${part}` : ''))
     .join('')
+}
+
+function imageNoteOf({ image, before, digest, resolve, problem }: NonNullable<ApplicationPlan['images']>[number]) {
+  const short = (whole: string): string => whole.slice(0, 'sha256:'.length + 12)
+  if (problem !== undefined)
+    return `image ${image} ${before === undefined ? 'gets no digest' : 'keeps its digest'}, because it cannot be pulled: ${problem}`
+  if (digest !== undefined)
+    return digest === before ? [] : `image ${image}: ${before ? `${short(before)} -> ` : ''}${short(digest)}`
+  return resolve === undefined
+    ? `image ${image} has no digest, so machines may differ; "apply --pull" gives it one`
+    : []
 }
 
 function notesOf(

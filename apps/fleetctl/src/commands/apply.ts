@@ -18,6 +18,7 @@ import {
   planDirectory,
   printFailedLine,
   printRefusals,
+  pullFlag,
   renderDirectoryPlan,
 } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
@@ -35,6 +36,7 @@ const applyFlags = {
   force: forceFlag,
   ...sourceFlags,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
+  pull: pullFlag,
   restart: booleanFlag({ help: 'Restart all instances, also those that have not changed' }),
   restore: booleanFlag({ help: 'Start the new units that have Backup= with the data of their newest snapshots' }),
   retry: booleanFlag({ help: 'Retry content that has failed before' }),
@@ -56,6 +58,7 @@ export const command = defineFleetCommand({
     { line: 'fleetctl apply compose.yaml', about: 'A Compose project, with its .env' },
     { line: 'fleetctl apply shop/ --overlay production/', about: 'With the drop-ins and files of one environment' },
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
+    { line: 'fleetctl apply --pull shop/', about: 'Update the units whose image tags have moved' },
     { line: 'fleetctl apply --restart shop/', about: 'Restart all instances, a few at a time' },
     { line: 'fleetctl apply --restore shop/', about: 'In a new cluster: create it from its backups' },
     {
@@ -89,12 +92,13 @@ export async function applyDirectory(
   const secrets = await readSecretFiles(context, secretFiles).catch(printRefused)
   const options = {
     isForced: flags.force,
+    isPull: flags.pull,
     isRestart: flags.restart,
     isRetry: flags.retry,
     isRestore: flags.restore,
     secrets,
   }
-  const planned = await planDirectory(context, path, flags, options).catch(printRefused)
+  const planned = await planDirectory(context, path, flags, { ...options, isDryRun: flags.dryRun }).catch(printRefused)
   if (!planned.ok) {
     if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
     return printErrorLines(context, 'Nothing done')

@@ -1,6 +1,6 @@
 /** `fleetctl diff`: the plan of `apply` alone, with the exit codes of diff(1). Not in the original. */
 import { printJson } from '@cluster/cli'
-import { planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
+import { planDirectory, printRefusals, pullFlag, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
 import { sourceFlags } from '../applications/source-flags.ts'
 import { textOrJsonFlag } from '../flags.ts'
@@ -10,17 +10,17 @@ import { printUsage } from '../print/messages.ts'
 const diffExitCodes = { same: 0, different: 1, error: 2 } as const
 
 export const command = defineFleetCommand({
-  usage: '[--name NAME] [--overlay DIRECTORY] DIRECTORY|FILE',
+  usage: '[--name NAME] [--overlay DIRECTORY] [--pull] DIRECTORY|FILE',
   description:
     'Shows the plan of "apply", the changed lines of your files, and what was changed or stopped by hand.\n' +
     'Changes nothing. Exits with 0 if nothing differs, with 1 if something does, and with 2 on an error.',
   examples: [{ line: 'fleetctl diff shop/', about: 'Does the cluster run what this directory says?' }],
-  flags: { ...sourceFlags, output: textOrJsonFlag },
+  flags: { ...sourceFlags, pull: pullFlag, output: textOrJsonFlag },
   errorExitCode: diffExitCodes.error,
   run: async (context, { args: [path, ...rest], flags }) => {
     if (path === undefined || rest.length > 0)
       return printUsage(context, 'Name one directory, or one file', 'diff shop/')
-    const planned = await planDirectory(context, path, flags)
+    const planned = await planDirectory(context, path, flags, { isPull: flags.pull, isDryRun: true })
     if (!planned.ok) return diffExitCodes.error
     const { plan } = planned.value
     // A diff needs only the right to read.

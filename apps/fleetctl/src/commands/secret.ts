@@ -5,8 +5,10 @@ import {
   confirm,
   confirmationFlags,
   exitCodes,
+  type FlagValues,
   repeatedFlag,
   startProgress,
+  stringFlag,
 } from '@cluster/cli'
 import type { FleetClient, FleetSecrets } from '@cluster/fleet-api'
 import { secretBytesMax } from '@cluster/fleet-api/internal'
@@ -20,6 +22,7 @@ import {
   requireNames,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
+import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file/internal'
 import {
   askAbout,
   askToChange,
@@ -122,6 +125,8 @@ const init = defineFleetSubcommand('secret', {
   },
 })
 
+const storeFlags = { force: forceFlag, ...confirmationFlags, ...watchFlags }
+
 const set = defineFleetSubcommand('secret', {
   name: 'set',
   summary: 'Store a value from stdin, or several from files, and update their units',
@@ -145,17 +150,14 @@ const set = defineFleetSubcommand('secret', {
   ],
   flags: {
     anywhere: booleanFlag({ help: 'Remove the --only restriction of earlier values' }),
-    force: forceFlag,
     fromFile: secretFileFlag('Give this secret the content of the file; may repeat'),
     only: repeatedFlag({
       placeholder: 'KEY=VALUE',
       help: 'Only for machines with this label from "machine label"; also applies to later values',
     }),
-    ...confirmationFlags,
-    ...watchFlags,
+    ...storeFlags,
   },
   run: async (context, { args, flags }) => {
-    const { io, fleet, signal } = context
     const target = parseSetArguments(args, flags.fromFile)
     if (target === undefined)
       return printUsage(
@@ -166,58 +168,100 @@ const set = defineFleetSubcommand('secret', {
     if (flags.anywhere && flags.only.length > 0) return printUsage(context, 'Give either --only or --anywhere')
     const { application, names, paths } = target
     const only = flags.anywhere || flags.only.length > 0 ? flags.only.flatMap((pairs) => pairs.split(',')) : undefined
-    const values = new Map(Object.entries(await readSecretFiles(context, paths)))
-    const send = (options?: { readonly isDryRun: true }) => {
-      const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
-      const request = sendSecrets(context, application, secrets, { ...options, isForced: flags.force })
-      return askToChange(context, application, requireSupportedRoute('keep secrets', request), flags)
-    }
-    const ended = await confirm(context, flags, async () => {
-      // Not before a question: the value is still unknown then, and the stored one would not be refused.
-      if (flags.dryRun) await send({ isDryRun: true })
-      const { secrets } = await ask(context, fleet.listSecrets(signal))
-      const replaced = secrets.filter((each) => each.application === application && names.includes(each.name))
-      const effects = names.map((name) => {
-        const { version, units = [] } = replaced.find((each) => each.name === name) ?? {}
-        return version === undefined
-          ? `Creates ${application}/${name}.`
-          : `Replaces version ${version} of ${application}/${name}, and updates ${joinTruncated(units, 10) || 'no unit'}.`
-      })
-      const question = `Replace ${replaced.length > 1 ? 'them' : 'it'}?`
-      return { effects, question, isHarmless: replaced.length === 0, json: { application } }
-    })
-    if (ended !== undefined) return ended
-    for (const name of names.filter((name) => !values.has(name))) {
+    const files = await readSecretFiles(context, paths)
+    return await storeSecrets(context, flags, { application, names, only }, async (name) => {
+      if (paths.has(name)) return files[name]
       const value = await readInput(context, `Value of ${application}/${name}: `)
       checkSecretValue(context, value, 'the value')
-      values.set(name, value)
-    }
-    const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
-    const { plan, secrets } = await withAdvice(context, send(), advice)
-    const isRolling =
-      plan !== undefined && (secrets.some(({ isChanged }) => isChanged) || plan.revision !== plan.basedOn)
-    if (flags.output === 'text') {
-      for (const { name, version, isChanged, only } of secrets) {
-        const where = only.length === 0 ? '' : `, only for machines with ${only.join(' and ')}`
-        const state = isChanged ? 'is stored' : 'has this value already'
-        const isNamed = plan?.groups.some(
-          (group) => secrets.length === 1 || group.secrets?.some((each) => each.name === name),
-        )
-        const note = isChanged && !isNamed ? '; no unit names it yet' : ''
-        io.stdout.write(`${application}/${name}: version ${version} ${state}${where}${note}\n`)
-      }
-      if (isRolling) {
-        const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
-        io.stdout.write(`${renderPlan(plan, style)}\n`)
-      }
-    }
-    // An unchanged value may belong to an update that is under way or has failed, so its outcome counts too.
-    if (plan !== undefined && (isRolling || (await isUnsettled(context, application))))
-      return await followApplication(context, application, { kind: 'revision', revision: plan.revision, plan }, flags)
-    if (flags.output === 'json') printResultJson(context, application, 'done', { plan })
-    return exitCodes.done
+      return value
+    })
   },
 })
+
+const login = defineFleetSubcommand('secret', {
+  name: 'login',
+  summary: "Store an application's login for an image registry, with the password from stdin",
+  usage: '--username USER APPLICATION/ REGISTRY',
+  description:
+    'The login is the secret registry-login.REGISTRY. The units with images of that registry get it, without a change\n' +
+    'of their files. Otherwise this is "secret set": it works before the first "apply", and starts an update after it.',
+  examples: [
+    { line: 'fleetctl secret login --username ci shop/ ghcr.io', about: 'Asks for the password or token' },
+    { line: 'fleetctl secret login --yes --username ci shop/ docker.io < token', about: 'From a script' },
+  ],
+  flags: { username: stringFlag({ placeholder: 'USER', help: 'The user name at the registry' }), ...storeFlags },
+  run: async (context, { args: [target = '', registry = '', ...rest], flags }) => {
+    const [, application] = /^([^/\s=]+)\/?$/.exec(target) ?? []
+    const isRegistry = /^[a-z\d][a-z\d.-]*(?::\d+)?$/i.test(registry) && registryOfImage(`${registry}/`) === registry
+    if (application === undefined || !isRegistry || rest.length > 0 || !/^[^:]+$/.test(flags.username))
+      return printUsage(
+        context,
+        'Give --username, an application, and the HOST[:PORT] of a registry. The password comes from stdin, never from an argument',
+        'secret login --username ci shop/ ghcr.io',
+      )
+    return await storeSecrets(context, flags, { application, names: [loginSecretOf(registry)] }, async () => {
+      const typed = Buffer.from(await readInput(context, `Password of ${flags.username} at ${registry}: `))
+      const password = typed.toString().replace(/[\r\n]+$/, '')
+      checkSecretValue(context, Buffer.from(password), 'the password')
+      return Buffer.from(`${flags.username}:${password}`)
+    })
+  },
+})
+
+/** Asks, reads the values, stores them, and follows the update. Returns the exit code. */
+async function storeSecrets(
+  context: FleetContext,
+  flags: FlagValues<typeof storeFlags>,
+  { application, names, only }: { application: string; names: readonly string[]; only?: string[] | undefined },
+  readValue: (name: string) => Promise<Uint8Array | undefined>,
+): Promise<number> {
+  const { io, fleet, signal } = context
+  const values = new Map<string, Uint8Array | undefined>()
+  const send = (options?: { readonly isDryRun: true }) => {
+    const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
+    const request = sendSecrets(context, application, secrets, { ...options, isForced: flags.force })
+    return askToChange(context, application, requireSupportedRoute('keep secrets', request), flags)
+  }
+  const ended = await confirm(context, flags, async () => {
+    // Not before a question: the value is still unknown then, and the stored one would not be refused.
+    if (flags.dryRun) await send({ isDryRun: true })
+    const { secrets } = await ask(context, fleet.listSecrets(signal))
+    const replaced = secrets.filter((each) => each.application === application && names.includes(each.name))
+    const effects = names.map((name) => {
+      const { version, units = [] } = replaced.find((each) => each.name === name) ?? {}
+      return version === undefined
+        ? `Creates ${application}/${name}.`
+        : `Replaces version ${version} of ${application}/${name}, and updates ${joinTruncated(units, 10) || 'no unit'}.`
+    })
+    const question = `Replace ${replaced.length > 1 ? 'them' : 'it'}?`
+    return { effects, question, isHarmless: replaced.length === 0, json: { application } }
+  })
+  if (ended !== undefined) return ended
+  for (const name of names) values.set(name, await readValue(name))
+  const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
+  const { plan, secrets } = await withAdvice(context, send(), advice)
+  const isRolling = plan !== undefined && (secrets.some(({ isChanged }) => isChanged) || plan.revision !== plan.basedOn)
+  if (flags.output === 'text') {
+    for (const { name, version, isChanged, only } of secrets) {
+      const where = only.length === 0 ? '' : `, only for machines with ${only.join(' and ')}`
+      const state = isChanged ? 'is stored' : 'has this value already'
+      const isNamed = plan?.groups.some(
+        (group) => secrets.length === 1 || group.secrets?.some((each) => each.name === name),
+      )
+      const note = isChanged && !isNamed ? '; no unit names it yet' : ''
+      io.stdout.write(`${application}/${name}: version ${version} ${state}${where}${note}\n`)
+    }
+    if (isRolling) {
+      const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
+      io.stdout.write(`${renderPlan(plan, style)}\n`)
+    }
+  }
+  // An unchanged value may belong to an update that is under way or has failed, so its outcome counts too.
+  if (plan !== undefined && (isRolling || (await isUnsettled(context, application))))
+    return await followApplication(context, application, { kind: 'revision', revision: plan.revision, plan }, flags)
+  if (flags.output === 'json') printResultJson(context, application, 'done', { plan })
+  return exitCodes.done
+}
 
 async function isUnsettled({ fleet, signal }: FleetContext, application: string): Promise<boolean> {
   const status = await fleet.getApplication(application, signal)
@@ -306,7 +350,11 @@ const remove = defineFleetSubcommand('secret', {
     }
     const ended = await confirm(context, flags, async () => {
       await send({ isDryRun: true })
-      return { effects: [`Deletes ${application}/${name}. No command can show its value.`], question: 'Delete it?' }
+      const update = isLoginSecret(name) ? ['The units that have this login restart without it, a few at a time.'] : []
+      return {
+        effects: [`Deletes ${application}/${name}. No command can show its value.`, ...update],
+        question: 'Delete it?',
+      }
     })
     if (ended !== undefined) return ended
     await send()
@@ -390,5 +438,5 @@ export const command: CommandGroup<CommandContext> = {
     },
     { line: 'fleetctl secret list', about: 'Which secrets exist, and which machines have them?' },
   ],
-  subcommands: [init, set, list, grants, remove, recover, rotateKey],
+  subcommands: [init, set, login, list, grants, remove, recover, rotateKey],
 }

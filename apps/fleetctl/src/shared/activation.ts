@@ -17,6 +17,7 @@ const applyDefaults = {
   envFile: '',
   overlay: [],
   prune: false,
+  pull: false,
   restart: false,
   restore: false,
   retry: true,

@@ -8,8 +8,9 @@ import type { ApplicationEvent } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
 import { buildApplication } from '../files/build-application.ts'
 import { runOperation } from '../wait/poll.ts'
-import { type CommitOptions, commitRevision, toPlanOptions } from './commit-revision.ts'
+import { type CommitOptions, commitRevision } from './commit-revision.ts'
 import { renderApplicationOutcome } from './outcome-text.ts'
+import { planRevision } from './plan-revision.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 import { findChangedSecrets } from './secret-values.ts'
 import { watchApplication } from './watch-application.ts'
@@ -40,11 +41,7 @@ export async function commitFiles(
   }
   const { changed } = await findChangedSecrets(context, name, built.value.secrets)
   const named = { ...options, isNamed: true, secrets: { ...changed, ...options.secrets } }
-  const plan = await context.fleet.planApplication(
-    name,
-    { ...toPlanOptions(named), revision: built.value.revision },
-    context.signal,
-  )
+  const plan = await planRevision(context, name, built.value.revision, named)
   if (plan.refusals.length > 0) {
     const lines = plan.refusals.map(({ text, reasons = [] }) => [text, ...reasons].join('\n  '))
     throw new FleetOpsError('fleet-ops/refused', lines.join('\n'), { hint: plan.refusals[0]?.hint })

@@ -27,12 +27,6 @@ export type CommitOptions = ApplyOptions & {
   readonly onUpload?: ((progress: UploadProgress) => void) | undefined
 }
 
-/** The options for `client.planApplication`, which gets the names of the secrets and not their values. */
-export const toPlanOptions = <Options extends CommitOptions>({ secrets = {}, onUpload: _, ...options }: Options) => ({
-  ...options,
-  secrets: Object.keys(secrets).map((name) => ({ name })),
-})
-
 const uploadsAtOnce = 4
 
 /**
@@ -44,7 +38,7 @@ const uploadsAtOnce = 4
  */
 export async function commitRevision(
   context: OpsContext,
-  { application, basedOn, revision: next, uploads = [] }: ApplicationPlan,
+  { application, basedOn, revision: next, uploads = [], images = [] }: ApplicationPlan,
   { revision, blobs, largeFiles = new Map() }: RevisionContent,
   { secrets: values = {}, onUpload, ...options }: CommitOptions,
 ): Promise<ApplicationPlan> {
@@ -57,11 +51,17 @@ export async function commitRevision(
     onUpload,
   )
   const secrets = await stageSecrets(context, application, values)
+  const moved = images.flatMap(({ image, before, digest }) => (digest && digest !== before ? { image, digest } : []))
+  const digests = [...new Map(moved.map((each) => [each.image, each])).values()]
   // A commit can find that a manifest, and then that a file, has been collected or damaged since the check.
   for (let attempt = 0; attempt < 3; attempt++) {
     if (attempt > 0) await uploadLargeFiles(context, [...largeFiles], onUpload)
     if (attempt > 0 || next !== basedOn) await uploadMissingBlobs(context, blobs)
-    const committed = await fleet.commitApplication(application, { ...options, revision, basedOn, secrets }, signal)
+    const committed = await fleet.commitApplication(
+      application,
+      { ...options, revision, basedOn, secrets, digests },
+      signal,
+    )
     if (committed !== 'missing-blobs') return committed
   }
   const hint = 'give the bytes of every file that the revision names'

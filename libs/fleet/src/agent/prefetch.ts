@@ -5,7 +5,8 @@
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
 import { isKvError } from '@cluster/kv'
 import { type Clock, describeError, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import {
   type ContainerImage,
   classifyActiveState,
@@ -28,18 +29,28 @@ export type PrefetchNeeds = {
   readonly areImagesRequired: boolean
 }
 
-/** What must be fetched before this text is loaded; `undefined` if nothing. Only units with a budget wait for images. */
+/**
+ * What must be fetched before this text is loaded; `undefined` if nothing. Only units with a budget wait for images.
+ *
+ * @param loaded the text that the unit has now
+ */
 export function prefetchNeedsOf(
   { name, hash, options }: RegistryUnit,
   runtime: UnitRuntimeState | undefined,
+  loaded: readonly UnitOption[] | undefined,
 ): PrefetchNeeds | undefined {
   const { fileSet, maxUnavailable } = readFleetSettings(name, options)
-  const images = maxUnavailable === undefined ? [] : findUnitImages(name, options)
+  const isLoginNew = loaded !== undefined && loginsOf(options).some((login) => !loginsOf(loaded).includes(login))
+  const images =
+    maxUnavailable === undefined ? [] : findUnitImages(name, options).map((image) => ({ ...image, isLoginNew }))
   const secretSet = secretNeedsOf(options)
   if (secretSet === undefined && fileSet === undefined && images.length === 0) return undefined
   const isRunning = classifyActiveState(runtime?.activeState ?? 'inactive') === 'running'
   return { hash, secretSet, fileSet, images, areImagesRequired: isRunning && !providesOwnImages(options) }
 }
+
+const loginsOf = (options: readonly UnitOption[]): readonly string[] =>
+  options.flatMap(({ name, value }) => (name === 'Secret' && isLoginSecret(value) ? value : []))
 
 export type PrefetcherOptions = {
   readonly secretSets: Pick<SecretSets, 'install'>

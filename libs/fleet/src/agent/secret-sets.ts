@@ -2,10 +2,11 @@
 import type { Clock } from '@cluster/prelude'
 import { createKeyedSerialQueue, getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { secretSetsDirectory } from '@cluster/unit-file/internal'
+import { loginDirectorySuffix, secretSetsDirectory } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import type { CheckpointStorage } from './checkpoint.ts'
+import { withLoginFiles } from './login-files.ts'
 import { createSecretHistory } from './secret-history.ts'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'
 
@@ -64,7 +65,9 @@ const pollMs = { min: 25, max: 1000 }
 /** The journal keeps the lines of a unit that has left, so its values stay masked, up to so many characters in all. */
 const maskedLengthMax = 4_000_000
 
-export function createSecretSets({ storage, historyFile, openGrant, events, clock }: SecretSetsOptions) {
+export function createSecretSets({ storage: directory, historyFile, openGrant, events, clock }: SecretSetsOptions) {
+  const storage = directory && withLoginFiles(directory)
+  let temporaryCount = 0
   const history = createSecretHistory({ file: historyFile, nowMs: clock.nowMs, onError: events.agentFailed })
   const enqueue = createKeyedSerialQueue()
   /** The sets that the storage may have. */
@@ -159,6 +162,18 @@ export function createSecretSets({ storage, historyFile, openGrant, events, cloc
           })
         })
       })
+    },
+    /** Keeps a registry's login in memory while `work` runs. After a crash, the next fleetd collects it like any unused set. */
+    async withLogin<T>(name: string, value: Uint8Array, work: (loginDirectory: string) => Promise<T>): Promise<T> {
+      if (storage === undefined) throw new FleetError('fleet/unit-secrets', 'this fleetd has no directory for secrets')
+      await adopted()
+      const set = `${Math.floor(clock.nowMs())}${temporaryCount++}`.padStart(64, '0')
+      try {
+        await storage.write(set, new Map([[name, value]]))
+        return await work(`${secretSetsDirectory}/${set}${loginDirectorySuffix}`)
+      } finally {
+        await storage.remove(set)
+      }
     },
     /** Removes the sets that are not in use, in the background. Call it in every round. */
     collect(findUsed: () => ReadonlySet<string>): void {

@@ -113,7 +113,10 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
         } else if (change !== undefined && targetState === 'launched') changes.set(name, change)
         const isFetched = runtime?.hash === stored.hash || (change === 'settings' && !stored.skipsRun)
         if (isFetched && secretNeedsOf(stored.options) === undefined) continue
-        const found = isFetched && runtime ? await lostSecretsOf(stored, runtime) : prefetchNeedsOf(stored, runtime)
+        const found =
+          isFetched && runtime
+            ? await lostSecretsOf(stored, runtime)
+            : prefetchNeedsOf(stored, runtime, texts.optionsOf(runtime?.hash))
         if (found !== undefined) needs.set(name, found)
       }
       // The files and secrets of a text that cannot be read are unknown.

@@ -25,6 +25,7 @@ import {
   groupOf,
   isInstanceAffected,
   isLargeFile,
+  mayNeedSecrets,
   missingSecretRefusals,
   newestNumber,
   promoteApplication,
@@ -38,6 +39,7 @@ import {
   withGivenSecrets,
 } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'
@@ -52,6 +54,7 @@ import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { enableFeatures, featureRefusal, planVersionRaise } from './features.ts'
+import { compareDigests, type PlannedImage, pinImages } from './image-plan.ts'
 import { keepLargeFiles, lostFileRefusals, planUploads } from './large-files.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
@@ -67,6 +70,7 @@ type Planned = {
   readonly restores: readonly NamedBackupRecord[]
   readonly features: readonly ClusterFeature[]
   readonly uploads: ApplicationPlan['uploads']
+  readonly images: Proposed['images']
 }
 
 type Command = {
@@ -93,7 +97,11 @@ type Command = {
   readonly group?: string
 }
 type BoundVersion = { readonly version: number; readonly only: readonly string[] }
-type Proposed = { readonly proposal: Proposal; readonly refusals?: readonly Refusal[] }
+type Proposed = {
+  readonly proposal: Proposal
+  readonly refusals?: readonly Refusal[]
+  readonly images?: readonly PlannedImage[] | undefined
+}
 
 export const planApplication: RouteHandler<'planApplication'> = async (context, call) => {
   const invalid = await runYielding(checkRevisionUnits(call.input.revision), call.signal)
@@ -128,8 +136,10 @@ export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (c
   const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets, downgrade))
   const versionsOf: Command['versionsOf'] = (index, stored) => versionsForRollback(index, stored, to)
   const committed = await commitCommand(context, call, { propose, versionsOf, action: 'submit', ...options })
-  if (committed.ok && options.isDryRun) return toReply(committed.value)
-  return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
+  if (!committed.ok) return committed.error
+  const { stored, view, proposal } = committed.value
+  const planned = { ...committed.value, images: compareDigests(stored, view, proposal.revision) }
+  return options.isDryRun ? toReply(planned) : await withLateSecrets(context, call, planned)
 }
 
 /** No unit has the empty name, so only a role for the application or for everything covers it. */
@@ -164,6 +174,19 @@ export async function commitSecretChange(
   return committed.error === secretNotNamed ? ok(undefined) : committed
 }
 
+/** Takes a registry's login from the units that have it. Resolves to the refusal, if any. */
+export async function commitLoginRemoval(
+  context: ApiContext,
+  call: RouteRequest,
+  name: string,
+  isDryRun: boolean | undefined,
+): Promise<ErrorReply | undefined> {
+  const versionsOf: Command['versionsOf'] = (index, stored) =>
+    new Map([...effectiveVersions(index, stored)].filter(([each]) => each !== name))
+  const committed = await commitCommand(context, call, { ...secretCommand([name], false), versionsOf, isDryRun })
+  return committed.ok || committed.error === secretNotNamed ? undefined : committed.error
+}
+
 const secretNotNamed = errorReply(404, 'no unit names the secret')
 
 const secretCommand = (names: readonly string[], isForced: boolean | undefined): Command => ({
@@ -182,10 +205,13 @@ const secretCommand = (names: readonly string[], isForced: boolean | undefined):
 async function withLateSecrets(context: ApiContext, call: RouteRequest, planned: Planned): Promise<ApplicationPlan> {
   const reply = toReply(planned)
   const bound = revisionSecrets(planned.proposal.revision)
-  const index = bound.length === 0 ? [] : await context.registry.secrets.readIndex(call.name, call.signal)
-  const late = index.filter(({ name, current = 0 }) =>
-    bound.some((each) => each.name === name && current > (each.version ?? 0)),
-  )
+  const index = mayNeedSecrets(planned.proposal.revision)
+    ? await context.registry.secrets.readIndex(call.name, call.signal)
+    : []
+  const late = index.filter(({ name, current = 0 }) => {
+    const uses = bound.filter((each) => each.name === name)
+    return uses.length === 0 ? isLoginSecret(name) : uses.some(({ version = 0 }) => current > version)
+  })
   if (late.length === 0) return reply
   const committed = await commitSecretChange(
     context,
@@ -257,12 +283,13 @@ const applyCommand = ({ revision, secrets: given = [], ...options }: ApplyInput)
     }
     return versions
   },
-  propose(stored, { units }, secrets) {
+  propose(stored, view, secrets) {
     const names = given.map(({ name }) => name)
     const lost = names.find((name) => !secrets.has(name))
     if (lost !== undefined) return err(refusalReply([lostSecret(lost)]))
-    const proposed = proposeApply(stored, units, bindSecrets(revision, stored.name, secrets), options)
-    return ok(withGivenSecrets(stored, proposed, names))
+    const { revision: pinned, images } = pinImages(stored, view, bindSecrets(revision, stored.name, secrets), options)
+    const proposed = proposeApply(stored, view.units, pinned, options)
+    return ok({ ...withGivenSecrets(stored, proposed, names), images })
   },
   hasSecrets: given.length > 0,
   action: 'submit',
@@ -293,11 +320,11 @@ async function planCommand(
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
   // An application without secrets must not depend on their keys.
-  const hasSecrets = [content, ...stored.revisions.values()].some((each) => revisionSecrets(each).length > 0)
+  const hasSecrets = [content, ...stored.revisions.values()].some(mayNeedSecrets)
   const index = hasSecrets ? await context.registry.secrets.readIndex(name, signal) : []
   const proposed = propose(stored, view, versionsOf(index, stored))
   if (!proposed.ok) return proposed
-  const { proposal, refusals = [] } = proposed.value
+  const { proposal, refusals = [], images } = proposed.value
   // A count from `scale` outlives revisions, so it can take any command over the limits.
   const tooLarge = checkInstanceLimits(proposal.revision, proposal.scale)
   if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
@@ -320,6 +347,7 @@ async function planCommand(
     proposal,
     restores,
     features,
+    images,
     uploads: files?.uploads,
     plan: {
       ...plan,
@@ -501,7 +529,7 @@ function authorizePlan(
 }
 
 /** The pattern `shop/` covers the application's own units and free names, and never a unit that was started by hand. */
-function authorizeUnits(
+export function authorizeUnits(
   { name, guard }: RouteRequest,
   action: 'run' | 'submit',
   view: ClusterView,
@@ -515,7 +543,7 @@ function authorizeUnits(
   return undefined
 }
 
-function toReply({ stored, view, proposal, plan, features, uploads }: Planned): ApplicationPlan {
+function toReply({ stored, view, proposal, plan, features, uploads, images }: Planned): ApplicationPlan {
   const basedOn = newestNumber(stored.application)
   const revision = proposal.cause === undefined ? basedOn : basedOn + 1
   return {
@@ -524,6 +552,7 @@ function toReply({ stored, view, proposal, plan, features, uploads }: Planned): 
     basedOn,
     revision,
     uploads,
+    images,
     versionRaise: planVersionRaise(view, features),
   }
 }

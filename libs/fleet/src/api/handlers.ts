@@ -33,6 +33,7 @@ import { putUnit, putUnitText } from './put-unit.ts'
 import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
+import { resolveImage } from './resolve-image.ts'
 import { toScheduling } from './scheduling.ts'
 import { removeSecret, setSecret, setSecrets } from './secret-commands.ts'
 import { createSecretKey, recoverSecretKey, rotateSecretKey } from './secret-key.ts'
@@ -101,6 +102,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   streamLogs,
   exec,
   listUsage,
+  resolveImage,
   watch: watchCluster,
   listEvents,
   // Loaded on demand, because only a worker thread needs the predictor.

@@ -4,6 +4,7 @@ import { secretBytesMax } from '@cluster/fleet-api/internal'
 import { err, ok } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { backupSecretName } from '@cluster/rollout/internal'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, nextVersion, secretsInUse } from '../secrets/versions.ts'
@@ -11,6 +12,7 @@ import {
   authorizeSecrets,
   backupPasswordRefusal,
   checkSecretChange,
+  commitLoginRemoval,
   commitSecretChange,
 } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
@@ -54,7 +56,11 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
   const refusal =
     changed.length === 0 || isStaged ? undefined : await checkSecretChange(context, call, changed, isForced)
   if (refusal !== undefined) return err(refusal)
-  const tooEarly = await enableFeatures(context, isStaged || names.length > 1 ? ['secretBatches'] : [], {
+  const features = [
+    ...(isStaged || names.length > 1 ? (['secretBatches'] as const) : []),
+    ...(names.some(isLoginSecret) ? (['registryLogins'] as const) : []),
+  ]
+  const tooEarly = await enableFeatures(context, features, {
     ...call,
     isDryRun,
   })
@@ -96,6 +102,12 @@ async function prepareValues(context: ApiContext, call: RouteRequest, request: R
     if (!value.ok) return err(errorReply(400, '"base64" is not base64'))
     if ((value.value.length === 0 && !isDryRun) || value.value.length > secretBytesMax)
       return err(errorReply(400, `a secret has 1 to ${secretBytesMax} bytes`))
+    if (
+      isLoginSecret(input.name) &&
+      value.value.length > 0 &&
+      !/^[^:]+:.*[^\n]$/s.test(new TextDecoder().decode(value.value))
+    )
+      return err(errorReply(400, 'the login of a registry is USER:PASSWORD, without a final newline'))
     inputs.push({ input, value: value.value })
   }
   const opened = await openClusterKey(context, signal)
@@ -147,7 +159,10 @@ export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) 
     listVersions(index).filter(({ name, isPending }) => name === input.secret && !isPending)
   if (versionsIn(await secrets.readIndex(application, signal)).length === 0)
     return errorReply(404, `there is no secret ${application}/${input.secret}`)
-  const refusal = await refuseIfNamed(context, call, input.secret)
+  const isLogin = isLoginSecret(input.secret)
+  const refusal = await (isLogin
+    ? commitLoginRemoval(context, call, input.secret, input.isDryRun)
+    : refuseIfNamed(context, call, input.secret))
   if (refusal !== undefined) return refusal
   if (input.secret === backupSecretName && !input.hasBackupPassword) {
     const { text, hint } = backupPasswordRefusal(application)
@@ -159,8 +174,10 @@ export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) 
   )
   // An `apply` may have committed meanwhile. Its revision then keeps the secret: see `effectiveVersions`.
   const lateRefusal = await refuseIfNamed(context, call, input.secret)
-  if (lateRefusal !== undefined) return lateRefusal
-  await deleteVersions(secrets, application, versionsIn(marked))
+  if (lateRefusal === undefined) await deleteVersions(secrets, application, versionsIn(marked))
+  // The leader deletes a login when the update has taken it from the last unit.
+  else if (isLogin) await secrets.announceChange()
+  else return lateRefusal
   call.noteRequest('application', application, `secret remove ${input.secret}`)
   return undefined
 }

@@ -17,6 +17,7 @@ export const clusterFeatures = {
   namedHealthChecks: { version: 3, title: 'HealthCheck= with https or a host name' },
   dataSuccessors: { version: 3, title: 'giving the data of one unit to another' },
   secretBatches: { version: 3, title: 'changing a secret together with files or other secrets' },
+  registryLogins: { version: 3, title: 'the login of a registry' },
   rollingReplacements: { version: 3, title: 'replacing a running unit in steps' },
   largeFiles: { version: 3, title: 'a file above 1 MiB' },
   globalRestarts: { version: 3, title: 'restarting a global unit in steps' },

@@ -402,7 +402,11 @@ export const registryKeys = {
   /** The values of a `SecretSet=`, encrypted to a machine that has a unit with that set. */
   grant: { path: '-data/grants/{machine}/{secretSet}', codec: secretCodecs.grant, writers: ['engine'] },
   /** The version of a secret that a machine was granted last. It is written before the grant, and never deleted. */
-  grantRecord: { path: '-data/grant-history/{machine}/{application}/{secret}', codec: plainText, writers: ['engine'] },
+  grantRecord: {
+    path: '-data/grant-history/{machine}/{application}/{secret}',
+    codec: plainText,
+    writers: ['engine', 'api'],
+  },
   /** Users and roles of the API. */
   access: {
     path: '/access/rules',

@@ -28,6 +28,8 @@ const openTimeoutMs = 8000
 
 export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOptions) {
   const links = new Map<string, MessageSocket>()
+  /** The links that were opened with the certificate of a member. */
+  const memberLinks = new WeakSet<MessageSocket>()
   /** The streams that have been asked for and are not open yet, by machine and ID. */
   const awaited = new Map<string, (socket: MessageSocket) => void>()
   const readers = new Map<string, number>()
@@ -35,7 +37,8 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
   const closed: AbortSignal = closing.signal
   allowManyListeners(closed)
 
-  function acceptLink(machine: string, link: MessageSocket): void {
+  function acceptLink(machine: string, role: string, link: MessageSocket): void {
+    if (role === 'member') memberLinks.add(link)
     // The earlier link may be that of a machine that has lost its power.
     links.get(machine)?.close()
     links.set(machine, link)
@@ -50,7 +53,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
   const handler: Handler = ({ peer, path }) => {
     const { role, holder: machine = '' } = (peer.kind === 'tcp' && peer.certificate?.role) || {}
     if (role !== 'agent' && role !== 'member') return textResponse(403, 'this needs the certificate of a machine')
-    if (path === linkPath) return { status: 101, onWebSocket: (link) => acceptLink(machine, link) }
+    if (path === linkPath) return { status: 101, onWebSocket: (link) => acceptLink(machine, role, link) }
     const key = `${machine} ${path}`
     if (!awaited.has(key)) return textResponse(404, 'this machine has not been asked for such a stream')
     return { status: 101, onWebSocket: (socket) => (awaited.get(key) ?? socket.close)(socket) }
@@ -119,6 +122,13 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
 
   return {
     handler,
+    /** The ID of this machine. */
+    machine: self,
+    /** Whether this is the member itself, or has linked with a member's certificate. */
+    isMember(machine: string): boolean {
+      const link = links.get(machine)
+      return machine === self || (link !== undefined && memberLinks.has(link))
+    },
     /** Whether `open` can try this machine. One of the previous release, or without a certificate, has no link. */
     reaches: (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine)),
     open,

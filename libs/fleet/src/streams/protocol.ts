@@ -34,6 +34,12 @@ export const streamRequestSchema = v.variant('kind', [
     lines: v.optional(v.number()),
   }),
   v.object({ kind: v.literal('usage') }),
+  v.object({
+    kind: v.literal('resolve-tag'),
+    client: v.string(),
+    image: v.string(),
+    login: v.optional(v.object({ name: v.string(), base64: v.string() })),
+  }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({
     kind: v.literal('session'),

@@ -4,10 +4,12 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
+import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
+import { createTagResolver, type ResolveTag } from './resolve-tag.ts'
 import { type Masking, type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
 import { encodeUsage } from './usage.ts'
@@ -17,14 +19,17 @@ export type StreamPorts = {
   readonly scanLog: ScanLog
   readonly openSession: OpenUnitSession
   readonly readUsage: () => Promise<MachineUsage>
+  readonly resolveTag?: ResolveTag | undefined
 }
 
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
 const sessionsMax = 32
+const pullsMax = 16
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs }: Masking, clock: Clock) {
+export function createStreamServer(ports: StreamPorts, secrets: Masking & Pick<SecretSets, 'withLogin'>, clock: Clock) {
+  const { masker, unmaskedUntilMs } = secrets
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
   const nextTurn = async (signal: AbortSignal): Promise<void> => {
@@ -34,6 +39,8 @@ export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs
   const logs = { scanLog: ports.scanLog, masker, unmaskedUntilMs, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
   const asSession = createLimit(sessionsMax, 'sessions')
+  const asPull = createLimit(pullsMax, 'pulls of images')
+  const resolveTag = createTagResolver(ports.resolveTag, secrets)
 
   async function serve(socket: MessageSocket): Promise<void> {
     const request = parseStoredJson(streamRequestSchema, String(await socket.receive()), Number.POSITIVE_INFINITY)
@@ -44,6 +51,7 @@ export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))
+      .with({ kind: 'resolve-tag' }, (tag) => asPull(async () => socket.send(JSON.stringify(await resolveTag(tag)))))
       .exhaustive()
   }
 

@@ -1,6 +1,7 @@
 /** Prepares the units that have `Secret=`. Their texts keep `${FLEET_SECRETS}`: the commit binds the versions. */
 import { readFleetSettings } from '@cluster/unit-file'
 import {
+  isLoginSecret,
   isPlainSecret,
   relaxedEscapeWordSyntax,
   secretSetsDirectory,
@@ -34,9 +35,13 @@ export function withCredentials(draft: Draft): Draft {
   )
 }
 
-/** Refuses versions, which only a commit writes, and specifiers, because all instances of a template share one text. */
+/** Refuses versions and logins, which only a commit writes, and specifiers, because all instances of a template share one text. */
 export const checkSecretNames = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
   draft.options.flatMap((option) => {
+    if (isFleetKey(option, 'Secret') && option.value.split(/\s+/).some(isLoginSecret)) {
+      const message = 'Secret= cannot name the login of a registry: the units that need it get it'
+      return [errorAt(lineOf(draft, `Secret=${option.value}`), message, 'remove the name')]
+    }
     if (!isFleetKey(option, 'Secret') || !/[@%]/.test(option.value)) return []
     const [message, remedy] = option.value.includes('%')
       ? ['Secret= cannot have a specifier', 'give each instance a drop-in with its own Secret=']

@@ -8,7 +8,7 @@ const names = v.optional(v.pipe(v.array(v.string()), v.readonly()))
 
 export const revisionCauseSchema = factUnion(
   // `secrets` got their new values together with the files.
-  fact(['apply'], { isRestart: flag, isRetry: flag, secrets: names }),
+  fact(['apply'], { isRestart: flag, isPull: flag, isRetry: flag, secrets: names }),
   // Of the groups with data that differ from revision `to`, `kept` stay as they are, and `downgraded` were named.
   fact(['rollback'], { to: v.number(), kept: names, downgraded: names }),
   fact(['secret'], { name: v.string(), others: names }),
@@ -25,7 +25,7 @@ export const secretsOfCause = (cause: RevisionCause): readonly string[] =>
 export function describeRevisionCause(cause: RevisionCause): string {
   switch (cause.kind) {
     case 'apply':
-      return `apply${cause.isRestart ? ' --restart' : ''}${cause.isRetry ? ' --retry' : ''}${cause.secrets ? ` --secret ${cause.secrets.join(', ')}` : ''}`
+      return `apply${cause.isRestart ? ' --restart' : ''}${cause.isPull ? ' --pull' : ''}${cause.isRetry ? ' --retry' : ''}${cause.secrets ? ` --secret ${cause.secrets.join(', ')}` : ''}`
     case 'rollback':
       return `rollback to ${cause.to}${cause.kept === undefined ? '' : `, except ${cause.kept.join(', ')}`}`
     case 'secret':

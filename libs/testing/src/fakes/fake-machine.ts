@@ -95,6 +95,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   const bus = { isConnected: true }
   /** The outcome of the pull of each image that a test has named. Other pulls succeed at once. */
   const pulls = new Map<string, () => Promise<string | undefined>>()
+  const images = new Set<string>()
   const stopWaiters = new Set<() => void>()
   /** The transient unit of each `pause`, by name. */
   const pauses = new Map<string, { names: readonly string[]; activeState: string; onStopped: () => void }>()
@@ -368,7 +369,21 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     ])
   }
 
-  const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, pulls, stopWaiters, jobs, fencer }
+  const state = {
+    units,
+    machineUnits,
+    hub,
+    calls,
+    logs,
+    timerStamps,
+    faults,
+    bus,
+    pulls,
+    images,
+    stopWaiters,
+    jobs,
+    fencer,
+  }
   return { ...state, launch, settle, end, elapse, pause, reboot, requireUnit, updateGraph }
 }
 

@@ -36,6 +36,8 @@ export type FakeSystemd = {
   readonly failNextStart: (name: string) => void
   /** The unit's next `ExecReload=` fails. So does every one whose program is `/bin/false`. */
   readonly failNextReload: (name: string) => void
+  /** The machine has this image from now on. It has no other, also after a pull. */
+  readonly addImage: (image: string) => void
   /** Each pull of the image waits for `pull`, and fails with the message that it resolves to, if any. */
   readonly onPull: (image: string, pull: () => Promise<string | undefined>) => void
   /** Starts of the unit stay `activating`, their job `running`, until `finishStart`; `crash` fails them. */
@@ -105,6 +107,7 @@ export function createFakeSystemd({
     calls: () => [...calls],
     failNextStart: (name) => void faults.failNextStart.add(name),
     failNextReload: (name) => void faults.failNextReload.add(name),
+    addImage: (image) => void machine.images.add(image),
     onPull: (image, pull) => void machine.pulls.set(image, pull),
     slowStart: (name) => void faults.slowStart.add(name),
     finishStart: (name) => {

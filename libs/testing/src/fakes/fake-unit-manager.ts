@@ -82,8 +82,8 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     stop: unitCall('stop', stop),
     reloadUnit: unitCall('reload-unit', reloadUnit),
     pullImage: (found) =>
-      pullMissingImage(found, async ([, verb]) => {
-        if (verb !== 'pull') return 'no such image'
+      pullMissingImage(found, async (argv) => {
+        if (!argv.includes('pull')) return machine.images.has(found.image) ? undefined : 'no such image'
         calls.push(`pull ${found.image}`)
         return await machine.pulls.get(found.image)?.()
       }),

@@ -75,8 +75,8 @@ function* floatingImages(unit: LintedUnit): Iterable<RuleFinding> {
       yield {
         id: 'UF135',
         ...valueLocation(assignment),
-        message: `${image} is whichever image is the latest: a rollback cannot bring back the one that ran before`,
-        remedy: 'name a version or a digest',
+        message: `${image} is whichever image is the latest: outside an application, machines may run different ones`,
+        remedy: 'name a version or a digest, or deploy it with "fleetctl apply", which fixes the digest',
       }
     }
   }

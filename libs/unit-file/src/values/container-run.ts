@@ -45,9 +45,9 @@ export function findContainerRunCommands(
     if (!isContainerClient(client)) return []
     const more = words.slice(index + 1)
     const run = more.findIndex((part) => verbs.includes(part))
-    // Only global options, "container" and "pod" may precede "run", as in "docker --host X container run".
+    // Only global options, "container", "image" and "pod" may precede "run", as in "docker --host X container run".
     const isRun = more.slice(0, Math.max(run, 0)).every((part, at, all) => {
-      return part.startsWith('-') || part === 'container' || part === 'pod' || all[at - 1]?.startsWith('-') === true
+      return part.startsWith('-') || /^(?:container|image|pod)$/.test(part) || all[at - 1]?.startsWith('-') === true
     })
     if (run === -1 || !isRun) return []
     const rest = more.slice(run + 1)

@@ -3,6 +3,7 @@
 import { parseUnitFile } from '@cluster/unit-file'
 import { findContainerRunCommands, withoutSecretLauncher } from '@cluster/unit-file/internal'
 import { logGap } from '../log-tail.ts'
+import { deletedDigestRemedy, loginRemedy, refusedLoginPattern } from '../unit-images.ts'
 import type { UnitExit } from '../unit-manager.ts'
 import { readUnitLines, renderLine } from './unit-lines.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
@@ -39,16 +40,13 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
     '{client} on this machine does not know one of its options',
     'correct the option, or install a newer {client}',
   ],
+  [/(?:@|manifest )sha256:.*(?:manifest unknown|not found)/, '{image} does not exist', deletedDigestRemedy],
   [
     /manifest unknown|manifest for .* not found|image not known|did not resolve to an alias|invalid reference format/,
     '{image} does not exist',
     'check the registry, the name and the tag of the image',
   ],
-  [
-    /pull access denied|access to the resource is denied|unauthorized|no basic auth credentials/,
-    '{image} does not exist, or its registry wants a login',
-    'check the name; a unit does not see the login of your shell: set DOCKER_CONFIG or REGISTRY_AUTH_FILE in Environment=',
-  ],
+  [refusedLoginPattern, '{image} does not exist, or its registry wants a login', '{login}'],
   [
     /\/v2\/.*(?:dial tcp|Client\.Timeout|request canceled)|pinging container registry/,
     '{image} cannot be fetched: the registry does not answer',
@@ -98,6 +96,7 @@ export function explainContainerError(
   const values: Readonly<Record<string, string>> = {
     client,
     image: `its image ${run?.image ?? ''}`.trim(),
+    login: `${loginRemedy(run?.image ?? '')}; outside an application, set DOCKER_CONFIG in Environment=`,
     secret: secret ?? 'NAME',
     which: secret === undefined ? '' : `: ${secret}`,
   }

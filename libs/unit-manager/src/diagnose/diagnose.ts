@@ -9,6 +9,7 @@ import { isFailureBeforeProgram, parseBoolean, secretSetsDirectory, signalNames 
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
+import { installCommandOf } from '../unit-images.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailuresByExitStatus } from './process-setup.ts'
@@ -386,6 +387,10 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   if (exit.kind === 'killed') return killReason(subject, exit)
   const { status } = exit
   if (status === 203) {
+    const install = installCommandOf(path)
+    // The failure of an update quotes only the text.
+    if (install !== undefined)
+      return reason('missing-program', `${program} is not on this machine: install it there with "${install}"`, line)
     const hint = 'install it there or correct the path; a script needs "chmod +x" and a first line such as #!/bin/sh'
     return reason('missing-program', `${program} is not on this machine, or cannot be executed`, line, hint)
   }

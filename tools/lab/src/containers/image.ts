@@ -4,10 +4,12 @@
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
 const docker = 'application/vnd.docker'
+const oci = 'application/vnd.oci.image'
+const architecture = process.arch === 'x64' ? 'amd64' : process.arch
 
 /** A reference to a blob in the image registry. */
 type Blob = { readonly digest: string; readonly size: number }
@@ -33,7 +35,6 @@ export function storeLayer(store: string, folder: string): Layer {
 
 /** Stores an image under its full repository name, such as `library/busybox`, with the tag `latest`. */
 export function storeImage(store: string, name: string, layers: readonly Layer[], config: ImageConfig): void {
-  const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const rootfs = { type: 'layers', diff_ids: layers.map(({ diffId }) => diffId) }
   const history = layers.map(() => ({ created_by: 'files' }))
   const text = JSON.stringify({ architecture, os: 'linux', config, rootfs, history })
@@ -52,8 +53,37 @@ export function storeImage(store: string, name: string, layers: readonly Layer[]
       }),
     ),
   )
-  writeFileSync(`${store}/${encodeURIComponent(`${name}:latest`)}`, manifest.digest)
+  writeFileSync(tagPath(store, name), manifest.digest)
 }
+
+/**
+ * Moves `NAME:latest` to an OCI copy of the lab's nginx that has `VERSION` in its environment, and returns its digest.
+ *
+ * @param form `index`: the tag names an index of two architectures
+ */
+export function storeVersion(store: string, name: string, version: string, form: 'index' | 'manifest'): string {
+  const read = (digest: string) => JSON.parse(readFileSync(`${store}/${digest}`, 'utf8'))
+  const put = (mediaType: string, value: object) => ({
+    mediaType,
+    ...storeBlob(store, Buffer.from(JSON.stringify(value))),
+  })
+  const putManifest = (kind: string, fields: object) =>
+    put(`${oci}.${kind}.v1+json`, { schemaVersion: 2, mediaType: `${oci}.${kind}.v1+json`, ...fields })
+  const base = read(readFileSync(tagPath(store, 'library/nginx'), 'utf8'))
+  const layers = base.layers.map((layer: Blob) => ({ ...layer, mediaType: `${oci}.layer.v1.tar+gzip` }))
+  const image = read(base.config.digest)
+  image.config.Env.push(`VERSION=${version}`)
+  const manifestFor = (architecture: string) => ({
+    ...putManifest('manifest', { config: put(`${oci}.config.v1+json`, { ...image, architecture }), layers }),
+    platform: { architecture, os: 'linux' },
+  })
+  const own = manifestFor(architecture)
+  const { digest } = form === 'index' ? putManifest('index', { manifests: [manifestFor('s390x'), own] }) : own
+  writeFileSync(tagPath(store, name), digest)
+  return digest
+}
+
+const tagPath = (store: string, name: string): string => `${store}/${encodeURIComponent(`${name}:latest`)}`
 
 function storeBlob(store: string, data: Buffer): Blob {
   const digest = digestOf(data)

@@ -295,8 +295,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'a new value makes no revision',
     promise: ['docs/secrets.md', 'A new value starts a rolling update'],
     file: 'libs/rollout/src/commit.ts',
-    find: 'version !== secrets.get(secret)?.version',
-    replace: 'version === undefined',
+    find: 'usesIn(present, secret) !== usesIn(bound, secret)',
+    replace: 'usesIn(present, secret) === ""',
     test: ['apps/fleetctl/test/secret.test.ts', 'rolls a new value'],
   },
   {

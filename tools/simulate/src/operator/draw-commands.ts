@@ -90,6 +90,7 @@ export const drawnCommands: Readonly<Record<string, Drawn>> = {
       w.pick(`${w.folder}password`, `${w.secretFiles('--from-file') || '--from-file user=values/third'} ${w.folder}`),
     'application',
   ],
+  'secret login': [1, (w) => `--username ci ${w.folder} docker.io`, 'application'],
   'secret remove': [1, (w) => `${w.folder}password`, 'application'],
   'secret rotate-key': [1, () => '', 'application'],
   start: [5, (w) => `${w.maybe(0.3, '--replace')} ${unitsOf(w)}`],

@@ -85,7 +85,7 @@ function readRun(state: UnitState): Run {
     // Neither a restart nor another machine helps while the leader withholds a secret.
     isHeld: holdReasons.includes(reason?.kind),
     isPaused: reason?.kind === 'paused' || undefined,
-    pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
+    pending: fetch ? { hash: fetch.hash, problem: problemOf(withImageRemedy(fetch.reason)) } : failedReload,
   }
 }
 
@@ -96,6 +96,10 @@ function isStopping({ activeState, report: { job, reason } = {} }: UnitState): b
   // A unit is still active while systemd first stops the units that are ordered after it.
   return activeState === 'deactivating' || (activeState === 'active' && job.kind !== 'start')
 }
+
+/** After the rollback no state has the hint, and the text of a registry does not say what to do. */
+const withImageRemedy = (reason: UnitFailureReason | undefined): UnitFailureReason | undefined =>
+  reason?.kind === 'image' && reason.hint !== undefined ? { ...reason, text: `${reason.text}; ${reason.hint}` } : reason
 
 const problemOf = (reason: UnitFailureReason | undefined): Problem | undefined =>
   reason && { text: reason.text, line: reason.line?.slice(0, 500), log: reason.log, invocation: reason.invocation }

@@ -1,0 +1,58 @@
+/**
+ * Finds the image tags of a unit that a digest can fix, and writes digests into its commands. Pure.
+ *
+ * @see docs/decisions/054-image-digests.md
+ */
+import type { UnitOption } from '@cluster/unit-file'
+import { findContainerRunCommands } from '@cluster/unit-file/internal'
+import { findWrittenImages, providesOwnImages, type WrittenImage } from './unit-images.ts'
+
+/** `[HOST[:PORT]/]PATH[:TAG]`. */
+const tagPattern = /^(?:\w[\w.-]*:\d+\/)?\w[\w.-]*(?:\/[\w.-]+)*(?::\w[\w.-]*)?$/
+/** Names that no registry has: those of the machine, image IDs, and podman's transports. */
+const localPattern = /^(?:localhost\/|[\da-f]{12,64}$|(?:sha256|oci|dir|\w+-(?:archive|daemon|storage)):)/
+
+/** Whether a registry can tell the digest of this name. */
+export const isImageTag = (image: string): boolean => tagPattern.test(image) && !localPattern.test(image)
+
+/** The images that a unit names by tag and gets by a plain `pull`. A specifier may differ among instances, so it has none. */
+export const findImageTags = (unit: string, options: readonly UnitOption[]): readonly WrittenImage[] =>
+  providesOwnImages(options)
+    ? []
+    : findWrittenImages(unit, options).filter(({ image, written }) => isImageTag(image) && !written.includes('%'))
+
+/** Each occurrence costs a parse of its line. */
+const occurrencesMax = 32
+/** podman refuses a digest together with this label. */
+const autoUpdateLabel = /\s(?:--label[= ]|-l )\s*(["']?)io\.containers\.autoupdate=(?:registry|image)\1(?=\s)/g
+
+/** The options with `@DIGEST` after each image of a `run` command that `digests` has, by `WrittenImage.written`. */
+export const withImageDigests = (
+  options: readonly UnitOption[],
+  digests: ReadonlyMap<string, string>,
+): readonly UnitOption[] =>
+  options.map((option) => {
+    if (option.section !== 'Service' || !option.name.startsWith('ExecStart')) return option
+    const value = [...new Set(imagesOf(option.value))].reduce((line, image) => {
+      const digest = digests.get(image)
+      return digest === undefined ? line : withDigest(line, image, digest)
+    }, option.value)
+    return value === option.value ? option : { ...option, value: value.replace(autoUpdateLabel, '') }
+  })
+
+const imagesOf = (line: string): readonly string[] =>
+  findContainerRunCommands(line.replaceAll('\\\n', ' ')).map(({ image }) => image)
+
+/** The word may also be a container's name or an argument, as in `run --name redis redis redis`. The parser decides. */
+function withDigest(line: string, image: string, digest: string): string {
+  const pinned = `${image}@${digest}`
+  const countIn = (text: string): number => imagesOf(text).filter((each) => each === pinned).length
+  let [done = '', ...parts] = line.split(image)
+  for (const [at, part] of parts.entries()) {
+    const rest = parts.slice(at).join(image)
+    const isImage = at < occurrencesMax && countIn(done + pinned + rest) > countIn(done + image + rest)
+    done += (isImage ? pinned : image) + part
+    if (at === occurrencesMax) return done + rest.slice(part.length)
+  }
+  return done
+}
