@@ -61,7 +61,17 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
   'it only reads': [
     ...['diff', 'list-apps', 'history', 'secret list', 'secret grants', 'names list', 'status', 'journal', 'events'],
     ...['why', 'list-units', 'list-unit-files', 'list-timers', 'cat', 'list-machines', 'engine', 'store status'],
-    ...['doctor', 'lint', 'what-if', 'token list', 'machine certificates', 'context list', 'completion', 'version'],
+    ...[
+      'doctor',
+      'lint',
+      'convert',
+      'what-if',
+      'token list',
+      'machine certificates',
+      'context list',
+      'completion',
+      'version',
+    ],
     ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i', 'data list', 'top'],
   ],
   'it adds something or changes a setting, and all units keep running': [

@@ -15,6 +15,8 @@ const guides: Outline = {
   Start: ['tutorial', 'getting-started', 'demonstration', 'when-not'],
   Applications: [
     'deploying',
+    'environments',
+    'ci',
     'databases',
     'writing-units',
     'migrations',

@@ -46,6 +46,10 @@ function writeVolume(context: Context, target: Target, mount: Mount): boolean {
   const { project, problems, deployed } = context
   const { source: key, at } = mount
   const volume = project.volumes.get(key)
+  const device = volume?.driver_opts?.get('device')?.text ?? ''
+  // Compose resolves such a device from the project's directory, so the volume is another name for a bind mount.
+  if (device.startsWith('.'))
+    return writeMount(context, target, { ...mount, type: 'bind', source: device, options: [] })
   if (key !== '' && volume === undefined)
     problems.error(
       at,
@@ -70,15 +74,7 @@ function writeVolume(context: Context, target: Target, mount: Mount): boolean {
     const unit = createQuadletWriter(context, file, `${key}.volume`, volume.at)
     unit.set('VolumeName', literal(name, volume.at))
     unit.pairs('Label', volume.labels)
-    for (const [option, value] of options) {
-      if (option === 'device' && value.text.startsWith('.'))
-        problems.error(
-          value.at,
-          'the device of a volume cannot be a relative path',
-          'write the absolute path, or mount ./PATH in the service',
-        )
-      unit.flag('opt', derive(`${option}=${value.text}`, value))
-    }
+    for (const [option, value] of options) unit.flag('opt', derive(`${option}=${value.text}`, value))
     unit.finish()
     writeLine(target, file, mount)
   }

@@ -17,7 +17,7 @@ const entriesMax = 15_000
 /** Whether a file holds variables or secrets. Every machine can read the files of a revision, so it is never one. */
 export const isWithheld = ({ project, secretFiles }: Context, path: string): boolean =>
   secretFiles.has(path) ||
-  /\.env$|(?:^|\/)\.env\.(?!example$|sample$|template$|dist$)[^/]*$/.test(path) ||
+  (/\.env$|^\.env\./.test(fileNameOf(path)) && !/example|sample|template|\.dist$/.test(fileNameOf(path))) ||
   [...project.inputs].some((input) => fileNameOf(input) === fileNameOf(path))
 
 /** Why other users, or other machines, must not see a file; `undefined` if they may. */

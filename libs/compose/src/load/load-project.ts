@@ -168,14 +168,12 @@ function resolveVariables({ environment, env_file = [], build, ...keys }: Servic
       const inherited = loader.lookup(name)
       if (value !== undefined) values.set(name, value)
       else if (inherited !== undefined) values.set(name, fromFile(name, inherited, at))
-      else {
-        values.delete(name)
-        loader.problems.warn(
-          at,
-          `${name} has no value, and is left out`,
-          'set it in .env; the variables of the shell are not read',
-        )
-      }
+      else values.delete(name)
+    }
+    const [first, ...others] = [...(own ?? [])].filter(([name]) => !values.has(name))
+    if (first !== undefined) {
+      const message = `${first[0]} has no value, and is left out${others.length === 0 ? '' : `, like ${others.length} more`}`
+      loader.problems.warn(first[1].at, message, 'set it in .env; the variables of the shell are not read')
     }
     return values
   }

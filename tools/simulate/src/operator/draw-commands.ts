@@ -11,7 +11,10 @@ export function createVocabulary(draw: Draw, folder: Folder, machineCount: numbe
   const instanceOf = (name: string, number = pick(1, 1, 2, 3)): string => name.replace('@.', `@${number}.`)
   const path = (): string => pick(...folder.files).path
   const serviceOf = (file: string): string =>
-    file.replace(folder.name, '').replace('.container', '.service').replace('.volume', '-volume.service')
+    file
+      .replace(folder.name, '')
+      .replace(/\.(?:container|compose)$/, '.service')
+      .replace('.volume', '-volume.service')
   const unit = (): string => instanceOf(serviceOf(path())).replace(chance(0.5) ? '.service' : '', '')
   const instances = (name: string): string =>
     [...new Set([1, 2, 3].map((number) => instanceOf(name, number)))].join(' ')
@@ -139,6 +142,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
   'it acts on the files, the systemd or the sockets of the local computer, which is not simulated': [
     ...[
       'adopt',
+      'convert',
       'lint',
       'names setup',
       'ssh',

@@ -138,6 +138,38 @@ function quadletFolder(draw: Draw): Folder {
   return { name: 'notes/', deployment, files: files.flatMap((each) => each || []) }
 }
 
+/** A web server, perhaps with a database, a migration and a worker. Each "file" is a service of `wiki/compose.yaml`. */
+export function composeProject(draw: Draw): Folder {
+  const { chance, maybe, pick } = draw
+  const [hasDatabase, hasMigration] = [chance(0.7), chance(0.4)]
+  const password = maybe(0.6, 'Password=first')
+  const afterDatabase = maybe(hasDatabase ? 0.8 : 0, 'DependsOn=wiki-db')
+  const port = (number: number) => `PublishPort=${number}:80 Port=${number} HealthCheck=tcp`
+  const files = [
+    file(
+      'wiki/wiki-web.compose',
+      'server',
+      port(8082),
+      serverSettings(draw),
+      password,
+      hasMigration ? 'WaitsFor=wiki-migrate' : afterDatabase,
+    ),
+    hasDatabase &&
+      file(
+        'wiki/wiki-db.compose',
+        'database',
+        'Volume=pages:/data',
+        port(5434),
+        databaseSettings(draw),
+        password,
+        maybe(0.3, backupSettings(draw)),
+      ),
+    hasMigration && file('wiki/wiki-migrate.compose', 'job', `work=${pick(1, 8, 40)}`, afterDatabase),
+    chance(0.3) && file('wiki/wiki-worker@.compose', 'server', `Replicas=${pick(2, 3)} Restart=always`, afterDatabase),
+  ]
+  return { name: 'wiki/', deployment: 'apply', files: files.flatMap((each) => each || []) }
+}
+
 /** A database alone, with companions, as the instances of a template, or in a container. */
 function folderWithBackups(draw: Draw): Folder {
   const { chance, maybe, pick } = draw
@@ -223,6 +255,10 @@ export function drawEdit(draw: Draw, folder: Folder, all: readonly Folder[], ver
     [kind === 'server' ? 8 : 2, edit(`version=${version} ${pick(...defects[kind])}`)],
     [target.settings.includes('Replicas=') ? 2 : 0, edit(`Replicas=${pick(1, 2, 3, 5)}`)],
     [1, edit(pick('MachineMetadata=pool=a', 'MachineMetadata=pool=b', 'MachineMetadata=', 'Memory=5G'))],
+    [
+      target.settings.includes('Password=') ? 3 : 0,
+      edit(`version=${version} Password=${pick('second', 'third', 'wrong')}`),
+    ],
     [kind === 'job' ? 2 : 0, edit(`version=${version} work=${pick(1, 40)}`)],
     [
       target.settings.includes('StateDirectory=') ? 1 : 0,

@@ -2,7 +2,7 @@
 import { createDraw } from './draw.ts'
 import { drawBackupRound, setBackupSecret } from './draw-backups.ts'
 import { createVocabulary, drawnCommands, drawPrediction, type Vocabulary } from './draw-commands.ts'
-import { drawEdit, drawFolders, type Folder, hasBackup } from './draw-folders.ts'
+import { composeProject, drawEdit, drawFolders, type Folder, hasBackup } from './draw-folders.ts'
 import { writeFates } from './script.ts'
 
 export function drawScript(seed: number): readonly string[] {
@@ -10,7 +10,7 @@ export function drawScript(seed: number): readonly string[] {
   const { pick, maybe, weighted } = draw
   const machineCount = pick(1, 2, 2, 3, 3, 3, 3, 4, 4, 5)
   const members = machineCount < 3 ? pick(1, 1, 0) : pick(3, 3, 0)
-  const folders = drawFolders(draw)
+  const folders = seed % 8 === 7 ? [composeProject(draw)] : drawFolders(draw)
   const wordsOf = (folder: Folder) => createVocabulary(draw, folder, machineCount)
   const lines = [
     `cluster machines=${machineCount} members=${members} ${maybe(0.3, 'view=slice')}`,
@@ -62,7 +62,9 @@ function setUp(folder: Folder, words: Vocabulary): readonly string[] {
   const secrets = setSecrets(folder)
   return [
     ...files.map(({ path, settings }) => `write ${path} ${settings}`),
-    ...(secrets.length > 0 ? ['fleetctl secret init', ...secrets] : []),
+    ...(secrets.length > 0 || files.some(({ path }) => path.endsWith('.compose'))
+      ? ['fleetctl secret init', ...secrets]
+      : []),
     deployment === 'start-units' && words.timedFiles() !== '' ? `fleetctl load ${words.timedFiles()}` : '',
     `fleetctl ${deploy(words, '')}`,
   ]

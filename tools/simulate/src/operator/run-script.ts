@@ -18,6 +18,7 @@ import { checkStart } from '../oracle/starts.ts'
 import { checkVersions } from '../oracle/versions.ts'
 import { checkServerStop, checkWork } from '../oracle/work.ts'
 import { type Cluster, createCluster } from './cluster.ts'
+import { renderComposeProject } from './compose-project.ts'
 import { type CommandStep, parseScript, type Settings, type Step } from './script.ts'
 import { renderUnitFile, stemOf } from './unit-files.ts'
 
@@ -175,9 +176,13 @@ function createRun(settings: Settings) {
   }
 
   function setFile(path: string, content: Settings | undefined): void {
-    if (content === undefined) return void [files.delete(path), computer.files.delete(path)]
-    files.set(path, content)
-    computer.files.set(path, renderUnitFile(path, content))
+    if (content === undefined) files.delete(path)
+    else files.set(path, content)
+    if (path.endsWith('.compose'))
+      for (const [file, text] of renderComposeProject(path, files)) computer.files.set(file, text)
+    else if (content === undefined) computer.files.delete(path)
+    else computer.files.set(path, renderUnitFile(path, content))
+    if (content === undefined) return
     getOrCreate(folders, stemOf(path), () => new Set()).add(path.replace(/[^/]*$/, ''))
   }
 

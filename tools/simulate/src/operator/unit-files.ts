@@ -23,19 +23,34 @@ const keysBySection = {
   Install: ['WantedBy'],
 }
 
+const isFlag = ([key]: readonly string[]): boolean => /^[a-z]/.test(key ?? '')
+
+/** The settings that have a value. */
+export const givenOf = (settings: Settings) => Object.entries(settings).filter(([, value]) => value !== '')
+
+/** The words that start the program. */
+export const commandOf = (settings: Settings): readonly string[] => [
+  programPath,
+  ...givenOf(settings)
+    .filter(isFlag)
+    .map(([key, value]) => `--${key}=${value}`),
+]
+
+/** The section of a setting that is a line of a unit file; `undefined` for a flag of the program. */
+export const sectionOf = (key: string): string | undefined =>
+  isFlag([key]) ? undefined : (Object.entries(keysBySection).find(([, keys]) => keys.includes(key))?.[0] ?? 'X-Fleet')
+
 export function renderUnitFile(path: string, settings: Settings): string {
   if (path.endsWith('.volume')) return '[Volume]\n'
-  const given = Object.entries(settings).filter(([, value]) => value !== '')
-  const isFlag = ([key]: readonly string[]): boolean => /^[a-z]/.test(key ?? '')
-  const command = [programPath, ...given.filter(isFlag).map(([key, value]) => `--${key}=${value}`)].join(' ')
+  const given = givenOf(settings)
+  const command = commandOf(settings).join(' ')
   const implied = {
     ...(path.endsWith('.service') && { ExecStart: command }),
     ...(path.endsWith('.container') && { Image: 'example.org/workload:1', Exec: command }),
     ...(settings['work'] !== undefined && { Type: 'oneshot' }),
   }
-  const sections = groupBy(
-    [...Object.entries(implied), ...given.filter((entry) => !isFlag(entry))],
-    ([key]) => Object.entries(keysBySection).find(([, keys]) => keys.includes(key))?.[0] ?? 'X-Fleet',
+  const sections = groupBy([...Object.entries(implied), ...given.filter((entry) => !isFlag(entry))], ([key]) =>
+    sectionOf(key),
   )
   return [...sections]
     .map(([name, lines]) => `[${name}]\n${lines.map((line) => line.join('=')).join('\n')}\n`)

@@ -36,7 +36,7 @@ export function spawnWorkload(
   const data = name === undefined ? undefined : getOrCreate(directories, place, () => ({ name, place, written: '' }))
   const found = disk.get(place) ?? ''
   const { start = 0, stop = 0, replay = 0, crash, work, status = 0, hang } = flags
-  const isBroken = hang !== undefined || host.secretsOf(text).some((value) => value.startsWith('wrong'))
+  const isBroken = hang !== undefined || host.secretsOf(text).some((value) => /^(?:PASSWORD=")?wrong/.test(value))
   const process: Process = {
     unit,
     machine,

@@ -1,0 +1,186 @@
+/** Compose projects and overlays, from the command line to the machines. */
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { createFleetOps } from '@cluster/fleet-ops'
+import { createTestCluster } from '@cluster/testing'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createFileReader } from '../src/files/local-files.ts'
+import { readApplication } from '../src/files/quadlet-files.ts'
+import { fleetctlIn, machines, worldAround } from './world.ts'
+
+const compose = `services:
+  web:
+    image: localhost/web
+    environment:
+      MODE: one
+      DATABASE: postgres://shop:$PASSWORD@db/shop
+    volumes: [./www:/www:ro]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  migrate:
+    image: localhost/web
+    network_mode: host
+  worker:
+    image: localhost/web
+    scale: 2
+  db:
+    image: localhost/db
+    volumes: [data:/data]
+volumes:
+  data:
+`
+const project = { 'shop/compose.yaml': compose, 'shop/.env': 'PASSWORD=open-sesame', 'shop/www/index.html': 'one' }
+
+async function open(files: Readonly<Record<string, string>>) {
+  const cluster = await createTestCluster({ config: { agentTtlSeconds: 15, engineIntervalMs: 3000 }, machines })
+  onTestFinished(() => cluster[Symbol.asyncDispose]())
+  const world = worldAround(cluster)
+  for (const [path, text] of Object.entries(files)) world.files.set(path, text)
+  async function run(line: string, expectedExit = 0): Promise<string> {
+    const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '))
+    expect(exit, stdout + stderr).toBe(expectedExit)
+    return stdout + stderr
+  }
+  return { cluster, world, run }
+}
+
+function createDirectory(files: Readonly<Record<string, string>>): string {
+  const root = mkdtempSync(join(tmpdir(), 'compose-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { mode: 0o755, recursive: true })
+    writeFileSync(join(root, path), text)
+  }
+  return root
+}
+
+describe('a Compose project', () => {
+  it('runs on one machine, and a changed variable restarts only its service, in one revision with the files', async () => {
+    const { run, world, cluster } = await open(project)
+    expect(await run('apply --yes shop/compose.yaml', 1)).toContain('fleetctl secret init')
+    await run('secret init')
+    expect(await run('apply --yes shop/compose.yaml')).toContain('volume shop_data starts empty (shop/compose.yaml:17)')
+    const units: { unit: string; machine: string }[] = JSON.parse(await run('list-units --output json'))
+    expect(units.map(({ unit }) => unit)).toEqual(
+      expect.arrayContaining(['shop-web.service', 'shop-worker@2.service', 'shop-migrate.service']),
+    )
+    expect(new Set(units.map(({ machine }) => machine)).size).toBe(1)
+    expect(await run('diff shop/')).not.toContain('empty')
+
+    world.files.set('shop/.env', 'PASSWORD=new-sesame')
+    world.files.set('shop/compose.yaml', compose.replace('MODE: one', 'MODE: two'))
+    const diff = await run('diff shop/', 1)
+    expect(diff).toMatch(/~ shop-web.service +restart\n +secret web.env: version 1 -> 2/)
+    expect(diff).toMatch(/= shop-db.service[\s\S]*\+Environment=MODE=two/)
+    const applied = await run('apply --yes shop/')
+    expect(JSON.parse(await run('history shop/ --output json'))).toHaveLength(2)
+    const stored = (await cluster.store.range('/_coreos.com')).entries.map(
+      ({ value }) => `${value} ${Buffer.from(value, 'base64')}`,
+    )
+    expect([diff, applied, ...stored].filter((text) => /-sesame/.test(text))).toEqual([])
+  })
+
+  it('cites the line of the Compose file for what the cluster refuses', async () => {
+    const { run } = await open({
+      'a/compose.yaml': 'services:\n  a:\n    image: localhost/a\n    x-fleet:\n      MachineMetadata: gpu=yes\n',
+    })
+    expect(await run('apply --yes a/', 1)).toMatch(/^a\/compose.yaml:\d: error: .*no machine/m)
+  })
+
+  it('is linted without a cluster, and no line of it is quoted', async () => {
+    const { run } = await open({
+      ...project,
+      'shop/compose.yaml': compose.replace('scale: 2', 'x-fleet: {Recover: never, A: sesame}'),
+      'ci.env': 'PASSWORD=a',
+    })
+    const report = await run('lint shop/compose.yaml --env-file ci.env', 1)
+    expect(report).toMatch(/^shop\/compose.yaml:14:1: error QL001/m)
+    expect(report).not.toContain('sesame')
+    expect(await run('lint shop/ --env-file absent.env', 1)).toContain('absent.env:1:1: error QL001: it cannot be read')
+  })
+
+  it('gives way to unit files in its directory, with a warning', async () => {
+    const { run } = await open({ ...project, 'shop/a.service': '[Service]\nExecStart=/bin/a\n' })
+    expect(await run('diff shop/', 1)).toMatch(/\+ a.service[\s\S]*shop\/compose.yaml:1: warning: it is ignored/)
+  })
+
+  it('gives a program the revision that fleetctl builds', async () => {
+    const { run, cluster } = await open(project)
+    await run('secret init')
+    const files = Object.fromEntries(Object.entries(project).map(([path, text]) => [path.slice('shop/'.length), text]))
+    await cluster.wait(createFleetOps(cluster.client, { clock: cluster.clock }).apply('shop', files))
+    await run('diff shop/')
+  })
+
+  it('is converted to a directory that apply takes, without its values, and never over other files', async () => {
+    const { run } = await open(project)
+    const root = createDirectory({ 'full/a': '' })
+    expect(await run(`convert shop/compose.yaml ${root}/full`, 1)).toContain('exists')
+    expect(await run(`convert shop/compose.yaml ${root}/units`)).toContain('shop/web.env')
+    expect(readdirSync(root)).toEqual(['full', 'units'])
+    expect(readdirSync(`${root}/units`)).toEqual([
+      ...['shop-db.container', 'shop-default.network', 'shop-migrate.container', 'shop-web.container'],
+      ...['shop-worker@.container', 'www'],
+    ])
+    expect(readFileSync(`${root}/units/shop-web.container`, 'utf8')).not.toContain('sesame')
+    expect(await readApplication(createFileReader(root), 'units/', { name: 'shop' })).toMatchObject({ ok: true })
+  })
+})
+
+describe('an overlay', () => {
+  const blocks = readMarkedBlocks('environments.md')
+  const guide = Object.fromEntries(
+    [...blocks].flatMap(([mark, text]) => (mark.startsWith('file:') ? [[mark.slice(5), text]] : [])),
+  )
+
+  it('gives production its drop-ins and files, as the guide says', async () => {
+    const { run } = await open(guide)
+    for (const line of blocks.get('environments:apply')?.trim().split('\n') ?? [])
+      await run(line.slice('fleetctl '.length))
+    expect(await run('cat web@3')).toMatch(/LOG_LEVEL=debug[\s\S]*LOG_LEVEL=warning/)
+    expect(await run('diff shop/', 1)).toContain('-domain=shop.example.org\n+domain=staging.example.org')
+  })
+
+  it('is cited for its own errors, and for a file that no unit uses', async () => {
+    const { run } = await open({
+      ...guide,
+      'eu/web@.service.d/eu.conf': '[X-Fleet]\nReplicas=many\n',
+      'us/shop.cnof': '',
+    })
+    expect(await run('diff shop/ --overlay production/ --overlay eu/', 2)).toMatch(
+      /^eu\/web@.service.d\/eu.conf:2: error/m,
+    )
+    expect(await run('diff shop/ --overlay us', 1)).toContain('us/shop.cnof:1: warning: no unit uses')
+    expect(await run('diff shop/ --overlay absent/', 2)).toContain('no such directory')
+  })
+
+  it('removes a unit by a link to /dev/null, and is refused inside the application', async () => {
+    const root = createDirectory({
+      ...guide,
+      'shop/mail.service': '[Service]\nExecStart=/bin/mail\n',
+      'shop/inner/a': '',
+    })
+    symlinkSync('/dev/null', `${root}/production/mail.service`)
+    const read = (overlay: string) => readApplication(createFileReader(root), 'shop/', { overlays: [overlay] })
+    expect(await read('production')).toMatchObject({
+      value: { warnings: [], revision: { groups: [{ name: 'web@.service', replicas: 3 }] } },
+    })
+    expect(await read(`${root}/shop/inner`)).toMatchObject({ error: [{ remedy: 'move it beside that directory' }] })
+  })
+
+  it("replaces a Compose project's .env, and brings its override", async () => {
+    const root = createDirectory({
+      ...project,
+      'shop/prod/.env': 'PASSWORD=other',
+      'shop/prod/compose.override.yaml': 'services: {worker: {scale: 5}}',
+    })
+    const read = await readApplication(createFileReader(root), 'shop/', { overlays: ['shop/prod'] })
+    expect(
+      read.ok && [
+        Buffer.from(read.value.secrets['web.env'] ?? '').toString(),
+        read.value.revision.groups.at(-1)?.replicas,
+      ],
+    ).toEqual(['DATABASE="postgres://shop:other@db/shop"\n', 5])
+  })
+})

@@ -1,0 +1,157 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of Compose and systemd
+/** Values on their way through Compose, Quadlet and systemd, and the passwords that must stay out of units. */
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { convert, start } from './convert.ts'
+
+const service = (keys: object) => ({ services: { a: { image: 'a', ...keys } } })
+const pieces = [
+  '$',
+  '$$',
+  '$A',
+  '${A}',
+  '%',
+  '%n',
+  '"',
+  "'",
+  '\\',
+  '\n',
+  '\t',
+  ' ',
+  ';',
+  '#',
+  '`',
+  'é',
+  '\u00a0',
+  '\u2028',
+  'x',
+  '${FLEET_FILES}',
+]
+const hostile = fc.array(fc.constantFrom(...pieces), { maxLength: 4 }).map((parts) => parts.join(''))
+const escaped = (text: string): string => text.split('$').join('$$')
+const textOf = ({ conversion }: ReturnType<typeof convert>) =>
+  conversion?.files.map(({ text }) => text).join('\n') ?? 'refused'
+
+it('any words and values arrive in the container unchanged', () => {
+  const words = fc.array(hostile, { minLength: 1, maxLength: 4 })
+  fc.assert(
+    fc.property(words, words, hostile, hostile, (command, entrypoint, value, hidden) => {
+      const keys = {
+        command: [...command.map(escaped), '$HIDDEN'],
+        entrypoint: entrypoint.map(escaped),
+        environment: { PLAIN: escaped(value), FROM_FILE: '$HIDDEN' },
+        labels: { a: escaped(value) },
+      }
+      const quoted = hidden.replace(/["\\$]/g, '\\$&')
+      const started = start(convert(service(keys), { '.env': `HIDDEN="${quoted}"` }).conversion)
+      expect(started).toMatchObject({
+        command: [...command, hidden],
+        entrypoint,
+        environment: { PLAIN: value, FROM_FILE: hidden },
+      })
+      expect(started.valuesOf('--label')).toContain(`a=${value}`)
+    }),
+    { examples: [[[';', '', ';'], [';'], ';', ';']] },
+  )
+})
+
+it('YAML scalars have the types that Compose gives them', () => {
+  const text =
+    'services:\n  a:\n    image: a\n    ports: [22:22]\n    restart: no\n    environment: {A: no, B: 0440, C: 1.10, D: True, E: "0440"}'
+  const { conversion, lines } = convert(text)
+  expect(start(conversion).environment).toEqual({ A: 'no', B: '288', C: '1.1', D: 'true', E: '0440' })
+  expect(lines('shop-a.container')).toContain('PublishPort=22:22')
+})
+
+it("env files have Compose's dialect", () => {
+  const env = 'A=1\nB=${A}x\nC=a#b # c\nD="q\\"\\n"\nF: g\nexport G=\'$A\'\r\n'
+  expect(start(convert(service({ env_file: 'vars' }), { vars: env }).conversion).environment).toEqual({
+    ...{ A: '1', B: '1x', C: 'a#b', D: 'q"\n', F: 'g', G: '$A' },
+  })
+})
+
+describe('an unset variable', () => {
+  const yaml = 'services:\n  a:\n    image: a\n    environment:\n      PW: ${PASSWORD}\n      B: ${B:-b}\n'
+
+  it('is an error if there is no .env', () =>
+    expect(convert(yaml).errors).toEqual([
+      expect.stringMatching(/^compose.yaml:5: the variable PASSWORD .* no .env; create .env/),
+    ]))
+
+  it('is a warning if there is one', () =>
+    expect(convert(yaml, { '.env': '' })).toMatchObject({
+      errors: [],
+      warnings: expect.arrayContaining([expect.stringContaining(':5: the variable PASSWORD')]),
+    }))
+
+  it('does not count in a service that is left out', () =>
+    expect(convert(`${yaml}    profiles: [debug]\n  b: {image: b}`).errors).toEqual([]))
+
+  it('is not named if it is part of a value in .env', () =>
+    expect(convert(service({}), { '.env': '\nPW=open$sesame' }).warnings).toEqual([
+      expect.stringMatching(/^.env:2: (?!.*sesame)/),
+    ]))
+})
+
+describe('a password', () => {
+  it.each<[string, object]>([
+    ['a variable', { environment: { X: '$VALUE' } }],
+    ['a variable without a value', { environment: ['VALUE'] }],
+    ['an env file', { env_file: '.env' }],
+    ['a literal value', { environment: { MYSQL_ROOT_PASSWORD: 'sesame' } }],
+    ['a literal URL', { environment: { DATABASE: 'postgres://shop:sesame@db/shop' } }],
+    ['a default', { command: 'serve ${DB_PASSWORD:-sesame}' }],
+    ['a command', { command: 'redis-server --requirepass $VALUE' }],
+    ['a literal flag', { command: 'redis-server --requirepass sesame' }],
+    ['a script', { command: ['sh', '-c', 'exec serve --password=sesame'] }],
+    ['an entrypoint', { entrypoint: 'serve $VALUE' }],
+    ['a health check', { healthcheck: { test: 'redis-cli -a $VALUE ping' } }],
+    ['a label', { labels: { 'traefik.auth': 'ann:$PASSWORD' } }],
+    ['a build argument', { image: undefined, build: { args: ['VALUE'] } }],
+  ])('in %s is in a secret, and in no file or message', (_, keys) => {
+    const converted = convert(service(keys), { '.env': 'VALUE=sesame\nPASSWORD=sesame', Dockerfile: 'FROM scratch' })
+    expect([...(converted.conversion?.secrets.keys() ?? [])].map(converted.secret).join()).toContain('sesame')
+    expect(`${textOf(converted)} ${converted.warnings}`).not.toContain('sesame')
+    expect(converted.conversion?.shipped).not.toContain('.env')
+  })
+
+  it("in a volume's options is in a secret", () => {
+    const volumes = { nas: { driver_opts: { type: 'cifs', device: '//nas/a', o: 'username=a,password=sesame' } } }
+    const converted = convert({ ...service({ volumes: ['nas:/a'] }), volumes })
+    expect([textOf(converted).includes('sesame'), converted.secret('nas.volume.env')]).toEqual([
+      false,
+      'COMPOSE_WORD_1="o=username=a,password=sesame"\n',
+    ])
+  })
+
+  it('with a space is hidden in each of its words, and gets the warning about ps', () => {
+    const converted = convert(service({ command: 'serve $A last' }), { '.env': 'A=open sesame' })
+    expect(converted.lines('shop-a.container')).toContain('Exec=serve ${COMPOSE_WORD_1} ${COMPOSE_WORD_2} last')
+    expect(start(converted.conversion).command).toEqual(['serve', 'open', 'sesame', 'last'])
+    expect(converted.warnings).toEqual([expect.stringContaining('"ps"')])
+  })
+
+  it('gets one warning about the disk for the whole project', () => {
+    const keys = { image: 'a', environment: { PASSWORD: 'sesame' } }
+    expect(convert({ services: { a: keys, b: keys } }).warnings).toEqual([
+      expect.stringContaining('disk in plain text'),
+    ])
+  })
+})
+
+it('literal settings stay in the unit, also those about a password', () => {
+  const environment = { TZ: 'UTC', POSTGRES_PASSWORD_FILE: '/run/secrets/pw', ALLOW_EMPTY_PASSWORD: 'yes' }
+  const { conversion, lines } = convert(service({ environment }))
+  expect(conversion?.secrets.size).toBe(0)
+  expect(lines('shop-a.container')).toContain('Environment=TZ=UTC')
+})
+
+it("names that systemd refuses, or that would configure podman, go to podman's own file", () => {
+  const environment = { 'discovery.type': '$A', PATH: '$A', http_proxy: '$A', B: '$A' }
+  const { conversion, secret } = convert(service({ environment }), { '.env': 'A=a "b' })
+  expect(secret('a.env')).toBe('B="a \\"b"\n')
+  expect(Object.values(start(conversion).environment)).toEqual(Array(4).fill('a "b'))
+  expect(convert(service({ environment }), { '.env': 'A="a\\nb"' }).errors).toContainEqual(
+    expect.stringContaining('discovery.type from a file that cannot hold a line end'),
+  )
+})
