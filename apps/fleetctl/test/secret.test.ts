@@ -157,6 +157,16 @@ describe('secret set', () => {
     expect((await cluster.store.range(keyspace.data)).entries).toEqual(before.entries)
   })
 
+  it('is named in the plan of a rollback to before its change, also if nothing else differs', async () => {
+    const { world, must } = await deployed({ 'web@.service': web() })
+    world.files.set('shop/web@.service', web('second'))
+    await must('apply --yes shop/')
+    expect(await must('rollback --dry-run shop/')).not.toContain('Secrets are not')
+    await must('secret set --yes shop/pw', 'two')
+    const note = 'Secrets are not rolled back. These have changed since, and keep their present value: pw\n'
+    for (const revision of [2, 1]) expect(await must(`rollback --yes --to ${revision} shop/`)).toContain(note)
+  })
+
   it('rolls a wrong value back, and neither apply nor rollback brings a discarded value again', async () => {
     const { world, key, broken, type, must, running, values } = await deployed()
     await must('secret set --yes shop/pw', 'two')

@@ -30,6 +30,7 @@ async function fleetOptions(config: Partial<FleetdConfig>) {
     ...createFakeSystemd().open(),
     probeExec: () => expect.unreachable(),
     openSession: () => expect.unreachable(),
+    probePaths: () => expect.unreachable(),
     readUsage: () => expect.unreachable(),
     resolveTag: () => expect.unreachable(),
   })

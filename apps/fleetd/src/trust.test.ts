@@ -241,6 +241,7 @@ describe("fleetd's client of an external store", () => {
       ...createFakeSystemd().open(),
       probeExec: () => expect.unreachable(),
       openSession: () => expect.unreachable(),
+      probePaths: () => expect.unreachable(),
       readUsage: () => expect.unreachable(),
       resolveTag: () => expect.unreachable(),
     })

@@ -202,6 +202,9 @@ export const plan = wireObject({
       spare: v.optional(v.picklist(['first', 'no-room'])),
       canary: optionalCount,
       secrets: v.optional(v.array(v.object({ name: text, before: optionalCount, after: count }))),
+      hostPaths: v.optional(
+        v.array(v.object({ path: text, foundOn: v.array(text), createdOn: v.array(text), unknownOn: v.array(text) })),
+      ),
       interrupts: optionalTexts,
       others: optionalTexts,
       rollback: v.optional(v.picklist(['kept', 'downgraded'])),
@@ -225,6 +228,8 @@ export const plan = wireObject({
   pruned: v.array(text),
   /** The large files that the cluster lacks. Upload them before the commit. */
   uploads: v.optional(v.array(v.object({ path: text, sha256: text, sizeBytes: count }))),
+  /** Of a rollback: the secrets that have changed since the revision that it returns to, and keep their present value. */
+  keptSecrets: optionalTexts,
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
   refusals: v.array(
@@ -266,6 +271,7 @@ export const instance = wireObject({
     endedBy: v.optional(v.picklist(['operator', 'failure'])),
     reason: v.optional(unitReason),
   }),
+  anonymousVolumes: optionalTexts,
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),
   isReady: withOpenApiDescription(

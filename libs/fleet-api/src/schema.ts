@@ -182,6 +182,8 @@ export type UnitStartResult = DecodedValue<typeof unitStart>
 const jobKinds = ['start', 'stop', 'restart', 'reload'] as const
 
 export const agentUnitReportSchema = wireObject({
+  /** The paths in its running container whose data a restart deletes. */
+  anonymousVolumes: v.optional(v.array(v.string())),
   fetch: withOpenApiDescription(
     'Present while the agent fetches the files or the image of the text with this hash; with a reason if that has failed',
     v.optional(wireObject({ hash: v.string(), reason: v.optional(unitReason) })),
@@ -827,7 +829,12 @@ export const verdict: Schema<PlacementVerdict> = v.variant('kind', [
     missing: v.array(v.object({ key: v.string(), allowed: stringArray, found: v.optional(v.string()) })),
   }),
   v.object({ kind: v.literal('peer-missing'), peer: v.string() }),
-  v.object({ kind: v.literal('conflict'), unit: v.string(), declaredBy: v.picklist(['this-unit', 'other-unit']) }),
+  v.object({
+    kind: v.literal('conflict'),
+    unit: v.string(),
+    declaredBy: v.picklist(['this-unit', 'other-unit']),
+    containerName: optionalString,
+  }),
   v.object({ kind: v.literal('replace'), unit: v.string(), direction: v.picklist(['replaces', 'replaced-by']) }),
 ])
 

@@ -60,6 +60,7 @@ import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
 import { createStreamHub } from './streams/hub.ts'
 import { keepLinks, type MemberDialer } from './streams/links.ts'
+import { createPathProber } from './streams/probe-paths.ts'
 import { createStreamServer, type StreamPorts } from './streams/serve-stream.ts'
 import { createUsageReader } from './streams/usage.ts'
 import { withTimeLimit } from './time-limit.ts'
@@ -188,7 +189,12 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const { streamPorts, memberDialer: dialer } = options
   const serve = streamPorts && createStreamServer(streamPorts, base.secretSets, base.clock)
   const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })
-  const context = { ...base, logs: readLog && createRemoteLogs(base, readLog), streams }
+  const context = {
+    ...base,
+    logs: readLog && createRemoteLogs(base, readLog),
+    streams,
+    probeMachines: createPathProber(streams, base.clock),
+  }
   const { observed, registration, checkpointer, storeAccess, clock } = context
   const { startApiWorker: startWorker, version } = options
   const { config, policy, here } = context
@@ -379,7 +385,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
 
 function createApis(
   options: FleetOptions,
-  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs' | 'streams'>,
+  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs' | 'streams' | 'probeMachines'>,
   workers: WorkerPool | undefined,
 ): Pick<Fleet, 'api' | 'cachedClient'> & { readonly closeFeeds: (() => void) | undefined } {
   const { config, here, registry, observed, registration, clock } = context

@@ -46,7 +46,10 @@ const report = {
     `fetch.hash hasEnded health.status invocation job.kind job.result outdated machineText restarts start.status
     start.outcome startedAtMs timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
-  shown: below('report', `health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log invocation')}`),
+  shown: below(
+    'report',
+    `anonymousVolumes health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log invocation')}`,
+  ),
 }
 const machine = {
   checked: 'id publicIp',

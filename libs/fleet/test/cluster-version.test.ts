@@ -47,6 +47,7 @@ describe('the API', () => {
 
   const uses: Readonly<Record<keyof typeof clusterFeatures, (cluster: TestCluster) => Promise<unknown>>> = {
     backups: (cluster) => apply(cluster, 'db.service', `${withData}Backup=daily\n`),
+    hostPaths: (cluster) => apply(cluster, 'db.service', `${withData}CreateHostPath=/srv/db\n`),
     machineLabels: (cluster) => start(cluster, 'a.service', 'MachineLabel=role=edge'),
     recoverOnFailure: (cluster) => start(cluster, 'a.service', 'Recover=on-failure'),
     namedHealthChecks: (cluster) => start(cluster, 'a.service', 'Port=443', 'HealthCheck=https /'),

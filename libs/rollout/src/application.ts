@@ -68,6 +68,8 @@ export const applicationSchema = v.object({
   scale: v.record(v.string(), countSchema),
   /** The last `scale` that added instances: those of `group` with a number over `above`. `atMs`: milliseconds since 1970. */
   scaledUp: v.optional(v.object({ group: v.string(), above: countSchema, atMs: v.number() })),
+  /** For `CreateHostPath=`: the machines on which a group is placed if one of them fits. Its companions follow it. */
+  preferredMachines: v.optional(v.record(v.string(), v.array(v.string()))),
   /** `promote` was called for the last revision, or it is a rollback: `Canary=` does not pause it. */
   isPromoted: v.optional(v.literal(true)),
   /** `--force`: instances that are unavailable already do not count against the budget. */

@@ -46,6 +46,8 @@ export type Proposal = {
   readonly scale: Application['scale']
   /** Set if `scale` adds instances to a group that had `above` of them. */
   readonly scaledUp?: { readonly group: string; readonly above: number } | undefined
+  /** Of a rollback: the secrets that do not get the version of the revision that it returns to. */
+  readonly keptSecrets?: readonly string[] | undefined
   /** The cause of a new revision. Absent: `revision` is the wanted one already, and no new one is made. */
   readonly cause?: RevisionCause | undefined
 }
@@ -190,11 +192,14 @@ export function proposeRollback(
     return needsDowngrade(`revision ${number} differs only in units with data: ${kept.join(', ')}`, kept)
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
-  if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale })
-  const listed = (groups: string[]) => (groups.length === 0 ? undefined : groups)
+  const listed = (names: string[]) => (names.length === 0 ? undefined : names)
+  const changed = revisionSecrets(target).filter((each) => secrets.get(each.name)?.version !== each.version)
+  const keptSecrets = listed([...new Set(changed.map((each) => each.name))].sort())
+  if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale, keptSecrets })
   return ok({
     revision,
     scale,
+    keptSecrets,
     cause: { kind: 'rollback', to: number, kept: listed(kept), downgraded: listed(downgraded) },
   })
 }
@@ -307,19 +312,22 @@ export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
   readonly isForced?: boolean | undefined
   /** Instances that were stopped by hand, and that the leader is to start. For a new revision it finds them itself. */
   readonly stopped?: readonly string[] | undefined
+  /** From the plan. Absent: the application keeps those that it has. */
+  readonly preferredMachines?: Application['preferredMachines']
 }
 
 /** The application after a proposal. `sha256` is that of the proposal's revision. */
 export function commitProposal(
   application: Application | undefined,
   { scale, scaledUp, cause }: Proposal,
-  { isForced, stopped = [], ...record }: CommitFacts,
+  { isForced, stopped = [], preferredMachines, ...record }: CommitFacts,
 ): Application {
   if (application !== undefined && cause === undefined) {
     const { unitsToStart } = application
     return {
       ...application,
       scale,
+      preferredMachines: preferredMachines ?? application.preferredMachines,
       scaledUp: scaledUp === undefined ? application.scaledUp : { ...scaledUp, atMs: record.atMs },
       isForced: isForced && isUnderWay(application) ? true : application.isForced,
       unitsToStart: unitsToStart && [...new Set([...unitsToStart, ...stopped])],
@@ -336,6 +344,7 @@ export function commitProposal(
     revisions: all.filter(({ number }, at) => at >= all.length - historyLength || number === good),
     good,
     scale,
+    preferredMachines: preferredMachines ?? application?.preferredMachines,
     isPromoted: cause?.kind === 'rollback' || undefined,
     isForced: isForced ? true : undefined,
   }

@@ -10,7 +10,7 @@ import {
   readBackupSettings,
   readRequirements,
 } from '@cluster/unit-file/internal'
-import type { StoredApplication } from './application.ts'
+import type { Application, StoredApplication } from './application.ts'
 import { withArchivesAsDirectories } from './build/archive.ts'
 import { type Proposal, type Refusal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
@@ -86,6 +86,8 @@ export type GroupPlan = {
   readonly canary?: number | undefined
   /** The secrets that get another version. `before` is absent for one that the group did not name. */
   readonly secrets?: readonly SecretChange[] | undefined
+  /** Present if `CreateHostPath=` is new or has changed, and the caller may submit the group. */
+  readonly hostPaths?: readonly HostPathPlan[] | undefined
   /** Units outside the application that systemd restarts with this group's. */
   readonly interrupts?: readonly string[] | undefined
   /** Instances of this template that were started by hand, and that stay as they are. */
@@ -94,6 +96,16 @@ export type GroupPlan = {
   readonly rollback?: 'kept' | 'downgraded' | undefined
   /** The running oneshots that the change of this group would stop. Unless they `areEnded`, the change waits for them. */
   readonly jobs?: { readonly units: readonly string[]; readonly areEnded: boolean } | undefined
+}
+
+/** What the machines have said about a path of `CreateHostPath=`. The lists have at most 100 machine IDs. */
+type HostPathPlan = {
+  readonly path: string
+  readonly foundOn: readonly string[]
+  /** The machines that may get the unit, and are not known to have the path. */
+  readonly createdOn: readonly string[]
+  /** The machines that have not answered. */
+  readonly unknownOn: readonly string[]
 }
 
 type SecretChange = { readonly name: string; readonly before?: number | undefined; readonly after: number }
@@ -115,6 +127,8 @@ export type Plan = {
   readonly sources: readonly SourceChange[]
   /** The units whose removal needs the operator's consent. A lower count of replicas needs none. */
   readonly pruned: readonly string[]
+  /** What the commit stores, if the machines were asked for the paths of `CreateHostPath=`. */
+  readonly preferredMachines?: Application['preferredMachines']
   readonly refusals: readonly Refusal[]
 }
 

@@ -1,7 +1,13 @@
 /** Finds the units that must stop before a renamed one starts. See docs/decisions/042-homes-belong-to-data.md. */
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import { findDataKeys, findPublishedPorts, readRequirements } from '@cluster/unit-file/internal'
+import {
+  findDataKeys,
+  findFixedContainerNames,
+  findPublishedPorts,
+  parseFleetName,
+  readRequirements,
+} from '@cluster/unit-file/internal'
 import type { NamedOptions } from './planner/group-order.ts'
 
 const homeUnitSuffix = '-data-home.service'
@@ -16,14 +22,19 @@ export const homeUnitOf = (application: string): string => `${application}${home
 export const isHomeUnit = (unit: string): boolean => unit.endsWith(homeUnitSuffix)
 
 /**
- * Returns a function that names the predecessors of a unit among the units that leave: those with its data, and a
- * container with its port. `running` is the text with which the unit runs already.
+ * Returns a function that names the predecessors of a unit among the units that leave: those with its data or its
+ * container name, and a container with its port. `running` is the text with which the unit runs already.
  */
 export function createPredecessorFinder(
   leaving: readonly NamedOptions[],
 ): (unit: NamedOptions, running?: NamedOptions) => readonly string[] {
-  const old = leaving.map((unit) => ({ name: unit.name, data: stickyDataOf(unit), ports: portsOf(unit) }))
-  const holders = old.filter(({ data, ports }) => data.length + ports.length > 0)
+  const old = leaving.map((unit) => ({
+    name: unit.name,
+    data: stickyDataOf(unit),
+    ports: portsOf(unit),
+    containers: containersOf(unit),
+  }))
+  const holders = old.filter(({ data, ports, containers }) => data.length + ports.length + containers.length > 0)
   return (unit, running) => {
     if (holders.length === 0) return []
     const { name, options } = unit
@@ -32,10 +43,14 @@ export function createPredecessorFinder(
     const keys = global ? [] : findDataKeys(name, options).filter((key) => !had.includes(key))
     // A unit that follows no other finds its port on another machine, while the old one serves.
     const own = running === undefined && machineOf.length > 0 ? portsOf(unit) : []
+    const kept = running === undefined ? [] : containersOf(running)
+    const named = containersOf(unit).filter((container) => !kept.includes(container))
     return holders
       .filter(
-        ({ data, ports }) =>
-          data.some((each) => keys.some((key) => dataOverlaps(key, each))) || ports.some((port) => own.includes(port)),
+        ({ data, ports, containers }) =>
+          containers.some((container) => named.includes(container)) ||
+          data.some((each) => keys.some((key) => dataOverlaps(key, each))) ||
+          ports.some((port) => own.includes(port)),
       )
       .map((holder) => holder.name)
   }
@@ -47,6 +62,10 @@ const portsOf = ({ name, options }: NamedOptions): readonly string[] =>
   !readRequirements(name, options).global
     ? findPublishedPorts(name, options)
     : []
+
+/** With the instance, so that each instance of a renamed template replaces only its namesake. */
+const containersOf = ({ name, options }: NamedOptions): readonly string[] =>
+  findFixedContainerNames(name, options).map((container) => `${container}/${parseFleetName(name)?.instance}`)
 
 const stickyDataOf = ({ name, options }: NamedOptions): readonly string[] =>
   readFleetSettings(name, options).sticky === true ? findDataKeys(name, options) : []

@@ -56,7 +56,9 @@ export type PlacementSettings = {
   readonly ports: readonly string[]
   /** The host ports that its containers publish: `80/tcp`, `127.0.0.1:80/tcp`. */
   readonly publishedPorts: readonly string[]
-  /** The ports of followers that may not exist yet. They only rank machines. */
+  /** The fixed names of its containers. Absent if there are none. */
+  readonly containerNames?: readonly string[] | undefined
+  /** The ports and container names of followers that may not exist yet. They only rank machines. */
   readonly companionPorts?: readonly string[] | undefined
   /** `MachineLabel=`: the `KEY=VALUE` pairs that a machine must have in its `apiMetadata`. Absent if there are none. */
   readonly machineLabels?: readonly string[] | undefined

@@ -1,21 +1,28 @@
 /** Reads what a unit's text says about its placement, beyond the requirements of fleet 1.0. */
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { findDataKeys, findLocalData, findPublishedPorts, fleetSettingKeys } from '@cluster/unit-file/internal'
+import {
+  findDataKeys,
+  findFixedContainerNames,
+  findLocalData,
+  findPublishedPorts,
+  fleetSettingKeys,
+} from '@cluster/unit-file/internal'
 import type { PlacementSettings } from './model.ts'
 
 /** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
 export const agentKeys = ['Backup', 'DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
 
-/** The placement settings of a unit; `undefined` if it is no oneshot, and has no key of `fleetSettingKeys`, no data and no published port. */
+/** The placement settings of a unit; `undefined` if it is no oneshot, and has no key of `fleetSettingKeys`, no data, no published port and no fixed container name. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
   const hasKeys = options.some(
     ({ section, name: key }) => section === 'X-Fleet' && Object.hasOwn(fleetSettingKeys, key),
   )
   const keepsData = findLocalData(options).length > 0
   const publishedPorts = findPublishedPorts(name, options)
+  const containerNames = findFixedContainerNames(name, options)
   const isOneshot =
     options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
-  if (!hasKeys && !keepsData && !isOneshot && publishedPorts.length === 0) return undefined
+  if (!hasKeys && !keepsData && !isOneshot && publishedPorts.length + containerNames.length === 0) return undefined
   const settings = readFleetSettings(name, options)
   const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } = settings
   const needs = {
@@ -38,6 +45,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     spread,
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,
+    containerNames: containerNames.length === 0 ? undefined : containerNames,
     companionPorts,
     machineLabels: settings.machineLabels.length === 0 ? undefined : settings.machineLabels,
     secretOnly: settings.secretOnly.length === 0 ? undefined : settings.secretOnly,

@@ -84,6 +84,7 @@ const constrainedUnit = fc
         spread: seldom(fc.constantFrom('machine', 'az')),
         ports: rarely(fc.constantFrom('80/tcp', '80/udp')),
         publishedPorts: fc.subarray(['80/tcp', '127.0.0.1:80/tcp', '10.0.0.1:80/tcp'], { maxLength: 1 }),
+        containerNames: seldom(fc.constant(['db'])),
         machineLabels: seldom(fc.constantFrom(['role=db'], ['role=web'])),
         secretOnly: seldom(fc.constantFrom(['role=db'], ['role=web'])),
         agentKeys: fc.subarray(['Port']),

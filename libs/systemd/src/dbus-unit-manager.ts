@@ -31,12 +31,14 @@ import {
 } from '@cluster/unit-manager/internal'
 import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
+import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readLastLines } from './journal.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
+import { probePaths } from './probe-paths.ts'
 import { createReloadJobs } from './reload-jobs.ts'
 import { captureTransientUnit, runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
@@ -71,6 +73,8 @@ export type DbusUnitManager = ProbingUnitManager & {
   readonly readUsage: () => Promise<MachineUsage>
   /** Pulls a tag as root, and tells its digest. Calls for one tag must not overlap. */
   readonly resolveTag: (image: ContainerImage) => Promise<TagResolution>
+  /** For each absolute path of the machine: 0 if it is missing, 1 if it is empty, and otherwise 2. */
+  readonly probePaths: (paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>
 }
 
 /**
@@ -137,6 +141,15 @@ export async function openDbusUnitManager({
     log,
   })
   const { load, reload, forget, isUnread } = installer
+  const closed = new AbortController()
+  const withAnonymousVolumes = createAnonymousVolumeFinder({
+    readText: directory.read,
+    hasConfiningFile: isConfined,
+    capture: (argv) => captureTransientUnit(argv, AbortSignal.timeout(callTimeoutMs)),
+    onFound: (name) => hub.announce([name]),
+    clock,
+    signal: closed.signal,
+  })
 
   async function list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
     connection()
@@ -144,7 +157,7 @@ export async function openDbusUnitManager({
     await watch.add(files.flatMap(({ name }) => (isUnread(name) ? [] : [name])))
     await watch.settled()
     connection()
-    return new Map(
+    const states = new Map(
       files.map(({ name, hash, problem, serving }) => {
         const seen = watch.runtimeOf(name) ?? inactiveUnitState
         const atMostOne = guards.stateOf(name)
@@ -154,6 +167,7 @@ export async function openDbusUnitManager({
         ]
       }),
     )
+    return withAnonymousVolumes(states)
   }
 
   /** Whether the unit has a file in our directory. Throws for an invalid name, and while disconnected. */
@@ -253,6 +267,7 @@ export async function openDbusUnitManager({
     lastLines: readLastLines,
     resolveTag: (image) => resolveImageTag(image, captureTransientUnit),
     readUsage: async () => readUsage(connection(), await list()),
+    probePaths,
     async openSession(request, signal) {
       const { unit, mode } = request
       const state = (await list()).get(unit)
@@ -267,6 +282,7 @@ export async function openDbusUnitManager({
     probeExec: createExecProber(resolve(unitsDirectory, '..', 'checks'), systemd),
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
+      closed.abort()
       systemd.close()
       reloadJobs.onConnectionLost()
       hub.close()

@@ -116,6 +116,8 @@ export async function createStreamCluster({
   const sessions = [createSessions(), createSessions(), createSessions()] as const
   /** What each machine reports. A test replaces the entries. */
   const usages: (() => Promise<MachineUsage>)[] = journals.map(() => async () => ({ units: [] }))
+  /** What each machine answers about a path; 0 if there is no entry. */
+  const hostPaths = [new Map<string, number>(), new Map<string, number>(), new Map<string, number>()] as const
   const sockets = new Set<{ readonly index: number; readonly close: () => void }>()
   /** Opens a WebSocket to the member, with the certificate of a machine. */
   const connectAs = async (index: number, path: string) => {
@@ -141,6 +143,7 @@ export async function createStreamCluster({
           scanLog,
           resolveTag: resolveTag && ((image: ContainerImage) => resolveTag(index, image)),
           readUsage: () => usages[index]?.() ?? Promise.reject(),
+          probePaths: async (paths: readonly string[]) => paths.map((path) => hostPaths[index]?.get(path) ?? 0),
           openSession: (sessions[index] ?? sessions[0]).openSession,
         },
         memberDialer: isLinked ? memberDialer : undefined,
@@ -154,6 +157,7 @@ export async function createStreamCluster({
     journals,
     sessions,
     usages,
+    hostPaths,
     connectAs,
     /** Writes a line to the journal of a machine, by default at the present time. */
     say: (index: 0 | 1 | 2, unit: string, message: string, more: Partial<JournalEntry> = {}): void =>

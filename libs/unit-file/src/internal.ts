@@ -7,6 +7,7 @@ export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
+export { containerNameAsPort, findFixedContainerNames, findNamedContainers } from './fleet/container-names.ts'
 export {
   type DataPlace,
   dataKey,
@@ -32,6 +33,13 @@ export {
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
+export {
+  findHostPaths,
+  hostPathRecordDirectory,
+  isHostPathCommand,
+  renderHostPathCommand,
+  unmountedExitStatus,
+} from './fleet/host-paths.ts'
 export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'
 export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'

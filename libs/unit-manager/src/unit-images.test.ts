@@ -20,6 +20,7 @@ it.each([
 it.each([
   ['ExecStartPre=-/usr/bin/docker rm -f web', false],
   ['ExecStartPre=/usr/bin/docker build -t web /srv/web', true],
+  ["ExecStartPre=+/bin/sh -c '…' CreateHostPath /srv/import", false],
   ['Environment=REGISTRY_AUTH_FILE=/etc/auth.json', true],
 ])('with %j, a unit may get its image by itself: %s', (line, expected) => {
   expect(providesOwnImages(service(`${line}\nExecStart=/usr/bin/docker run web`))).toBe(expected)

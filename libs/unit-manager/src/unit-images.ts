@@ -3,6 +3,7 @@ import type { UnitOption } from '@cluster/unit-file'
 import {
   expandFleetSpecifiers,
   findContainerRunCommands,
+  isHostPathCommand,
   loginDirectorySuffix,
   registryOfImage,
   secretSetsDirectory,
@@ -64,7 +65,9 @@ export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
     (line) => !loginAssignment.test(line) && /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
   ) ||
   valuesOf(options, /^ExecStart/).some((line) => /\b(?:docker|podman|nerdctl) +-| localhost\//.test(line)) ||
-  valuesOf(options, /^ExecStartPre$/).some((line) => /\b(?:login|build|load|import|tag)\b/.test(line)) ||
+  valuesOf(options, /^ExecStartPre$/).some(
+    (line) => /\b(?:login|build|load|import|tag)\b/.test(line) && !isHostPathCommand(line),
+  ) ||
   options.some(({ name, value }) => /^(?:Requires|Wants)$/.test(name) && /(?:build|image|login)\.service/.test(value))
 
 const valuesOf = (options: readonly UnitOption[], key: RegExp): readonly string[] =>

@@ -61,6 +61,8 @@ export type UnitRuntimeState = {
   readonly startedAtMs?: number | undefined
   /** The ports of the loaded file. The manager chooses those of `Port=auto`, and keeps them until the unit is unloaded. */
   readonly ports?: UnitPorts | undefined
+  /** The paths of anonymous volumes in its running container, which `--rm` deletes. Known a moment after the start. */
+  readonly anonymousVolumes?: readonly string[] | undefined
   /** The health check of the loaded file, with its `ReadyTimeoutSec=`. */
   readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */

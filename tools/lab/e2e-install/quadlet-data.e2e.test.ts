@@ -68,3 +68,85 @@ END
   expect(await increment()).toEqual({ machine, count: 5 })
   await sh('m1', `fleetctl destroy --yes ${name}/; fleetctl destroy busy`)
 })
+
+/** Writes Quadlet files of sleeping containers, each with these further lines, and returns the output of `apply`. */
+async function apply(name: string, files: Readonly<Record<string, string>>, flags = '') {
+  const writes = Object.entries(files).map(
+    ([file, lines]) => `cat > ${name}/${file}.container <<'END'
+[Container]
+Image=docker.io/library/busybox
+Exec=sh -c "trap exit TERM; sleep 99999 & wait"
+${lines}
+[X-Fleet]
+MinReadySec=2
+END`,
+  )
+  const script = `cd /home; rm -rf ${name}; mkdir ${name}\n${writes.join('\n')}\nfleetctl apply --yes ${flags} ${name}/ 2>&1`
+  return await cluster.lab.exec('m1', ['sh', '-c', script], { timeoutMs: 180_000 })
+}
+
+const pinTo = async (machine: string) =>
+  `[X-Fleet]\nMachineID=${(await cluster.sh(machine, 'cat /etc/machine-id')).trim()}`
+
+it('goes to the machine that has a host path, creates the others, and does not start without its disk', async () => {
+  const { lab, sh } = cluster
+  const mount = `mount -t tmpfs disk /srv/disk; mkdir '/srv/disk/my films'; echo reel > '/srv/disk/my films/one'`
+  await sh('m3', `mkdir -p /srv/disk; ${mount}`)
+  await sh('m2', `mkdir -p '/srv/disk/my films'`)
+  const { code, stdout } = await apply('films', {
+    'films-db': 'Volume=films-db:/data',
+    'films-web': `Volume=/srv/disk/my films:/films:ro\nVolume=/srv/new/import:/import
+[Unit]\nAfter=films-db.service\n[X-Fleet]\nCreateHostPath="/srv/disk/my films" /srv/new/import`,
+  })
+  expect(stdout).toContain('/srv/disk/my films exists on node')
+  expect(stdout).toContain('/srv/new/import is created, empty, on node3')
+  expect([code, await machinesRunning(lab, 'films-db.service')]).toEqual([0, ['m3']])
+  expect(await sh('m3', 'podman exec systemd-films-web cat /films/one')).toContain('reel')
+
+  await sh('m1', 'fleetctl stop --yes films-web')
+  await sh('m3', 'umount /srv/disk; rmdir /srv/new/import')
+  const refused = await lab.exec('m1', ['sh', '-c', 'fleetctl start films-web 2>&1'], { timeoutMs: 60_000 })
+  expect(refused).toMatchObject({ code: 1, stdout: expect.stringContaining('that is no longer mounted') })
+  const record = /first remove (\S+)/.exec(refused.stdout)?.[1]?.replace('/PATH', '/srv/disk/my films')
+  await sh('m3', `[ -z "$(ls /srv/disk)" ] && rm '${record}'`)
+  await sh('m1', 'fleetctl stop --yes films-web; fleetctl start films-web')
+  await sh('m3', `test -d '/srv/disk/my films' -a -d /srv/new/import`)
+  await sh('m1', 'fleetctl destroy --yes films/')
+})
+
+it('warns of a VOLUME of the image until a named volume or a tmpfs covers it', async () => {
+  const { sh } = cluster
+  await sh(
+    'm2',
+    `podman create -q --name base docker.io/library/busybox
+    podman commit -q --change VOLUME=/db --change VOLUME=/scratch base localhost/with-volumes; podman rm base`,
+  )
+  const withLines = async (lines: string) =>
+    await apply('ledger', { ledger: `Image=localhost/with-volumes\n${lines}\n${await pinTo('m2')}` })
+  const warning = 'anonymous volumes: /db of ledger.service, /scratch of ledger.service\n'
+  expect(await withLines('')).toMatchObject({ code: 0, stdout: expect.stringContaining(warning) })
+  await untilWell(cluster, 'm1')
+  expect(await sh('m1', 'fleetctl status')).toContain(warning)
+
+  const covered = await withLines('Volume=ledger:/db\nTmpfs=/scratch')
+  expect(covered.code, covered.stdout).toBe(0)
+  expect(covered.stdout + (await sh('m1', 'fleetctl status'))).not.toContain('anonymous')
+  await sh('m1', 'fleetctl destroy --yes ledger/')
+})
+
+it('keeps containers of one name apart, and replaces one whose unit is renamed', async () => {
+  const { lab, sh } = cluster
+  const pinned = `ContainerName=cache\n${await pinTo('m1')}`
+  expect(await apply('one', { 'one-cache': pinned })).toMatchObject({ code: 0 })
+  const id = await sh('m1', 'podman inspect -f {{.Id}} cache')
+  expect(await apply('two', { 'two-cache': pinned })).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('the container name cache is taken by one-cache.service'),
+  })
+  expect(await apply('two', { 'two-app': '', 'two-cache': 'ContainerName=cache' })).toMatchObject({ code: 0 })
+  expect(await sh('m1', 'podman inspect -f {{.Id}} cache')).toBe(id)
+
+  expect(await apply('one', { 'one-store': pinned }, '--prune --name one')).toMatchObject({ code: 0 })
+  expect(await machinesRunning(lab, 'one-store.service')).toEqual(['m1'])
+  await sh('m1', 'podman exec cache true; fleetctl destroy --yes one/; fleetctl destroy --yes two/')
+})

@@ -21,7 +21,7 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
-  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderVersionRaise(plan)}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderKeptSecrets(plan)}${renderVersionRaise(plan)}`
 }
 
 function renderUploads({ uploads }: ApplicationPlan): string {
@@ -29,6 +29,14 @@ function renderUploads({ uploads }: ApplicationPlan): string {
   const sizeBytes = uploads.reduce((sum, upload) => sum + upload.sizeBytes, 0)
   const paths = joinTruncated([...new Set(uploads.map(({ path }) => path))], 3)
   return `To upload: ${formatBytes(sizeBytes)} (${escapeControlCharacters(paths)})\n`
+}
+
+function renderKeptSecrets({ keptSecrets }: ApplicationPlan): string {
+  if (keptSecrets === undefined) return ''
+  return renderLines([
+    `Secrets are not rolled back. These have changed since, and keep their present value: ${escapeControlCharacters(keptSecrets.join(', '))}`,
+    '  to undo that too, use "fleetctl secret set"; for a Compose project, restore its .env and env files, and apply it',
+  ])
 }
 
 function renderVersionRaise({ versionRaise }: ApplicationPlan): string {
@@ -53,6 +61,7 @@ export function renderGroups(plan: ApplicationPlan, style: TextStyle): string {
       ...actionsOf(group),
       ...(images.get(group.name) ?? []).flatMap(imageNoteOf),
       ...notesOf(group, removed, style),
+      ...hostPathNotes(group, style),
     ].map(escapeControlCharacters)
     const mark = markOf(group)
     return [
@@ -156,4 +165,21 @@ function notesOf(
       `${jobs.areEnded ? 'interrupts' : 'waits for'} the running job ${joinTruncated(jobs.units, 4)}${jobs.areEnded ? '' : '; --force ends it'}`,
     others && `left alone (started by hand): ${joinTruncated(others, 4)}`,
   ].filter((note) => typeof note === 'string')
+}
+
+function hostPathNotes({ hostPaths = [], isGlobal }: Group, { machines }: TextStyle): readonly string[] {
+  const labels = (ids: readonly string[]) =>
+    joinTruncated(
+      ids.map((id) => machineLabel(id, machines)),
+      4,
+    )
+  const unknown = [...new Set(hostPaths.flatMap(({ unknownOn }) => unknownOn))]
+  const notes = hostPaths.map(({ path, foundOn, createdOn }) => {
+    if (createdOn.length === 0) return `${path} exists on ${labels(foundOn)}`
+    const where =
+      createdOn.length === 1 || isGlobal ? labels(createdOn) : `the machine that gets it (${labels(createdOn)})`
+    return `${path} is created, empty, on ${where}${foundOn.length === 0 ? '' : `; it exists on ${labels(foundOn)}`}`
+  })
+  if (unknown.length === 0) return notes
+  return [...notes, `${labels(unknown)} could not be asked for these paths; if the data is there, add MachineID=`]
 }

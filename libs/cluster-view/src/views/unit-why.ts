@@ -194,6 +194,8 @@ function objectionsOf(
         return { key: title, title, note, verdict: { kind: 'metadata', missing: [missing] } }
       })
     case 'conflict': {
+      if (verdict.containerName)
+        return one(`The container name ${verdict.containerName} is taken`, shortUnitName(verdict.unit))
       // Instances of a template declare the conflict both ways. The line of this unit is the one on the screen.
       const own = { ...verdict, declaredBy: 'this-unit' } as const
       const line = lineOf(own)

@@ -1,6 +1,7 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
 import { downgradeCommand, secretsOfCause } from '@cluster/rollout/internal'
+import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
@@ -85,6 +86,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
               describeRemedy(haltedRemedy(status)),
             ]
           : renderKeptGroups(status)),
+        ...warnOfAnonymousVolumes(instancesOf(status)),
       ]
     case 'paused':
       return [

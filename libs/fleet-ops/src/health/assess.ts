@@ -6,6 +6,7 @@ import type {
   FleetStoreMembership,
   UnitStatusKind,
 } from '@cluster/fleet-api/browser'
+import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems, largeFileProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
@@ -158,6 +159,11 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
       ...reboots.notes,
       ...rebalanceNotes(facts),
       ...data.notes,
+      ...warnOfAnonymousVolumes(
+        states.flatMap(({ name, report }) =>
+          report?.anonymousVolumes ? { unit: name, anonymousVolumes: report.anonymousVolumes } : [],
+        ),
+      ),
     ],
     backups: facts.homes?.backups ?? [],
     inProgress: [...reboots.inProgress, ...backups.inProgress, ...inProgress],

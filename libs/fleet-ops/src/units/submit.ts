@@ -183,8 +183,8 @@ async function* send(
 }
 
 /**
- * The given order, except that a new unit is sent last if a unit with a fixed port follows it by `MachineOf=`. The engine
- * then knows of that port when it chooses the machine for both.
+ * The given order, except that a new unit is sent last if a unit with a fixed port or container name follows it by
+ * `MachineOf=`. The engine then knows of these when it chooses the machine for both.
  */
 function inSendingOrder(steps: readonly SubmissionStep[]): readonly SubmissionStep[] {
   const created = new Map(steps.flatMap((step) => (step.kind === 'create' ? [[step.unit, step.options] as const] : [])))
@@ -192,8 +192,8 @@ function inSendingOrder(steps: readonly SubmissionStep[]): readonly SubmissionSt
   const peersOf = (name: string): readonly string[] => readRequirements(name, created.get(name) ?? []).machineOf
   const followed = new Set(
     [...created].flatMap(([name, options]) => {
-      const { ports = [], publishedPorts = [] } = readPlacementSettings(name, options) ?? {}
-      return ports.length + publishedPorts.length > 0 ? peersOf(name) : []
+      const { ports = [], publishedPorts = [], containerNames = [] } = readPlacementSettings(name, options) ?? {}
+      return ports.length + publishedPorts.length + containerNames.length > 0 ? peersOf(name) : []
     }),
   )
   for (const name of followed) for (const peer of peersOf(name)) followed.add(peer)

@@ -93,6 +93,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       reason: isPending ? undefined : (problem?.reason ?? findings.reason),
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
+      anonymousVolumes: runtime?.anonymousVolumes,
     }
     return { loadState, activeState, subState, machine, hash, report, bootId }
   }

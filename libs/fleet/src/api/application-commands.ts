@@ -314,9 +314,10 @@ const ofExisting =
 
 async function planCommand(
   context: ApiContext,
-  { name, signal }: RouteRequest,
+  call: RouteRequest,
   { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group, hasSecrets: givesSecrets }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
+  const { name, signal } = call
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
   // An application without secrets must not depend on their keys.
@@ -329,7 +330,8 @@ async function planCommand(
   const tooLarge = checkInstanceLimits(proposal.revision, proposal.scale)
   if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
   const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
-  const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
+  const maySubmit = (units: readonly string[]) => authorizeUnits(call, 'submit', view, units) === undefined
+  const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, maySubmit, signal })
   const restores = isRestore ? await planInitialRestores(context, name, proposal, view, signal) : []
   // The same command again finds its own restores.
   const isRepeated =
@@ -418,6 +420,7 @@ async function writeProposal(
   const next = commitProposal(stored.application, proposal, {
     ...record,
     stopped: action === 'submit' ? stoppedUnits(plan) : [],
+    preferredMachines: plan.preferredMachines,
   })
   // Also for the same content again, which repairs a cluster that has lost files. A new secret or count needs none.
   const needsFiles = content !== undefined || proposal.cause?.kind === 'rollback'
@@ -553,6 +556,7 @@ function toReply({ stored, view, proposal, plan, features, uploads, images }: Pl
     revision,
     uploads,
     images,
+    keptSecrets: proposal.keptSecrets,
     versionRaise: planVersionRaise(view, features),
   }
 }

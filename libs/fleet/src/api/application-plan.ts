@@ -36,6 +36,7 @@ import { forEachYielding, runYielding } from '../yielding.ts'
 import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'
 import { createDataPlanner } from './data-plan.ts'
+import { findChangedHostPaths, surveyHostPaths } from './host-path-plan.ts'
 import { knownMachines } from './inventory.ts'
 import { withRunningJobs } from './plan-jobs.ts'
 
@@ -46,13 +47,21 @@ const refusedGroupsMax = 10
 export const readForeignGroups = async ({ registry }: ApiContext, name: string, signal: AbortSignal) =>
   new Map([...(await registry.applications.readGroupOwners(signal))].filter(([, owner]) => owner !== name))
 
+type PlanRequest = {
+  readonly isForced?: boolean | undefined
+  readonly group?: string | undefined
+  /** Whether the caller may submit these units. Anybody may plan, but only such a caller learns which paths exist. */
+  readonly maySubmit?: (units: readonly string[]) => boolean
+  readonly signal: AbortSignal
+}
+
 /** Plans a proposal against the present view. With `isForced`, an instance that fits nowhere is no refusal. `group` limits the plan to one group and those tied to it. */
 export async function planInCluster(
   context: ApiContext,
   { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
-  request: { isForced?: boolean | undefined; group?: string | undefined; signal: AbortSignal },
+  request: PlanRequest,
 ): Promise<Plan> {
-  const { isForced, group: only, signal } = request
+  const { isForced, group: only, maySubmit, signal } = request
   const foreignGroups = await readForeignGroups(context, stored.name, signal)
   const { owner, application } = view.records
   const owners = new Map([...owner].filter(([unit, name]) => view.units.has(unit) && application.has(name)))
@@ -86,15 +95,21 @@ export async function planInCluster(
     .filter(({ name }) => !view.units.has(name))
   const unloaded = findPredecessors(plan, instances, view)
   // The other units that leave are still there, because they are removed only after all others have passed.
-  const after = await context.registry.readViewWith(
+  const proposed = await context.registry.readViewWith(
     [
       ...[...spares, ...unloaded].map(({ name, text }) => ({ name, text, targetState: 'inactive' as const })),
       ...Array.from(instances.values(), ({ name, text, group }) => ({ name, text, targetState: group.targetState })),
     ],
     signal,
   )
-  const tooManyRules = checkRuleLimits([...instances.keys()].flatMap((name) => after.units.get(name) ?? []))
+  const tooManyRules = checkRuleLimits([...instances.keys()].flatMap((name) => proposed.units.get(name) ?? []))
   if (tooManyRules !== undefined) return { ...plan, refusals: [tooManyRules] }
+  const newPaths = findChangedHostPaths([...instances.keys()], view, proposed)
+  const survey =
+    newPaths.length > 0 && maySubmit?.(newPaths)
+      ? await surveyHostPaths(stored.name, [...instances.keys()], proposed, context.probeMachines)
+      : undefined
+  const after: ClusterView = survey?.view ?? proposed
   const withoutRoom = new Set<string>()
   if (spares.length > 0) await runYielding(planViewYielding(after, context.policy), signal)
   const spareOf = new Map(spares.map(({ name }) => [groupOf(name), after.units.get(name)]))
@@ -105,10 +120,22 @@ export async function planInCluster(
   })
   await runYielding(placeSpares, signal)
   const data = createDataPlanner(plan, view, after)
+  const placed = survey && (await runYielding(planViewYielding(after, context.policy), signal))
+  const withHostPaths = (group: GroupPlan): GroupPlan => ({
+    ...group,
+    hostPaths:
+      placed &&
+      survey.describe(
+        newPaths.filter((unit) => groupOf(unit) === group.name),
+        placed,
+      ),
+  })
+  const preferredMachines = survey?.preferredMachines
   const groups = plan.groups
     .map(data.withHomes)
+    .map(withHostPaths)
     .map((group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group))
-  if (isForced) return { ...plan, groups }
+  if (isForced) return { ...plan, groups, preferredMachines }
 
   // A running instance is never evicted for its needs, so only a new placement shows whether greater ones fit.
   const state = toSchedulerState(after)
@@ -132,7 +159,7 @@ export async function planInCluster(
     if (refusal !== undefined) refusals.push(refusal)
   })
   await runYielding(findRefusals, signal)
-  return { ...plan, groups, refusals }
+  return { ...plan, groups, preferredMachines, refusals }
 }
 
 /** The removed units that the leader unloads before it starts their successors. */

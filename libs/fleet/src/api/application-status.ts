@@ -233,7 +233,7 @@ function revisionsByHash({ application, revisions }: StoredApplication, name: st
   return byHash
 }
 
-type InstanceState = Pick<ApplicationInstance, 'machine' | 'status' | 'isReady'> & {
+type InstanceState = Pick<ApplicationInstance, 'machine' | 'status' | 'isReady' | 'anonymousVolumes'> & {
   readonly hash?: string | undefined
 }
 
@@ -262,6 +262,7 @@ function instanceStates(
       machine,
       status: { ...found, kind, reason: reason && { kind: reason.kind, text: reason.text } },
       isReady: !isStopped && (found.isReady || isFine),
+      anonymousVolumes: state?.report?.anonymousVolumes,
       hash: state?.report?.isOutdated ? undefined : state?.hash,
     }
   })

@@ -20,6 +20,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
 import type { StreamHub } from '../streams/hub.ts'
+import type { ProbeMachines } from '../streams/probe-paths.ts'
 import type { ReadMachineUsage } from '../streams/usage.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
@@ -120,6 +121,7 @@ export type ApiContext = {
   /** Present on a member. */
   readonly largeFileQuotaBytes?: number | undefined
   readonly readUsage?: ReadMachineUsage | undefined
+  readonly probeMachines?: ProbeMachines | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined
   /** Lists the machines' certificates. Absent if they have none. */

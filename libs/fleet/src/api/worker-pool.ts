@@ -4,6 +4,7 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { FleetEvents } from '../events.ts'
 import { createSemaphore, withPermit } from '../semaphore.ts'
+import type { ProbeMachines } from '../streams/probe-paths.ts'
 import { errorReply, errorResponse } from './reply.ts'
 import type { ApiWorker } from './worker-port.ts'
 import {
@@ -29,6 +30,7 @@ type PoolOptions = {
   readonly startWorker: () => ApiWorker
   readonly settings: WorkerSettings
   readonly kv: Kv
+  readonly probeMachines?: ProbeMachines | undefined
   readonly clock: Pick<Clock, 'sleep'>
   readonly events: Pick<FleetEvents, 'apiFailed'>
 }
@@ -40,7 +42,14 @@ type Thread = {
 
 export type WorkerPool = ReturnType<typeof createWorkerPool>
 
-export function createWorkerPool({ startWorker, settings, kv, clock, events }: PoolOptions) {
+export function createWorkerPool({
+  startWorker,
+  settings,
+  kv,
+  probeMachines = async () => new Map(),
+  clock,
+  events,
+}: PoolOptions) {
   const threads = createSemaphore(threadsMax)
   /** The idle threads, each with the controller that cancels its timer. */
   const idle = new Map<Thread, AbortController>()
@@ -101,6 +110,8 @@ export function createWorkerPool({ startWorker, settings, kv, clock, events }: P
             (value) => post({ type: 'returned', id, value }),
             (error: unknown) => post({ type: 'threw', id, error: encodeError(error) }),
           )
+        } else if (message.type === 'probe') {
+          void probeMachines(message.question).then((value) => post({ type: 'returned', id: message.id, value }))
         } else if (message.type === 'failure') {
           events.apiFailed(decodeError(message.error), { method: job.request.method, path: job.request.path })
         } else {

@@ -4,6 +4,7 @@ import type { RouteName } from '@cluster/fleet-api/internal'
 import type { HttpRequest, HttpResponse } from '@cluster/http/internal/portable'
 import type { DeleteOptions, KvEntry, PutOptions, RangeOptions } from '@cluster/kv'
 import { ClusterError, isClusterError } from '@cluster/prelude'
+import type { PathQuestion } from '../streams/probe-paths.ts'
 import type { ApiContext, RouteRequest } from './context.ts'
 
 /** Most unit files are smaller, and should not wait for a thread to start. */
@@ -11,7 +12,7 @@ const largeBodyBytes = 4096
 
 /**
  * The size of the body from which a route runs in a worker thread: 0 if a small request can be costly too. The handlers
- * of these routes get the context of `createStoreContext`, which has the store and none of the optional ports.
+ * of these routes get the context of `createStoreContext`, which has the store, and of the optional ports only `probeMachines`.
  */
 export const workerRoutes: ReadonlyMap<string, number> = new Map<RouteName, number>([
   ['whatIf', 0],
@@ -75,6 +76,7 @@ export type MessageToWorker =
 
 export type MessageFromWorker =
   | { readonly type: 'call'; readonly id: number; readonly call: StoreCall }
+  | { readonly type: 'probe'; readonly id: number; readonly question: PathQuestion }
   | { readonly type: 'failure'; readonly error: EncodedError }
   | { readonly type: 'result'; readonly result: JobResult }
 

@@ -39,6 +39,11 @@ export function serveApiWorker(port: Pick<ApiWorker, 'postMessage' | 'on'>, cloc
       throw new KvError('kv/invalid-argument', 'a worker thread of the API cannot watch the store')
     },
   }
+  const probeMachines: ApiContext['probeMachines'] = (question) =>
+    new Promise((resolve, reject) => {
+      pending.set(++lastId, { resolve, reject, entries: [] })
+      post({ type: 'probe', id: lastId, question })
+    })
   const onFailure = (error: unknown): void => post({ type: 'failure', error: encodeError(error) })
   let context: ApiContext | undefined
   let client = new AbortController()
@@ -46,7 +51,7 @@ export function serveApiWorker(port: Pick<ApiWorker, 'postMessage' | 'on'>, cloc
   port.on('message', (message: MessageToWorker) => {
     if (message.type === 'job') {
       const { job, settings } = message
-      context ??= { ...createStoreContext({ ...settings, kv, clock, onFailure }), ...settings }
+      context ??= { ...createStoreContext({ ...settings, kv, clock, onFailure }), ...settings, probeMachines }
       client = new AbortController()
       void runJob({ ...context, daemonFacts: job.daemonFacts }, job, client.signal).then((result) =>
         post({ type: 'result', result }),

@@ -21,6 +21,7 @@ export const clusterFeatures = {
   rollingReplacements: { version: 3, title: 'replacing a running unit in steps' },
   largeFiles: { version: 3, title: 'a file above 1 MiB' },
   globalRestarts: { version: 3, title: 'restarting a global unit in steps' },
+  hostPaths: { version: 3, title: 'CreateHostPath=' },
 } as const satisfies Record<string, { readonly version: number; readonly title: string }>
 
 export type ClusterFeature = keyof typeof clusterFeatures
@@ -30,6 +31,7 @@ export function featuresOfUnit(name: string, options: readonly UnitOption[]): re
   const { machineLabels, recover, healthCheck: check } = readFleetSettings(name, options)
   const used: readonly (ClusterFeature | false)[] = [
     options.some((option) => option.section === 'X-Fleet' && option.name.startsWith('Backup')) && 'backups',
+    options.some((option) => option.section === 'X-Fleet' && option.name === 'CreateHostPath') && 'hostPaths',
     machineLabels.length > 0 && 'machineLabels',
     recover === 'on-failure' && 'recoverOnFailure',
     check?.kind === 'http' && (check.isHttps === true || check.host !== undefined) && 'namedHealthChecks',

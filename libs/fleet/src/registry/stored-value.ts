@@ -133,6 +133,7 @@ export function sanitizeLine(text: string): string {
 function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
   const { fetch, health, job, lastFailure, order, ports, reason, restartLoop, start, startedAtMs } = report
   return {
+    anonymousVolumes: report.anonymousVolumes?.slice(0, 10).map((path) => sanitizeLine(path.slice(0, 100))),
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
     isOutdated: report.isOutdated,

@@ -1,4 +1,5 @@
-/** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, drains and spares. Pure. */
+/** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, preferred machines, drains and spares. Pure. */
+import { groupOf } from '@cluster/rollout/internal'
 import { type PlacementFacts, type Unit, unitFromText } from '@cluster/scheduler'
 import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
 import { isMachineLacking } from '@cluster/unit-file/internal'
@@ -53,6 +54,18 @@ function requiresNewLabels({ states, unitTexts }: ClusterView, unit: Unit): bool
   return loaded === undefined || differInLabels(unitFromText(unit.name, loaded.text), unit)
 }
 
+/** A unit without a live machine avoids all but the preferred ones. A unit that has a machine never leaves it for that. */
+function preferences({ records, units, machines }: ClusterView): readonly NamedMove[] {
+  const preferred = new Map(
+    [...records.application.values()].flatMap((each) => Object.entries(each.preferredMachines ?? {})),
+  )
+  if (preferred.size === 0) return []
+  return [...units.values()].flatMap(({ name: unit, machine = '' }) => {
+    const ids = machines.has(machine) ? undefined : preferred.get(groupOf(unit))
+    return ids === undefined ? [] : { unit, avoid: [...machines.keys()].filter((id) => !ids.includes(id)) }
+  })
+}
+
 /** @param more moves that no step names yet */
 export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] = []): PlacementFacts {
   const { records, units, cordons, machines } = view
@@ -93,7 +106,7 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     unusedHomes,
     dataCopies: listDataCopies(records, unusedHomes),
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
-    moves: [...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
+    moves: [...preferences(view), ...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares,
     requiresNewLabels: (unit) => requiresNewLabels(view, unit),

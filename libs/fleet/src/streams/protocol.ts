@@ -40,6 +40,7 @@ export const streamRequestSchema = v.variant('kind', [
     image: v.string(),
     login: v.optional(v.object({ name: v.string(), base64: v.string() })),
   }),
+  v.object({ kind: v.literal('probe-paths'), paths: v.array(v.pipe(v.string(), v.startsWith('/'))) }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({
     kind: v.literal('session'),

@@ -18,12 +18,15 @@ import { encodeUsage } from './usage.ts'
 export type StreamPorts = {
   readonly scanLog: ScanLog
   readonly openSession: OpenUnitSession
+  /** For each path: 0 if it is missing, 1 if it is empty, and otherwise 2. */
+  readonly probePaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>) | undefined
   readonly readUsage: () => Promise<MachineUsage>
   readonly resolveTag?: ResolveTag | undefined
 }
 
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
+const probesMax = 8
 const sessionsMax = 32
 const pullsMax = 16
 
@@ -38,6 +41,7 @@ export function createStreamServer(ports: StreamPorts, secrets: Masking & Pick<S
   }
   const logs = { scanLog: ports.scanLog, masker, unmaskedUntilMs, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
+  const asProbe = createLimit(probesMax, 'checks of paths')
   const asSession = createLimit(sessionsMax, 'sessions')
   const asPull = createLimit(pullsMax, 'pulls of images')
   const resolveTag = createTagResolver(ports.resolveTag, secrets)
@@ -49,6 +53,9 @@ export function createStreamServer(ports: StreamPorts, secrets: Masking & Pick<S
     await match(request.value)
       .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
+      .with({ kind: 'probe-paths' }, ({ paths }) =>
+        asProbe(async () => socket.send(JSON.stringify({ scores: await ports.probePaths?.(paths, socket.closed) }))),
+      )
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))
       .with({ kind: 'resolve-tag' }, (tag) => asPull(async () => socket.send(JSON.stringify(await resolveTag(tag)))))

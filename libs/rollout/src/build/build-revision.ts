@@ -13,7 +13,7 @@ import {
   placeOf,
 } from '@cluster/quadlet/internal'
 import { checkUnit, hashOptions, readFleetSettings, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { parseFleetName, renderHostPathCommand } from '@cluster/unit-file/internal'
 import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
@@ -119,7 +119,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     { lineOf, problems },
   )
   const sized = withNeeds(placed, source.outdatedMachine, problems)
-  const groups = toGroups(withWeakResourceDependencies(sized), source, problems)
+  const groups = toGroups(withWeakResourceDependencies(sized.map(withHostPaths)), source, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
 
@@ -145,6 +145,9 @@ function withNeeds(drafts: readonly PlacedDraft[], outdatedMachine: string | und
     return draft
   })
 }
+
+const withHostPaths = (draft: PlacedDraft): PlacedDraft =>
+  withFirstCommands(draft, [renderHostPathCommand(draft.options) ?? []].flat())
 
 function checkName(name: string): readonly SourceProblem[] {
   // podman takes the files below a directory `NAME.d` for drop-ins.

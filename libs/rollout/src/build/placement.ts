@@ -17,6 +17,8 @@ import {
 } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import {
+  containerNameAsPort,
+  findFixedContainerNames,
   findLocalData,
   findPublishedPorts,
   matchGlob,
@@ -371,13 +373,14 @@ function chooseLeader(
   return best.slice(best.indexOf(' ') + 1)
 }
 
-/** The leader is placed before its followers exist, so it names their fixed ports for the scheduler. */
+/** The leader is placed before its followers exist, so it names their fixed ports and container names for the scheduler. */
 function companionPortLines(followers: readonly Draft[]): readonly string[] {
   const ports = followers.flatMap(({ name, options }) => [
     ...readFleetSettings(name, options).ports.flatMap(({ port, protocol }) =>
       port === 'auto' ? [] : `${port}/${protocol}`,
     ),
     ...findPublishedPorts(name, options),
+    ...findFixedContainerNames(name, options).map(containerNameAsPort),
   ])
   return ports.length === 0 ? [] : [`CompanionPorts=${[...new Set(ports)].sort().join(' ')}`]
 }

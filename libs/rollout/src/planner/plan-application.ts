@@ -336,9 +336,9 @@ function finish(
   groups: readonly GroupProgress[],
 ): Application {
   const state = application.state === 'rolling-back' ? 'rolled-back' : 'done'
-  const { revisions, scale, good } = withLastRecord(application, { outcome: state })
-  if (state === 'rolled-back') return { state, revisions, good, scale, unitsToStart: [] }
+  const { revisions, scale, good, preferredMachines } = withLastRecord(application, { outcome: state })
+  if (state === 'rolled-back') return { state, revisions, good, scale, preferredMachines, unitsToStart: [] }
   const kept = Object.entries(scale).filter(([group]) => contents.last.groups.has(group))
   const verdict = beginProbation(round, { ...application, revisions }, contents, groups)
-  return { state, ...verdict, scale: Object.fromEntries(kept), unitsToStart: [] }
+  return { state, ...verdict, scale: Object.fromEntries(kept), preferredMachines, unitsToStart: [] }
 }

@@ -41,6 +41,8 @@ export function verdictText(verdict: PlacementVerdict): string {
     case 'peer-missing':
       return `${verdict.peer} must be on the same machine, and is not here`
     case 'conflict':
+      if (verdict.containerName)
+        return `the container name ${verdict.containerName} is taken by ${verdict.unit}, which is here`
       return verdict.declaredBy === 'this-unit'
         ? `its Conflicts match ${verdict.unit}, which is here`
         : `the Conflicts of ${verdict.unit}, which is here, match it`

@@ -287,7 +287,7 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
     case 'conflict': {
       const { declaredBy } = verdict
       const [carrier, other] = declaredBy === 'this-unit' ? [unit, verdict.unit] : [unitByName(verdict.unit), unit.name]
-      if (carrier === undefined) return undefined
+      if (carrier === undefined || verdict.containerName) return undefined
       const globs = carrier.requirements.conflicts.filter((glob) => matchGlob(glob, other))
       const conflicts = carrier.requirements.conflicts.filter((glob) => !globs.includes(glob))
       return { kind: 'drop-conflict', unit: carrier.name, other, globs, declaredBy, ...edit(carrier, { conflicts }) }

@@ -63,7 +63,7 @@ export type PlanViolation = {
     | 'metadata'
     /** A `MachineOf=` peer is not on the machine; `other` is its name. */
     | 'peer-missing'
-    /** The unit shares its machine with `other`, which `Conflicts=` or a fixed port forbids. */
+    /** The unit shares its machine with `other`, which `Conflicts=`, a fixed port or a container name forbids. */
     | 'conflict'
     /** The unit `other` on the same machine names this unit in `Replaces=`, and another machine fits this one. */
     | 'replaced'

@@ -3,7 +3,7 @@ import { matchGlob } from '@cluster/unit-file/internal'
 import type { Unit } from '../model.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
 
-/** Whether the `Conflicts=` of either unit matches the other, or they have the same fixed port. */
+/** Whether the `Conflicts=` of either unit matches the other, or they have the same fixed port or container name. */
 export const isConflict = (one: Unit, other: Unit): boolean =>
   one.name !== other.name &&
   (findSharedPort(reservedPorts(one), reservedPorts(other)) !== undefined ||

@@ -279,6 +279,10 @@ function lastResortVerdict(trial: Trial): PlacementVerdict {
 /** The verdict on a unit that conflicts with `other`. */
 export function conflictVerdict(entry: UnitEntry, other: UnitEntry): PlacementVerdict {
   const unit = other.unit.name
+  const containerName = entry.unit.settings?.containerNames?.find((name) =>
+    other.unit.settings?.containerNames?.includes(name),
+  )
+  if (containerName !== undefined) return { kind: 'conflict', unit, declaredBy: 'this-unit', containerName }
   const port = findSharedPort(reservedPorts(entry.unit), reservedPorts(other.unit))
   if (port !== undefined) return { kind: 'port', port, unit }
   return { kind: 'conflict', unit, declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit' }

@@ -1,18 +1,26 @@
 /**
  * Fixed ports keep units apart. The planner indexes them like `Conflicts=`: a unit declares a key for each of its ports,
- * and is matched by the keys of all ports that it would collide with.
+ * and is matched by the keys of all ports that it would collide with. A fixed container name counts as a port.
  */
+import { containerNameAsPort } from '@cluster/unit-file/internal'
 import type { Unit } from '../model.ts'
 
 const none: readonly string[] = []
 
-/** The ports of `Port=`, and all that its containers publish. */
+/** The ports of `Port=`, all that its containers publish, and their names. */
 export const declaredPorts = ({ settings }: Unit): readonly string[] =>
-  settings?.publishedPorts.length ? [...settings.ports, ...settings.publishedPorts] : (settings?.ports ?? none)
+  settings?.publishedPorts.length || settings?.containerNames
+    ? [...settings.ports, ...settings.publishedPorts, ...(settings.containerNames ?? none).map(containerNameAsPort)]
+    : (settings?.ports ?? none)
 
-/** The ports that no other unit may have on its machine. A stopped container frees its port, as it does in docker. */
+/**
+ * The ports that no other unit may have on its machine. A stopped container frees its port, as it does in docker. A
+ * oneshot with a container name keeps it, because its timer starts it without the scheduler.
+ */
 export const reservedPorts = (unit: Unit): readonly string[] =>
-  unit.targetState === 'launched' ? declaredPorts(unit) : (unit.settings?.ports ?? none)
+  unit.targetState === 'launched' || (unit.settings?.isOneshot && unit.settings.containerNames)
+    ? declaredPorts(unit)
+    : (unit.settings?.ports ?? none)
 
 const withoutAddress = (port: string): string => port.slice(port.lastIndexOf(':') + 1)
 

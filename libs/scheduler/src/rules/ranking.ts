@@ -101,7 +101,8 @@ const hasRoom = ({ machine, units }: MachineEntry, needs: readonly Need[]): bool
 
 const hasPorts = ({ unit: { settings } }: UnitEntry): boolean =>
   settings !== undefined &&
-  settings.ports.length + settings.publishedPorts.length + (settings.companionPorts?.length ?? 0) > 0
+  (settings.containerNames !== undefined ||
+    settings.ports.length + settings.publishedPorts.length + (settings.companionPorts?.length ?? 0) > 0)
 
 const expectedPorts = ({ unit }: UnitEntry): readonly string[] => [
   ...declaredPorts(unit),

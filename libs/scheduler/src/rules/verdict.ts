@@ -14,8 +14,13 @@ export type PlacementVerdict =
   | { readonly kind: 'secret-only'; readonly missing: readonly string[] }
   /** MachineOf names a unit that is not on the machine. */
   | { readonly kind: 'peer-missing'; readonly peer: string }
-  /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
-  | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
+  /** `declaredBy` tells which of the two units has the matching `Conflicts=`, unless both have this `containerName`. */
+  | {
+      readonly kind: 'conflict'
+      readonly unit: string
+      readonly declaredBy: 'this-unit' | 'other-unit'
+      readonly containerName?: string | undefined
+    }
   /** The unit fits, but `Replaces=` would then evict either `unit` (`replaces`) or this one (`replaced-by`). */
   | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
   /** The unit runs only on `machine`, where `unit` (itself or a companion) has its data. */

@@ -162,6 +162,8 @@ function* unusableChecks(unit: Unit): Iterable<RequirementsFinding> {
   if (settings.drainMs > 0 && (!isService || isOneshot)) {
     yield* refuseKey(unit, 'DrainSec', 'works only in a service that keeps running', moveIt)
   }
+  if (!isService)
+    yield* refuseKey(unit, 'CreateHostPath', 'works only in a service', 'move it to the service that uses the path')
   for (const { option, text, value } of isService ? [] : ports) {
     if (value?.port === 'auto') yield refuse(option, `Port=${text} works only in a service`, 'write a fixed port')
   }

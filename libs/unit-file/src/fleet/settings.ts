@@ -5,7 +5,7 @@
 
 import { valueOr } from '@cluster/prelude/internal'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
-import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
+import { quotedKeepEscapesSyntax, relaxedEscapeWordSyntax, splitWords, type WordSyntax } from '../syntax/words.ts'
 import { parseBoolean, parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
@@ -74,7 +74,7 @@ export type FleetSettings = {
   readonly machineLabels: readonly string[]
   /** Names of units and templates. */
   readonly startAfter: readonly string[]
-  /** `CompanionPorts=`, which `apply` writes: the fixed ports of the units that will follow this one, as `80/tcp`. */
+  /** `CompanionPorts=`, which `apply` writes: the fixed ports and container names of its followers: `80/tcp`, `db/container`. */
   readonly companionPorts: readonly string[]
   /** What it needs of a machine: `memory` in bytes, `cpu` in hundredths of a core, and the amounts of `Resource=`. */
   readonly needs: Readonly<Record<string, number>>
@@ -98,6 +98,8 @@ type SettingKey = {
   readonly parse: (text: string) => unknown
   /** The key may repeat, and its value may have several words. */
   readonly isList?: true
+  /** How the words of a list are split. By default, backslashes are kept. */
+  readonly syntax?: WordSyntax
   /** `start`, `load` and `submit` refuse the key. */
   readonly isApplyOnly?: true
   /** A change reaches all instances at once and restarts nothing. */
@@ -115,7 +117,12 @@ const keys = {
   Secret: { parse: parseSecretReference, isList: true, isApplyOnly: true },
   SecretSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
   SecretOnly: { parse: matching(/^[^\s=]+=\S+$/), isList: true, isApplyOnly: true },
-  CreateHostPath: { parse: matching(/^(?!.*\/\.\.?(?:\/|$))\//), isList: true, isApplyOnly: true },
+  CreateHostPath: {
+    parse: matching(/^(?!.*\/\.\.?(?:\/|$))\//),
+    isList: true,
+    syntax: relaxedEscapeWordSyntax,
+    isApplyOnly: true,
+  },
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
   // Written by `apply --restart`, so that the text differs from the one that the instances run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
@@ -166,13 +173,11 @@ export function readSettingValues<Key extends FleetSettingKey>(
   options: readonly UnitOption[],
   key: Key,
 ): readonly SettingValue<Key>[] {
-  const { parse, isList }: SettingKey = keys[key]
+  const { parse, isList, syntax = quotedKeepEscapesSyntax }: SettingKey = keys[key]
   const own = options.filter(({ section, name }) => section === 'X-Fleet' && name === key)
   return own.slice(own.findLastIndex(({ value }) => value.trim() === '') + 1).flatMap((option) => {
     const written = joinContinuationLines(option.value).trim()
-    const words = isList
-      ? valueOr(splitWords(written, quotedKeepEscapesSyntax), [])
-      : [written.replace(/^(["'])([^"']*)\1$/, '$2')]
+    const words = isList ? valueOr(splitWords(written, syntax), []) : [written.replace(/^(["'])([^"']*)\1$/, '$2')]
     return words.map((word) => {
       const text = expandFleetSpecifiers(unitName, word)
       // The compiler cannot relate `parse` to `Key`.

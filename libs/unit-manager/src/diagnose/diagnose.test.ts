@@ -36,6 +36,16 @@ type Row = readonly [text: string, runtime: UnitRuntimeState, expected: readonly
 const service = (lines: string): string => `[Service]\n${lines}\n`
 
 const rows: readonly Row[] = [
+  [
+    service("ExecStartPre=+/bin/sh -c 'x' CreateHostPath /a\nExecStart=/bin/a"),
+    exited(72, { key: 'ExecStartPre', index: 0 }),
+    [
+      'assertion',
+      'a path of CreateHostPath= was on a file system that is no longer mounted',
+      '',
+      'mount it, and start the unit again; to start without that data, first remove /var/lib/fleet/host-paths/PATH/.mount',
+    ],
+  ],
   // a process that ended
   [web, exited(7), ['exited', '/usr/bin/web exited with status 7', 'line 4: ExecStart=/usr/bin/web --port 80', '']],
   [

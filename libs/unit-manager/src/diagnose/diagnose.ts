@@ -5,7 +5,15 @@
 
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, type UnitFailureKind, type UnitMessage } from '@cluster/unit-file'
-import { isFailureBeforeProgram, parseBoolean, secretSetsDirectory, signalNames } from '@cluster/unit-file/internal'
+import {
+  hostPathRecordDirectory,
+  isFailureBeforeProgram,
+  isHostPathCommand,
+  parseBoolean,
+  secretSetsDirectory,
+  signalNames,
+  unmountedExitStatus,
+} from '@cluster/unit-file/internal'
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
@@ -386,6 +394,8 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const { path = '', program, line } = commandOf(subject, exit)
   if (exit.kind === 'killed') return killReason(subject, exit)
   const { status } = exit
+  if (isHostPathCommand(line?.value ?? '') && (status === 1 || status === unmountedExitStatus))
+    return hostPathReason(status)
   if (status === 203) {
     const install = installCommandOf(path)
     // The failure of an update quotes only the text.
@@ -408,6 +418,13 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const meaning = meaningOf(path, status)
   const text = `${program} exited with status ${status}`
   return reason('exited', meaning === undefined ? text : `${text}: ${meaning}`, line)
+}
+
+/** Not `missing-directory`: the engine would then try another machine, and the unit would start there without its data. */
+function hostPathReason(status: number): UnitFailureReason {
+  if (status !== unmountedExitStatus) return reason('assertion', 'a path of CreateHostPath= cannot be created')
+  const hint = `mount it, and start the unit again; to start without that data, first remove ${hostPathRecordDirectory}/PATH/.mount`
+  return reason('assertion', 'a path of CreateHostPath= was on a file system that is no longer mounted', undefined, hint)
 }
 
 /** The reason for a file that systemd could not read, if all candidates are secrets of the cluster. */

@@ -1,0 +1,69 @@
+/** The names and the anonymous volumes of containers, against the real leader and agents. */
+import { expect, it, vi } from 'vitest'
+import { first, fleetctlIn, type World, worldWith } from './world.ts'
+
+const container = (own: string, ...fleet: string[]): string =>
+  ['[Container]', 'Image=docker.io/library/redis', own, '[X-Fleet]', 'MinReadySec=0', ...fleet, ''].join('\n')
+const cache = container('ContainerName=cache')
+const pinned = container('ContainerName=cache', `MachineID=${first}`)
+
+const type = (world: World, line: string) => fleetctlIn(world, line.split(' '))
+const machineOf = async ({ cluster }: World, unit: string) =>
+  (await cluster.client.listUnits()).find(({ name }) => name === unit)?.machineId
+
+it('refuses a unit whose container name is taken on its only machine, and why says so too', async () => {
+  const world = await worldWith({ 'one/a.container': pinned, 'two/b.container': pinned })
+  await type(world, 'apply --yes one/')
+  const reason = 'the container name cache is taken by a.service, which is here'
+  expect(await type(world, 'apply --yes two/')).toMatchObject({ exit: 1, stderr: expect.stringContaining(reason) })
+  await type(world, 'apply --yes --force --timeout 3 two/')
+  const { stdout } = await type(world, 'why b.service')
+  expect(stdout).toContain(reason)
+  expect(stdout).not.toContain('Conflicts')
+})
+
+it('keeps a leader off the machine on which the container name of its follower is taken', async () => {
+  const busy = '[Service]\nExecStart=/bin/busy\n[X-Fleet]\nMinReadySec=0\nReplicas=4\nConflicts=a.service\n'
+  const world = await worldWith({
+    'one/a.container': pinned,
+    'load/busy@.service': busy,
+    'two/b.container': container(''),
+    'two/c.container': `[Unit]\nAfter=b.service\n${container('ContainerName=cache', 'MachineOf=b.service', 'StartAfter=b.service')}`,
+  })
+  for (const name of ['one', 'load', 'two'])
+    expect(await type(world, `apply --yes --timeout 30 ${name}/`)).toMatchObject({ exit: 0 })
+  expect(await machineOf(world, 'c.service')).not.toBe(first)
+})
+
+it('stops a renamed unit before the one that keeps its container name starts', async () => {
+  const world = await worldWith({ 'one/a.container': pinned })
+  await type(world, 'apply --yes one/')
+  world.files.delete('one/a.container')
+  world.files.set('one/b.container', pinned)
+  expect(await type(world, 'apply --yes --prune --name one --timeout 30 one/')).toMatchObject({ exit: 0 })
+  const calls = world.cluster.machine(0).systemd.calls()
+  expect(calls.filter((call) => /^(?:start|unload) /.test(call))).toEqual([
+    'start a.service',
+    'unload a.service',
+    'start b.service',
+  ])
+})
+
+it('warns of an anonymous volume in apply and status, which stay successful', async () => {
+  const world = await worldWith({ 'one/a.container': `${cache}MachineID=${first}\n` })
+  const machine = world.cluster.machine(0)
+  const { open } = machine.systemd
+  vi.spyOn(machine.systemd, 'open').mockImplementation(() => {
+    const manager = open()
+    const list = async () =>
+      new Map([...(await manager.list())].map(([name, state]) => [name, { ...state, anonymousVolumes: ['/data'] }]))
+    return { ...manager, list }
+  })
+  await machine.stop()
+  await machine.start()
+  await world.cluster.clock.advance(10_000)
+  for (const line of ['apply --yes one/', 'status', 'status one/']) {
+    const { exit, stdout } = await type(world, line)
+    expect([exit, stdout]).toEqual([0, expect.stringMatching(/volumes: \/data of a.service\n +mount a named volume/)])
+  }
+})
