@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { createRevocationList } from '@cluster/pki'
 import fc from 'fast-check'
-import { expect, it, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { armor, armorStream, dearmorStream } from './age-armor.ts'
 import { decodeBackup, encodeBackup } from './backup.ts'
 import { createKeyring } from './keyring.ts'
@@ -42,12 +43,14 @@ it('parts of any size are read as they were written', async () => {
 })
 
 it('a store is read only as fast as its backup, and is closed when the reader leaves', async () => {
-  const store = { partsRead: 0, isOpen: true }
+  const store = new EventEmitter()
+  const closed = once(store, 'close')
+  let partsRead = 0
   function* endless(): Generator<Uint8Array> {
     try {
-      for (; ; store.partsRead++) yield randomBytes(65_536)
+      for (; ; partsRead++) yield randomBytes(65_536)
     } finally {
-      store.isOpen = false
+      store.emit('close')
     }
   }
   let sizeBytes = 0
@@ -55,8 +58,8 @@ it('a store is read only as fast as its backup, and is closed when the reader le
     sizeBytes += chunk.length
     if (sizeBytes > 2 ** 20) break
   }
-  await vi.waitFor(() => expect(store.isOpen).toBe(false))
-  expect(store.partsRead).toBeLessThan(32)
+  await closed
+  expect(partsRead).toBeLessThan(32)
 })
 
 it('a store that fails while it is read fails its backup', async () => {

@@ -27,7 +27,7 @@ export function LogsScreen() {
             </Headline>
             <NameField
               key={name}
-              label="Whose log"
+              label="Log source"
               value={name}
               suggestions={[...sources.applications, ...sources.units]}
               onChange={(next) => navigate({ search: (search) => ({ ...search, name: next, machine: undefined }) })}
