@@ -140,6 +140,11 @@ it('a profile runs only if .env selects it', () => {
   expect(names('COMPOSE_PROFILES=x,debug')).toContain('shop-b.service')
 })
 
+it('replicas may all be down at once, because a reboot of their one machine takes them all', () =>
+  expect(convert(withKeys('scale: 3')).lines('shop-a@.container')).toEqual(
+    expect.arrayContaining(['ContainerName=shop-a-%i', 'Replicas=3', 'MaxUnavailable=100%']),
+  ))
+
 it("Docker's socket becomes podman's, with a warning about programs that replace containers", () => {
   const { lines, warnings } = convert(withKeys('volumes: [/var/run/docker.sock:/var/run/docker.sock]'))
   expect(lines('shop-a.container')).toEqual(

@@ -102,7 +102,8 @@ export function writeContainer(
     ...healthSettings(context, target, order),
     // Compose never restarts a container for being unhealthy, and a restart would cut off a long migration.
     Recover: dataMounts.length > 0 ? 'no' : undefined,
-    Replicas: replicasOf(service) === 1 ? undefined : `${replicasOf(service)}`,
+    // The replicas share a machine. With a smaller budget, a drain, a reboot or a move would wait for good.
+    ...(replicasOf(service) !== 1 && { Replicas: `${replicasOf(service)}`, MaxUnavailable: '100%' }),
   }
   for (const [key, value] of Object.entries(defaults))
     if (value !== undefined && !own.has(key)) unit.add('X-Fleet', key, value)

@@ -15,7 +15,7 @@ import {
   stickyLines,
   unitsNamedBy,
 } from '@cluster/quadlet/internal'
-import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
+import { type MaxUnavailable, readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import {
   containerNameAsPort,
   findFixedContainerNames,
@@ -389,12 +389,16 @@ function warnOfTiedTemplates(units: readonly Draft[], leader: string): readonly 
   return units
     .filter((unit) => isInstantiated(unit.name) && !isInstantiated(leader) && !isResourceUnit(unit))
     .filter((unit) => unitsNamedBy(unit, /MachineOf$/).length === 0 && !isTriggeredOrTrigger(unit, units))
+    .filter(({ name, options }) => !mayAllBeUnavailable(readFleetSettings(name, options).maxUnavailable))
     .map(({ name, path }) => {
       const remedy =
         'to spread them, use StartAfter= instead of Requires=, share no volume, and keep the file at the top of the directory'
       return warningAt({ path, line: 1 }, `all instances of ${name} run on the machine of ${leader}`, remedy)
     })
 }
+
+const mayAllBeUnavailable = (budget: MaxUnavailable | undefined): boolean =>
+  budget !== undefined && 'percent' in budget && budget.percent === 100
 
 const isTriggeredOrTrigger = (unit: Draft, units: readonly Draft[]): boolean =>
   units.some(({ name, options }) => {
