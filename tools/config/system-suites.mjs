@@ -56,6 +56,14 @@ const onDebian13 = (suite, title) => ({
   env: { ...suite.env, CLUSTER_LAB_SUITE: 'trixie' },
 })
 
+const localImagesOnDocker = {
+  ...installed('local-images', 'containers'),
+  name: 'local-images-docker',
+  env: { CLUSTER_LAB_CONTAINERS: 'docker' },
+}
+/** The scenarios of `local-images` that depend on the container engine. */
+const byEngine = '^(?!.*after the loss)'
+
 /** Read by vitest.config.ts. */
 const downloads = { CLUSTER_TEST_DOWNLOADS: '1' }
 
@@ -128,6 +136,7 @@ export const systemSuites = [
     'exec',
     'files',
     'image-digests',
+    'local-images',
     'name-docker',
     'name-podman',
     'podman',
@@ -135,6 +144,7 @@ export const systemSuites = [
     'quadlet-folders',
     'writing-units',
   ].map((name) => installed(name, 'containers')),
+  { ...localImagesOnDocker, title: byEngine },
   { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
   { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
@@ -146,6 +156,8 @@ export const systemSuites = [
   onDebian13(installed('podman', 'containers')),
   onDebian13(installed('name-podman', 'containers')),
   onDebian13(installed('docker', 'containers')),
+  onDebian13(installed('local-images', 'containers'), byEngine),
+  onDebian13(localImagesOnDocker, byEngine),
   onDebian13(installed('data-faults', 'containers'), 'the first backup|cannot be read|unreachable|keeps owners'),
   onDebian13(installed('secret-delivery', 'containers'), 'with podman'),
   onDebian13(installed('stack', 'shop'), 'Caddy takes its certificate'),

@@ -92,6 +92,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
   ...listed({ section: 'Deploy applications' }, [
     ['apply', 'Deploy a directory of units and files with a rolling update', () => import('./commands/apply.ts')],
     ['diff', 'Show what "apply" would change', () => import('./commands/diff.ts')],
+    ['image', 'Put a local container image into a directory, to deploy it', () => import('./commands/image.ts')],
     ['list-apps', 'List the applications, with their state', () => import('./commands/list-apps.ts')],
     ['history', 'List the revisions of an application', () => import('./commands/history.ts')],
     ['rollback', 'Go back to an earlier revision', () => import('./commands/rollback.ts')],

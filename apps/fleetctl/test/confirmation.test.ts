@@ -76,7 +76,7 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
   ],
   'it adds something or changes a setting, and all units keep running': [
     ...['submit', 'reload', 'secret recover', 'names setup', 'store add', 'token create'],
-    ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
+    ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use', 'image save'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],
   "it opens or ends only the caller's own session": ['ssh', 'exec', 'run', 'console', 'login', 'logout'],

@@ -20,6 +20,7 @@ import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { trustFiles } from '@cluster/machine-setup/layout'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { architectureKey } from '@cluster/scheduler/internal'
 import { readProcessJournal } from '@cluster/supervisor'
 import {
   createProcessStreamPorts,
@@ -392,9 +393,13 @@ async function openKv(
 
 /** The host name, metadata and capacity that this machine publishes. */
 async function readMachineDetails(config: FleetdConfig) {
-  const [metadata, capacity] = [Object.fromEntries(config.metadata), await readCapacity(config)]
-  return { hostName: config.hostName || hostname(), metadata, capacity }
+  const { arch } = globalThis.process
+  const metadata = { [architectureKey]: goArchitectures[arch] ?? arch, ...Object.fromEntries(config.metadata) }
+  return { hostName: config.hostName || hostname(), metadata, capacity: await readCapacity(config) }
 }
+
+/** Where Go, and so OCI, has another name than Node. */
+const goArchitectures: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
 
 const publishedAddress = ({ reportedIp, localIp, overlayNeedsIpv4 }: MachineAddress) => ({
   publicIp: reportedIp,

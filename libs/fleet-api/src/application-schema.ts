@@ -168,6 +168,7 @@ const sourceChanges = v.array(
     after: optionalText,
     isExecutable: option,
     sizeBytes: optionalCount,
+    imageBlobs: v.optional(v.array(v.object({ sha256: text, sizeBytes: optionalCount }))),
   }),
 )
 

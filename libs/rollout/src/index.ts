@@ -5,6 +5,7 @@
  */
 export type { Application, ApplicationState, RevisionRecord, StoredApplication, UpdateFailure } from './application.ts'
 export { unavailableLimit } from './budget.ts'
+export type { KnownMachine } from './build/architecture.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
 export { digestChunks, type LargeFile } from './build/large-file.ts'
 export type { SourceProblem } from './build/problem.ts'

@@ -1,4 +1,5 @@
 /** The plan of a proposal: what it does to each unit that the cluster has now. */
+
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
 import { findResourceUsers } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, type UnitOption, type UnitTextChange } from '@cluster/unit-file'
@@ -12,6 +13,7 @@ import {
 } from '@cluster/unit-file/internal'
 import type { Application, StoredApplication } from './application.ts'
 import { withArchivesAsDirectories } from './build/archive.ts'
+import { imageDirectoryOf } from './build/oci-layout.ts'
 import { type Proposal, type Refusal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
@@ -119,6 +121,8 @@ export type SourceChange = {
   readonly isExecutable?: boolean | undefined
   /** Present if a version is a large file, which is not compared: the size of the later such version. */
   readonly sizeBytes?: number | undefined
+  /** Present for an image, whose `path` is its directory and whose hashes are those of its index: its new files. */
+  readonly imageBlobs?: readonly { readonly sha256: string; readonly sizeBytes?: number | undefined }[] | undefined
 }
 
 /** The result of `planProposal`: what would change. A proposal with `refusals` must not be committed as it is. */
@@ -376,12 +380,21 @@ export function changedSources(before: readonly FileEntry[], after: readonly Fil
   const byPath = (files: readonly FileEntry[]) =>
     new Map(withArchivesAsDirectories(files).map((file) => [file.path, file]))
   const [old, now] = [byPath(before), byPath(after)]
-  return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((path) => {
+  const paths = [...new Set([...old.keys(), ...now.keys()])].sort()
+  const images = new Set(paths.flatMap((path) => imageDirectoryOf(path) ?? []))
+  const changes = paths.flatMap((path): readonly SourceChange[] => {
     const [one, other] = [old.get(path), now.get(path)]
     const isModeChanged = one !== undefined && other !== undefined && one.isExecutable !== other.isExecutable
     if (one?.sha256 === other?.sha256 && !isModeChanged) return []
     const isExecutable = isModeChanged ? other.isExecutable === true : undefined
     const { sizeBytes } = (other?.sizeBytes === undefined ? one : other) ?? {}
     return [{ path, before: one?.sha256, after: other?.sha256, isExecutable, sizeBytes }]
+  })
+  const imageOf = ({ path }: SourceChange) => [...images].find((directory) => path.startsWith(directory))
+  return [...groupBy(changes, (change) => imageOf(change) ?? change.path)].flatMap(([path, all]) => {
+    if (!images.has(path)) return all
+    const [before, after] = [old, now].map((files) => files.get(`${path}index.json`)?.sha256)
+    const imageBlobs = all.flatMap(({ after: sha256, sizeBytes }) => (sha256 ? { sha256, sizeBytes } : []))
+    return { path, before, after, imageBlobs }
   })
 }

@@ -17,3 +17,7 @@ export function withLocalSets(content: Buffer, directory: string): Buffer {
   }
   return Buffer.from(content.toString('latin1').replace(setPath, localPathOf), 'latin1')
 }
+
+/** The same for the file sets in the words of a command. */
+export const withLocalPaths = (argv: readonly string[], directory: string): readonly string[] =>
+  argv.map((word) => word.replace(`${fileSetsDirectory}/`, () => `${processFileSetsDirectory(directory)}/`))

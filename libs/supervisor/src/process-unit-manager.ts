@@ -13,7 +13,7 @@ import { ensureDirectory } from '@cluster/fs'
 import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
-import { secretSetsDirectory } from '@cluster/unit-file/internal'
+import { imageRemovalCommand, secretSetsDirectory } from '@cluster/unit-file/internal'
 import {
   type JobKind,
   type JournalEntry,
@@ -28,6 +28,7 @@ import {
   requireManageableName,
 } from '@cluster/unit-manager/internal'
 import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
+import { withLocalPaths } from './file-sets.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { dropOomProtection } from './oom-score.ts'
@@ -175,8 +176,12 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     async pullImage(image, signal, unit) {
       if (unit !== undefined && hasConfiningFile(unit, [join(directory, 'units')])) return
       const loginDirectory = image.loginDirectory?.replace(secretSetsDirectory, processSecretSetsDirectory(directory))
-      await pullMissingImage({ ...image, loginDirectory }, (argv) => runClient(argv, environment, signal))
+      await pullMissingImage({ ...image, loginDirectory }, (argv) =>
+        runClient(withLocalPaths(argv, directory), environment, signal),
+      )
     },
+    removeImages: async (fileSet) =>
+      void (await runClient(withLocalPaths(imageRemovalCommand(fileSet), directory), environment)),
     findStoppedRequirements: async (name, requirements) =>
       (await ask({ method: 'stopped-requirements', name, requirements: [...requirements] })).stopped ?? [],
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
@@ -227,7 +232,7 @@ export async function endProcessSupervisor({
 }
 
 /** Runs a container client with the environment of the units. Resolves to its error output if it fails. */
-const runClient = ([client = '', ...args]: readonly string[], environment: NodeJS.ProcessEnv, signal: AbortSignal) =>
+const runClient = ([client = '', ...args]: readonly string[], environment: NodeJS.ProcessEnv, signal?: AbortSignal) =>
   new Promise<string | undefined>((resolve) => {
     const options = { env: { ...supervisorEnvironment(), ...environment }, signal, timeout: 3_600_000 }
     const child = execFile(client, args, options, (error, _stdout, stderr) =>

@@ -9,6 +9,7 @@ import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
+import { imageRemovalCommand } from '@cluster/unit-file/internal'
 import {
   type ContainerImage,
   type JobKind,
@@ -259,6 +260,7 @@ export async function openDbusUnitManager({
       if (unit !== undefined && isConfined(unit)) return
       await pullMissingImage(image, (argv) => runAsTransientUnit(argv, signal))
     },
+    removeImages: async (fileSet) => void (await runAsTransientUnit(imageRemovalCommand(fileSet))),
     findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {

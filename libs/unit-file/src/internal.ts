@@ -68,6 +68,14 @@ export {
   secretSetsDirectory,
   secretsPlaceholder,
 } from './fleet/settings.ts'
+export {
+  imageLoadCommand,
+  imageLoaderName,
+  imageRemovalCommand,
+  readsOciDirectories,
+  shippedImageDirectory,
+  shippedImageName,
+} from './fleet/shipped-images.ts'
 export { findStartAfterCycles } from './fleet/start-order.ts'
 export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'

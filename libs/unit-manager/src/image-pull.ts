@@ -3,7 +3,12 @@
  * unit would be reported as active during the download, or hit its start timeout.
  */
 import type { UnitOption } from '@cluster/unit-file'
-import { type ContainerRunCommand, findContainerRunCommands, withoutSecretLauncher } from '@cluster/unit-file/internal'
+import {
+  type ContainerRunCommand,
+  findContainerRunCommands,
+  shippedImageDirectory,
+  withoutSecretLauncher,
+} from '@cluster/unit-file/internal'
 import { scriptPrograms } from './confinement.ts'
 
 /** Whether a command line fetches an image. */
@@ -30,6 +35,8 @@ export function imagePullUnitLines(options: readonly UnitOption[]): readonly str
   const [start = '', ...others] = values(/^ExecStart$/).map(withoutSecretLauncher)
   const [run] = /^[\w/][\w./-]* +run\s/.test(start) ? findContainerRunCommands(start.replaceAll('\\\n', ' ')) : []
   if (run === undefined || !start.startsWith(run.client) || others.length > 0 || !canPrePull(run)) return []
+  // `apply` has given the unit a command that loads such an image.
+  if (shippedImageDirectory(run.image) !== undefined) return []
   const canAskForTime = values(/^NotifyAccess$/).at(-1) === 'all'
   const limit = values(/^Timeout(?:Start)?Sec$/).at(-1)
   const isLimited = !canAskForTime && !['0', 'infinity', undefined].includes(limit)

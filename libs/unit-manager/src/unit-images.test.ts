@@ -1,6 +1,7 @@
 import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { fileSetsDirectory, imageLoadCommand } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
-import { findUnitImages, providesOwnImages } from './unit-images.ts'
+import { findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
 
 const service = (lines: string) => readOptionsOrEmpty(`[Service]\n${lines}\n`)
 
@@ -25,3 +26,17 @@ it.each([
 ])('with %j, a unit may get its image by itself: %s', (line, expected) => {
   expect(providesOwnImages(service(`${line}\nExecStart=/usr/bin/docker run web`))).toBe(expected)
 })
+
+it.each(['podman run oci:', 'docker run localhost'])(
+  'an image of "%s" from a file set is loaded ahead, and an update needs that to succeed',
+  async (start) => {
+    const directory = `${fileSetsDirectory}/${'a'.repeat(64)}/image`
+    const load = imageLoadCommand(start.split(' ')[0] ?? '', directory)
+    const options = service(`ExecStartPre=${load.join(' ')}\nExecStart=${start}${directory}`)
+    expect(providesOwnImages(options)).toBe(false)
+    const [image] = findUnitImages('web.service', options)
+    const loading =
+      image && pullMissingImage(image, async (argv) => (argv.join() === load.join() ? 'no space' : undefined))
+    await expect(loading).rejects.toThrow('the image image/ cannot be loaded: no space')
+  },
+)

@@ -2,11 +2,16 @@
 import type { UnitOption } from '@cluster/unit-file'
 import {
   expandFleetSpecifiers,
+  fileSetsDirectory,
   findContainerRunCommands,
+  imageLoadCommand,
+  imageLoaderName,
   isHostPathCommand,
   loginDirectorySuffix,
   registryOfImage,
   secretSetsDirectory,
+  shippedImageDirectory,
+  shippedImageName,
 } from '@cluster/unit-file/internal'
 import { isConfined } from './confinement.ts'
 import { SystemdError } from './errors.ts'
@@ -64,11 +69,15 @@ export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
   valuesOf(options, /^Environment$/).some(
     (line) => !loginAssignment.test(line) && /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
   ) ||
-  valuesOf(options, /^ExecStart/).some((line) => /\b(?:docker|podman|nerdctl) +-| localhost\//.test(line)) ||
-  valuesOf(options, /^ExecStartPre$/).some(
-    (line) => /\b(?:login|build|load|import|tag)\b/.test(line) && !isHostPathCommand(line),
-  ) ||
+  ownCommands(options, /^ExecStart/).some((line) => /\b(?:docker|podman|nerdctl) +-| localhost\//.test(line)) ||
+  ownCommands(options, /^ExecStartPre$/).some((line) => /\b(?:login|build|load|import|tag)\b/.test(line)) ||
   options.some(({ name, value }) => /^(?:Requires|Wants)$/.test(name) && /(?:build|image|login)\.service/.test(value))
+
+/** The commands without what `apply` has written for host paths, and for shipped images, which a prefetch loads too. */
+const ownCommands = (options: readonly UnitOption[], key: RegExp): readonly string[] =>
+  valuesOf(options, key)
+    .filter((line) => !line.includes(` ${imageLoaderName} `) && !isHostPathCommand(line))
+    .map((line) => line.replaceAll(shippedImageName(fileSetsDirectory), ''))
 
 const valuesOf = (options: readonly UnitOption[], key: RegExp): readonly string[] =>
   options.flatMap(({ section, name, value }) =>
@@ -85,6 +94,8 @@ export async function pullMissingImage(
   run: (argv: readonly string[]) => Promise<string | undefined>,
 ): Promise<void> {
   const { client, image, isLoginNew } = found
+  const directory = shippedImageDirectory(image)
+  if (directory !== undefined) return await loadShippedImage(client, directory, run)
   const isPresent = (await run([client, 'image', 'inspect', image])) === undefined
   if (isPresent && !isLoginNew) return
   const failure = await run(withLogin(found, [client, 'pull', '-q', image]))
@@ -126,4 +137,17 @@ const packages: Readonly<Record<string, string>> = { podman: 'podman', docker: '
 export function installCommandOf(program: string): string | undefined {
   const name = program.slice(program.lastIndexOf('/') + 1)
   return Object.hasOwn(packages, name) ? `apt install ${packages[name]}` : undefined
+}
+
+async function loadShippedImage(client: string, directory: string, run: Parameters<typeof pullMissingImage>[1]) {
+  const failure = await run(imageLoadCommand(client, directory))
+  if (failure === undefined) return
+  const path = directory.replace(/^.*?\/[0-9a-f]{64}\//, '')
+  throw new SystemdError(
+    'systemd/refused',
+    `the image ${path}/ cannot be loaded: ${failure.trim().split('\n').at(-1)}`,
+    {
+      hint: `check that ${client} works on the machine, and that its disk has room for the image`,
+    },
+  )
 }

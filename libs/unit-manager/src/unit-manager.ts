@@ -191,6 +191,11 @@ export interface UnitManager extends AsyncDisposable {
    */
   pullImage(image: ContainerImage, signal: AbortSignal, unit?: string): Promise<void>
   /**
+   * Removes the images that were loaded from a file set, which must still be on the machine. An image stays if it has
+   * another name or a container, or if its engine is down.
+   */
+  removeImages(fileSet: string): Promise<void>
+  /**
    * For a unit that has just been stopped: those of these units that are being stopped with it, or have been since. They
    * may be units of the host.
    *

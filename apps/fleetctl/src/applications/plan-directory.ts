@@ -73,14 +73,15 @@ export async function planDirectory(
   return ok({ ...read.value, content: { revision, blobs, largeFiles }, plan, secrets, isPull: options.isPull === true })
 }
 
-/** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
+/** Renders the plan, and up to `linesMax` changed lines of each file. Of a new application's files, only images are shown. */
 export async function renderDirectoryPlan(
   context: FleetContext,
   { plan, content, newStorage, placeOf, isPull }: PlannedDirectory,
   linesMax: number,
 ): Promise<string> {
   const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
-  const sources = await renderSourceChanges(context, plan.basedOn === 0 ? [] : plan.sources, content.blobs, style)
+  const shown = plan.sources.filter(({ imageBlobs }) => plan.basedOn !== 0 || imageBlobs !== undefined)
+  const sources = await renderSourceChanges(context, shown, content.blobs, style)
   const empty = newStorage.map(({ kind, name, at }) => {
     const { path, line } = placeOf(at.path, at.line)
     return escapeControlCharacters(`  ${kind} ${name} starts empty (${path}:${line})`)

@@ -3,7 +3,7 @@ import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
-import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
+import { groupOf, imageDirectoryOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
@@ -27,7 +27,7 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
 function renderUploads({ uploads }: ApplicationPlan): string {
   if (uploads === undefined) return ''
   const sizeBytes = uploads.reduce((sum, upload) => sum + upload.sizeBytes, 0)
-  const paths = joinTruncated([...new Set(uploads.map(({ path }) => path))], 3)
+  const paths = joinTruncated([...new Set(uploads.map(({ path }) => imageDirectoryOf(path) ?? path))], 3)
   return `To upload: ${formatBytes(sizeBytes)} (${escapeControlCharacters(paths)})\n`
 }
 

@@ -9,6 +9,7 @@ import {
   readInventory,
   shortMachineId,
 } from '@cluster/fleet-ops/internal'
+import { architectureKey } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { fullIdsFlag, machineCompletionArgs, tableFlags, watchFlag } from '../flags.ts'
 import { cordonNotes, utcSeconds } from '../print/cordon-notes.ts'
@@ -36,9 +37,11 @@ const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
   host: ({ hostName }) => word(hostName),
   metadata: ({ metadata }) =>
     Object.keys(metadata)
+      .filter((key) => key !== architectureKey)
       .sort()
       .map((key) => `${key}=${metadata[key]}`)
       .join(',') || '-',
+  arch: ({ metadata }) => word(metadata[architectureKey]),
   cordon: ({ cordon }) => cordon ?? '-',
   memory: (machine) => usage(machine, 'memory'),
   cpu: (machine) => usage(machine, 'cpu'),

@@ -2,9 +2,11 @@
  * The map: all machines, grouped by one key of their metadata. A machine's position depends on its name and metadata
  * only, never on its state. Global units are not on the map, because they would be on every card.
  */
+
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
 import { compareNames, findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
+import { architectureKey } from '@cluster/scheduler/internal'
 import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
@@ -265,7 +267,7 @@ function toCard(cluster: Cluster, entry: Entry, key: string | undefined, unitsMa
   const { machine, label, mark, isNew, newMetadata = machine.metadata, units } = entry
   const shown = new Set([...units.filter(isNotable), ...units.filter((unit) => !isNotable(unit))].slice(0, unitsMax))
   const pairs = Object.entries(newMetadata).filter(
-    ([name, value]) => name !== key || value !== metadataValue(machine.metadata, key),
+    ([name, value]) => name !== architectureKey && (name !== key || value !== metadataValue(machine.metadata, key)),
   )
   return {
     id: machine.id,

@@ -19,6 +19,7 @@ export async function readRevisionFacts(context: OpsContext, newSecrets: object 
   const outdated = [...machines.values()].find((machine) => isMachineUp(machine) && machine.capacity === undefined)
   return {
     cluster: new Map(units.map((unit) => [unit.name, unit.options])),
+    machines: [...machines.values()],
     secretsOf:
       stored &&
       ((application) => [

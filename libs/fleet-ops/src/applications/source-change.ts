@@ -1,7 +1,10 @@
 /** Reads both versions of a source file that differs between two revisions. */
 import type { ApplicationPlan } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
+import { formatBytes } from '../data/backups.ts'
 import { type RevisionContent, readBlob } from './commit-revision.ts'
+
+type SourceChange = ApplicationPlan['sources'][number]
 
 export type SourceChangeContent = {
   /** The path, and what has happened to the file besides its content: `run.sh (now executable)`. */
@@ -15,9 +18,11 @@ export type SourceChangeContent = {
 /** Files that `local` lacks are downloaded. @throws FleetApiError */
 export async function readSourceChange(
   context: OpsContext,
-  { path, before, after, isExecutable, sizeBytes }: ApplicationPlan['sources'][number],
+  source: SourceChange,
   local?: RevisionContent['blobs'],
 ): Promise<SourceChangeContent> {
+  const { path, before, after, isExecutable, sizeBytes, imageBlobs } = source
+  if (imageBlobs !== undefined) return { heading: await describeImageChange(context, source, local) }
   const read = async (sha256: string | undefined) =>
     sha256 === undefined ? new Uint8Array() : (local?.get(sha256) ?? (await readBlob(context, sha256)))
   const mode = isExecutable === undefined ? '' : ` (${isExecutable ? 'now' : 'no longer'} executable)`
@@ -29,6 +34,21 @@ export async function readSourceChange(
   return oldText === undefined || newText === undefined
     ? { heading, binary: `binary: ${old.length} -> ${now.length} bytes` }
     : { heading, texts: [oldText, newText] }
+}
+
+/** With `local` content, the revision has yet to be uploaded, and the line says how much of the image the cluster lacks. */
+async function describeImageChange(
+  { fleet, signal }: OpsContext,
+  { path, before, after, imageBlobs = [] }: SourceChange,
+  local: RevisionContent['blobs'] = new Map(),
+): Promise<string> {
+  const change = `${before === undefined ? 'new' : after === undefined ? 'removed' : 'changed'} image`
+  if (after === undefined || !local.has(after)) return `${path} (${change})`
+  const sizes = new Map(
+    imageBlobs.map(({ sha256, sizeBytes }) => [sha256, local.get(sha256)?.length ?? sizeBytes ?? 0]),
+  )
+  const missing = await fleet.findMissingBlobs([...sizes.keys()], signal)
+  return `${path} (${change}, ${formatBytes(missing.reduce((sum, sha256) => sum + (sizes.get(sha256) ?? 0), 0))} to upload)`
 }
 
 /** `undefined` for bytes that are not UTF-8 text. */

@@ -27,6 +27,10 @@ it.each([
   ['behind', true],
   ['too-old', false],
 ] as const)('with a machine that is %s, apply keeps the previous defaults: %s', async (versionSkew, isMixed) => {
-  const fleet = { listUnits: async () => [], listKnownMachines: async () => [machine('old', { versionSkew })] }
+  const fleet = {
+    listUnits: async () => [],
+    listSecrets: async () => ({ secrets: [] }),
+    listKnownMachines: async () => [machine('old', { versionSkew })],
+  }
   expect(await readRevisionFacts(Object({ fleet }))).toMatchObject({ isMixed })
 })

@@ -2,7 +2,7 @@
 
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import type { Amounts, ClusterChange, Machine, Unit } from '@cluster/scheduler'
-import { differInLabels } from '@cluster/scheduler/internal'
+import { architectureKey, differInLabels } from '@cluster/scheduler/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 
@@ -26,10 +26,18 @@ export function typicalCapacity({ state }: FleetSnapshot): Amounts | undefined {
   return medians.length === 0 ? undefined : Object.fromEntries(medians)
 }
 
-/** Adds a machine. Its labels count as an operator's, and its size is typical as far as `capacity` does not give it. */
+/** The metadata with the median architecture of the present machines; empty if they publish none. */
+function typicalArchitecture({ state }: FleetSnapshot): Machine['metadata'] {
+  const all = state.machines.flatMap(({ metadata }) => metadata[architectureKey] ?? []).sort()
+  const median = all[(all.length - 1) >> 1]
+  return median === undefined ? {} : { [architectureKey]: median }
+}
+
+/** Adds a machine. Its labels count as an operator's. Its size and architecture are typical, unless they are given. */
 export function newMachineChange(cluster: ClusterMirror, { id, metadata, capacity: given }: Machine): ClusterChange {
   const capacity = { ...deriveOnce(cluster, typicalCapacity), ...given }
-  return { kind: 'put-machine', machine: { id, metadata, apiMetadata: metadata, capacity } }
+  const published = { ...deriveOnce(cluster, typicalArchitecture), ...metadata }
+  return { kind: 'put-machine', machine: { id, metadata: published, apiMetadata: metadata, capacity } }
 }
 
 /** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */

@@ -49,6 +49,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     read: (name) => manager.read(name),
     reloadUnit: (name) => manager.reloadUnit(name),
     pullImage: (...given) => manager.pullImage(...given),
+    removeImages: (fileSet) => manager.removeImages(fileSet),
     findStoppedRequirements: (...given) => manager.findStoppedRequirements(...given),
     unload: (name) => manager.unload(name),
     reload: () => manager.reload(),

@@ -4,6 +4,7 @@ import type { Clock } from '@cluster/prelude'
 import { createKeyedSerialQueue, excerpt } from '@cluster/prelude/internal'
 import type { FileEntry } from '@cluster/rollout'
 import { isLargeFile, type LargeFileEntry, revisionLimits, sha256Hex } from '@cluster/rollout/internal'
+import type { UnitManager } from '@cluster/unit-manager'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -43,6 +44,7 @@ export type FileSetsOptions = {
   readonly readBlob: (sha256: string, signal: AbortSignal) => Promise<Uint8Array | undefined>
   /** Absent: units with large files cannot run on this machine. */
   readonly largeFiles?: Pick<LargeFiles, 'withCopies' | 'read'> | undefined
+  readonly units: Pick<UnitManager, 'removeImages'>
   readonly events: Pick<FleetEvents, 'agentFailed'>
   readonly clock: Clock
 }
@@ -53,7 +55,14 @@ export type FileSets = ReturnType<typeof createFileSets>
 const keepUnusedMs = 600_000
 const readsAtOnce = 4
 
-export function createFileSets({ fileSetStorage: storage, readBlob, largeFiles, events, clock }: FileSetsOptions) {
+export function createFileSets({
+  fileSetStorage: storage,
+  readBlob,
+  largeFiles,
+  units,
+  events,
+  clock,
+}: FileSetsOptions) {
   /** The sets on this machine, each with the time since which it is unused. */
   const unusedSinceMs = new Map<string, number | undefined>()
   let isListed = false
@@ -125,7 +134,8 @@ export function createFileSets({ fileSetStorage: storage, readBlob, largeFiles, 
         unusedSinceMs.set(sha256, used.has(sha256) ? undefined : sinceMs)
         if (used.has(sha256) || nowMs - sinceMs < keepUnusedMs) continue
         unusedSinceMs.delete(sha256)
-        enqueue(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
+        // The images are found by their files, so they go first.
+        enqueue(sha256, () => units.removeImages(sha256).then(() => storage.remove(sha256))).catch((error: unknown) => {
           unusedSinceMs.set(sha256, undefined)
           events.agentFailed(error)
         })

@@ -2,7 +2,7 @@
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import type { Kv, KvEntry } from '@cluster/kv'
 import { assert } from '@cluster/prelude/internal'
-import { replacedMachineId } from '@cluster/scheduler/internal'
+import { architectureKey, replacedMachineId } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { readAtMostOneFromText } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -116,6 +116,8 @@ async function pinMetadata(
     const segment = `${inheritedMetadataPrefix}${name}`
     // A stolen machine may have claimed any name, and a store would resolve `x/../role`.
     if (!isValidKeySegment(segment) || name.includes('/')) continue
+    // The successor may have another processor.
+    if (name === architectureKey) continue
     await kv.put(keyspace.machineMetadata(machine, segment), value, { onlyIf: { kind: 'absent' }, signal })
   }
 }

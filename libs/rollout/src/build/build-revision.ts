@@ -17,6 +17,7 @@ import { parseFleetName, renderHostPathCommand } from '@cluster/unit-file/intern
 import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
+import type { KnownMachine } from './architecture.ts'
 import { withBackupUnits } from './backups.ts'
 import { createBlobCollector, isLargeSource } from './blob-collector.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
@@ -51,6 +52,8 @@ export type RevisionSource = {
   readonly outdatedMachine?: string | undefined
   /** A machine has yet to be upgraded, so units with data get the defaults that the previous version can lead. */
   readonly isMixed?: boolean | undefined
+  /** All machines, for their architectures. */
+  readonly machines?: readonly KnownMachine[] | undefined
   /** The names of an application's secrets, with those that come with this revision. Absent if they are unknown. */
   readonly secretsOf?: ((application: string) => readonly string[]) | undefined
   /** Leaves out the findings of lint, for a caller that lints the units with its own options. */
@@ -107,6 +110,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     place: placeOf({ name: usableName }),
     collector,
     usesArchives,
+    machines: source.machines ?? [],
     lineOf,
     problems,
   })

@@ -7,9 +7,11 @@ import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/u
 import { decodeBytes, filesPlaceholder, findLocalData, parseFleetName } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
+import { findProgramNeeds, type KnownMachine, withArchitecture } from './architecture.ts'
 import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet } from './encoding.ts'
+import { type AttachedImages, attachImages } from './images.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
 import { checkEnvironmentFile } from './secrets.ts'
 import { type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
@@ -29,6 +31,7 @@ type FileContext = {
   readonly collector: BlobCollector
   /** Whether the small files of a large directory go into archives. */
   readonly usesArchives: boolean
+  readonly machines: readonly KnownMachine[]
   readonly lineOf: LineFinder
   readonly problems: SourceProblem[]
 }
@@ -47,12 +50,17 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
   return drafts.map((draft) => {
     const expand = (path: string) =>
       path.includes('%') ? expandUnitPath(context.tree, draft.name, path, instancesOf(draft, drafts)) : [path]
-    return withFileSet(draft, isData, { ...context, expand })
+    const { draft: loading, needs, ...images } = attachImages(draft, pendingFileSetDirectory, context)
+    const allNeeds = [...needs, ...findProgramNeeds(draft, pendingFileSetDirectory, context)]
+    return withFileSet(withArchitecture(loading, allNeeds, context), isData, { ...context, expand, images })
   })
 }
 
 /** `expand` gives the paths that a path with specifiers means for the unit. */
-type UnitContext = FileContext & { readonly expand: (path: string) => readonly string[] }
+type UnitContext = FileContext & {
+  readonly expand: (path: string) => readonly string[]
+  readonly images: Pick<AttachedImages, 'directories' | 'files'>
+}
 
 /** `scale` may add replicas. A template with neither replicas nor named instances gets those of another one. */
 function instancesOf({ name, options }: Draft, drafts: readonly Draft[]): ShippedInstances {
@@ -68,15 +76,16 @@ const seedScriptPath = '.fleet-seed.sh'
 const seedsRemedy = 'mount them with :ro, or put them into an image'
 
 function withFileSet(draft: Draft, isData: (path: string) => boolean, context: UnitContext): Draft {
-  const { place, collector, lineOf, problems } = context
+  const { place, collector, images, lineOf, problems } = context
   const text = replaceFilesPlaceholder(renderOptions(draft.options), pendingFileSetDirectory)
   const relative = isQuadletFile(draft.path) ? [...new Set(localPathsOf({ text }, place))] : []
   const { files: named, onFileChange } = readFleetSettings('', draft.options)
-  const shipped = [...named, ...relative.filter((path) => !isData(path))]
+  const shipped = [...named, ...relative.filter((path) => !isData(path)), ...images.directories]
   const before = problems.length
   const found = shipped.flatMap((path) => findNamed(draft, path, context))
-  const files = new Map(found.flatMap((each) => collect(each, context)).map((file) => [file.path, file]))
-  const paths = found.flatMap(({ entries }) => entries.map(({ path }) => path))
+  const collected = [...found.flatMap((each) => collect(each, context)), ...images.files]
+  const files = new Map(collected.map((file) => [file.path, file]))
+  const paths = [...found.flatMap(({ entries }) => entries.map(({ path }) => path)), ...images.directories]
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
@@ -125,7 +134,12 @@ type Named = { readonly path: string; readonly entries: readonly FoundEntry[]; r
 
 function findNamed(draft: Draft, written: string, context: UnitContext): readonly Named[] {
   const at = context.lineOf(draft, lineNaming(partsOf(written).at(-1)))
-  return context.expand(written).map((named) => findPath(named, at, context))
+  const isOfImage = (path: string): boolean => context.images.directories.some((each) => isPathWithin(path, each))
+  return context
+    .expand(written)
+    .filter((named) => !isOfImage(partsOf(named).join('/')))
+    .map((named) => findPath(named, at, context))
+    .map((found) => ({ ...found, entries: found.entries.filter(({ path }) => !isOfImage(path)) }))
 }
 
 const partsOf = (path: string): readonly string[] => path.split('/').filter((part) => part !== '' && part !== '.')

@@ -8,6 +8,7 @@ import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'
 import { refuseUnknownKeys } from '../options.ts'
 import type { Planner } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
+import { architectureKey } from '../rules/metadata.ts'
 import { amountTexts, freeAmount, isKnownCapacity, missingAmount, type Shortage } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
@@ -260,6 +261,8 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       return { kind: 'uncordon', machine: machine.id, size: 1, change }
     }
     case 'metadata': {
+      // A label does not change a processor.
+      if (verdict.missing.some(({ key }) => key === architectureKey)) return undefined
       const metadata = firstAllowed(verdict.missing.map(({ key, allowed }) => [key, allowed]))
       const relabelled = { ...machine, metadata: { ...machine.metadata, ...metadata } }
       const change = { kind: 'put-machine', machine: relabelled } as const

@@ -58,3 +58,6 @@ export function metadataWarnings(text: string): readonly string[] {
     ]
   })
 }
+
+/** The key of the metadata in which fleetd publishes its processor's architecture, by Go's and OCI's name: `amd64`. */
+export const architectureKey = 'fleet.arch'

@@ -83,10 +83,11 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     reloadUnit: unitCall('reload-unit', reloadUnit),
     pullImage: (found) =>
       pullMissingImage(found, async (argv) => {
-        if (!argv.includes('pull')) return machine.images.has(found.image) ? undefined : 'no such image'
+        if (argv.includes('inspect')) return machine.images.has(found.image) ? undefined : 'no such image'
         calls.push(`pull ${found.image}`)
         return await machine.pulls.get(found.image)?.()
       }),
+    removeImages: async (fileSet) => void calls.push(`remove-images ${fileSet}`),
     findStoppedRequirements: async (name, requirements) => {
       requireConnection()
       return machine.jobs.findStoppedRequirements(name, requirements)

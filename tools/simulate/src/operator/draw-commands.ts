@@ -144,6 +144,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
       'adopt',
       'convert',
       'lint',
+      'image save',
       'names setup',
       'ssh',
       'exec',
