@@ -18,6 +18,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   scale: ['web@ 1'],
   'secret init': ['--force'],
   'secret set': ['shop/pw'],
+  'secret login': ['--username ci blog/ ghcr.io'],
   'secret remove': ['shop/pw'],
   'secret rotate-key': [''],
   start: ['--replace next/shop/', '--replace d*'],
@@ -60,12 +61,22 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
   'it only reads': [
     ...['diff', 'list-apps', 'history', 'secret list', 'secret grants', 'names list', 'status', 'journal', 'events'],
     ...['why', 'list-units', 'list-unit-files', 'list-timers', 'cat', 'list-machines', 'engine', 'store status'],
-    ...['doctor', 'lint', 'what-if', 'token list', 'machine certificates', 'context list', 'completion', 'version'],
+    ...[
+      'doctor',
+      'lint',
+      'convert',
+      'what-if',
+      'token list',
+      'machine certificates',
+      'context list',
+      'completion',
+      'version',
+    ],
     ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i', 'data list', 'top'],
   ],
   'it adds something or changes a setting, and all units keep running': [
     ...['submit', 'reload', 'secret recover', 'names setup', 'store add', 'token create'],
-    ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
+    ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use', 'image save'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],
   "it opens or ends only the caller's own session": ['ssh', 'exec', 'run', 'console', 'login', 'logout'],
@@ -105,6 +116,7 @@ const deployedWorld = readOnlyWorld(async () => {
     'secret init',
     'secret set shop/pw',
     'secret set blog/pw',
+    'secret login --username ci blog/ ghcr.io',
     'apply --yes shop/',
   )
   world.files.set('shop/web@.service', web('Nice=2'))

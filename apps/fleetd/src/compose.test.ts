@@ -30,7 +30,9 @@ async function fleetOptions(config: Partial<FleetdConfig>) {
     ...createFakeSystemd().open(),
     probeExec: () => expect.unreachable(),
     openSession: () => expect.unreachable(),
+    probePaths: () => expect.unreachable(),
     readUsage: () => expect.unreachable(),
+    resolveTag: () => expect.unreachable(),
   })
   using create = vi.spyOn(await import('@cluster/fleet'), 'createFleet').mockRejectedValue(new Error('creating'))
   const closers: (() => unknown)[] = []

@@ -241,7 +241,9 @@ describe("fleetd's client of an external store", () => {
       ...createFakeSystemd().open(),
       probeExec: () => expect.unreachable(),
       openSession: () => expect.unreachable(),
+      probePaths: () => expect.unreachable(),
       readUsage: () => expect.unreachable(),
+      resolveTag: () => expect.unreachable(),
     })
     using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd').mockImplementation(() => {
       throw new Error('connecting')

@@ -84,8 +84,37 @@ export const secretsAtOnceMax = 16
 /** The most secrets that may change with one revision. A Compose project has one for each service. */
 const secretsPerCommitMax = 64
 
+const imageName = limitedString(512)
+
+/** The most tags that one plan asks to resolve, and that one commit can bring. */
+export const digestsAtOnceMax = 256
+
+export const resolveRequest = wireObject({
+  group: limitedString(),
+  image: imageName,
+  client: imageName,
+  machines: limitedArray(limitedString(), 3000),
+})
+
+/** `skipped`: the image may be on the machines only, or no machine can be asked. */
+export const resolution = wireObject({
+  kind: v.picklist(['resolved', 'skipped', 'failed']),
+  digest: optionalText,
+  machine: optionalText,
+  text: optionalText,
+  hint: optionalText,
+})
+
 const applyFields = {
   revision,
+  isPull: option,
+  /** For the tags that are new to the application, or with `isPull` for all. */
+  digests: v.optional(
+    limitedArray(
+      v.object({ image: imageName, digest: v.pipe(text, v.regex(/^sha256:[\da-f]{64}$/)) }),
+      digestsAtOnceMax,
+    ),
+  ),
   isRestart: option,
   isRetry: option,
   isNamed: option,
@@ -139,6 +168,7 @@ const sourceChanges = v.array(
     after: optionalText,
     isExecutable: option,
     sizeBytes: optionalCount,
+    imageBlobs: v.optional(v.array(v.object({ sha256: text, sizeBytes: optionalCount }))),
   }),
 )
 
@@ -173,16 +203,34 @@ export const plan = wireObject({
       spare: v.optional(v.picklist(['first', 'no-room'])),
       canary: optionalCount,
       secrets: v.optional(v.array(v.object({ name: text, before: optionalCount, after: count }))),
+      hostPaths: v.optional(
+        v.array(v.object({ path: text, foundOn: v.array(text), createdOn: v.array(text), unknownOn: v.array(text) })),
+      ),
       interrupts: optionalTexts,
       others: optionalTexts,
       rollback: v.optional(v.picklist(['kept', 'downgraded'])),
       jobs: v.optional(v.object({ units: v.array(text), areEnded: v.boolean() })),
     }),
   ),
+  /** The image tags of each group. `resolve` is for `resolveImage`, and a client adds `problem` if that gives no digest. */
+  images: v.optional(
+    v.array(
+      v.object({
+        group: text,
+        image: text,
+        before: optionalText,
+        digest: optionalText,
+        resolve: v.optional(v.object({ client: text, machines: v.array(text) })),
+        problem: optionalText,
+      }),
+    ),
+  ),
   sources: sourceChanges,
   pruned: v.array(text),
   /** The large files that the cluster lacks. Upload them before the commit. */
   uploads: v.optional(v.array(v.object({ path: text, sha256: text, sizeBytes: count }))),
+  /** Of a rollback: the secrets that have changed since the revision that it returns to, and keep their present value. */
+  keptSecrets: optionalTexts,
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
   refusals: v.array(
@@ -224,6 +272,7 @@ export const instance = wireObject({
     endedBy: v.optional(v.picklist(['operator', 'failure'])),
     reason: v.optional(unitReason),
   }),
+  anonymousVolumes: optionalTexts,
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),
   isReady: withOpenApiDescription(

@@ -47,11 +47,13 @@ describe('the API', () => {
 
   const uses: Readonly<Record<keyof typeof clusterFeatures, (cluster: TestCluster) => Promise<unknown>>> = {
     backups: (cluster) => apply(cluster, 'db.service', `${withData}Backup=daily\n`),
+    hostPaths: (cluster) => apply(cluster, 'db.service', `${withData}CreateHostPath=/srv/db\n`),
     machineLabels: (cluster) => start(cluster, 'a.service', 'MachineLabel=role=edge'),
     recoverOnFailure: (cluster) => start(cluster, 'a.service', 'Recover=on-failure'),
     namedHealthChecks: (cluster) => start(cluster, 'a.service', 'Port=443', 'HealthCheck=https /'),
     dataSuccessors: (cluster) => apply(cluster, 'renamed.service', withData),
     secretBatches: ({ client }) => client.setSecrets('shop', { secrets }),
+    registryLogins: ({ client }) => client.setSecret('shop', { name: 'registry-login.ghcr.io', base64: btoa('a:b') }),
     rollingReplacements: ({ client }) =>
       client.putUnitText('web.service', {
         text: '[Service]\nExecStart=/bin/sleep 2\n[X-Fleet]\nMaxUnavailable=1\n',

@@ -9,12 +9,15 @@ import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
+import { imageRemovalCommand } from '@cluster/unit-file/internal'
 import {
+  type ContainerImage,
   type JobKind,
   type MachineUsage,
   type OpenUnitSession,
   type ProbingUnitManager,
   SystemdError,
+  type TagResolution,
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import {
@@ -23,19 +26,22 @@ import {
   defaultUnitsDirectory,
   pullMissingImage,
   requireManageableName,
+  resolveImageTag,
   unitNameTakenError,
   unitReloadError,
 } from '@cluster/unit-manager/internal'
 import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
+import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readLastLines } from './journal.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
+import { probePaths } from './probe-paths.ts'
 import { createReloadJobs } from './reload-jobs.ts'
-import { runAsTransientUnit } from './run-as-unit.ts'
+import { captureTransientUnit, runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { findStoppedRequirements } from './stopped-requirements.ts'
 import { managerCallForUnit } from './systemd-bus.ts'
@@ -66,6 +72,10 @@ export type DbusUnitManager = ProbingUnitManager & {
   readonly openSession: OpenUnitSession
   /** @throws SystemdError `systemd/unavailable`, `systemd/timeout` */
   readonly readUsage: () => Promise<MachineUsage>
+  /** Pulls a tag as root, and tells its digest. Calls for one tag must not overlap. */
+  readonly resolveTag: (image: ContainerImage) => Promise<TagResolution>
+  /** For each absolute path of the machine: 0 if it is missing, 1 if it is empty, and otherwise 2. */
+  readonly probePaths: (paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>
 }
 
 /**
@@ -132,6 +142,15 @@ export async function openDbusUnitManager({
     log,
   })
   const { load, reload, forget, isUnread } = installer
+  const closed = new AbortController()
+  const withAnonymousVolumes = createAnonymousVolumeFinder({
+    readText: directory.read,
+    hasConfiningFile: isConfined,
+    capture: (argv) => captureTransientUnit(argv, AbortSignal.timeout(callTimeoutMs)),
+    onFound: (name) => hub.announce([name]),
+    clock,
+    signal: closed.signal,
+  })
 
   async function list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
     connection()
@@ -139,7 +158,7 @@ export async function openDbusUnitManager({
     await watch.add(files.flatMap(({ name }) => (isUnread(name) ? [] : [name])))
     await watch.settled()
     connection()
-    return new Map(
+    const states = new Map(
       files.map(({ name, hash, problem, serving }) => {
         const seen = watch.runtimeOf(name) ?? inactiveUnitState
         const atMostOne = guards.stateOf(name)
@@ -149,6 +168,7 @@ export async function openDbusUnitManager({
         ]
       }),
     )
+    return withAnonymousVolumes(states)
   }
 
   /** Whether the unit has a file in our directory. Throws for an invalid name, and while disconnected. */
@@ -240,13 +260,16 @@ export async function openDbusUnitManager({
       if (unit !== undefined && isConfined(unit)) return
       await pullMissingImage(image, (argv) => runAsTransientUnit(argv, signal))
     },
+    removeImages: async (fileSet) => void (await runAsTransientUnit(imageRemovalCommand(fileSet))),
     findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)
     },
     lastLines: readLastLines,
+    resolveTag: (image) => resolveImageTag(image, captureTransientUnit),
     readUsage: async () => readUsage(connection(), await list()),
+    probePaths,
     async openSession(request, signal) {
       const { unit, mode } = request
       const state = (await list()).get(unit)
@@ -261,6 +284,7 @@ export async function openDbusUnitManager({
     probeExec: createExecProber(resolve(unitsDirectory, '..', 'checks'), systemd),
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
+      closed.abort()
       systemd.close()
       reloadJobs.onConnectionLost()
       hub.close()

@@ -7,6 +7,7 @@ export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
+export { containerNameAsPort, findFixedContainerNames, findNamedContainers } from './fleet/container-names.ts'
 export {
   type DataPlace,
   dataKey,
@@ -32,12 +33,27 @@ export {
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
+export {
+  findHostPaths,
+  hostPathRecordDirectory,
+  isHostPathCommand,
+  renderHostPathCommand,
+  unmountedExitStatus,
+} from './fleet/host-paths.ts'
 export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'
 export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
 export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
+export {
+  findNeededLogins,
+  isLoginSecret,
+  loginDirectorySuffix,
+  loginSecretOf,
+  registryOfImage,
+  registryOfLogin,
+} from './fleet/registry-logins.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,
@@ -52,6 +68,14 @@ export {
   secretSetsDirectory,
   secretsPlaceholder,
 } from './fleet/settings.ts'
+export {
+  imageLoadCommand,
+  imageLoaderName,
+  imageRemovalCommand,
+  readsOciDirectories,
+  shippedImageDirectory,
+  shippedImageName,
+} from './fleet/shipped-images.ts'
 export { findStartAfterCycles } from './fleet/start-order.ts'
 export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'

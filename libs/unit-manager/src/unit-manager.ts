@@ -61,6 +61,8 @@ export type UnitRuntimeState = {
   readonly startedAtMs?: number | undefined
   /** The ports of the loaded file. The manager chooses those of `Port=auto`, and keeps them until the unit is unloaded. */
   readonly ports?: UnitPorts | undefined
+  /** The paths of anonymous volumes in its running container, which `--rm` deletes. Known a moment after the start. */
+  readonly anonymousVolumes?: readonly string[] | undefined
   /** The health check of the loaded file, with its `ReadyTimeoutSec=`. */
   readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */
@@ -188,6 +190,11 @@ export interface UnitManager extends AsyncDisposable {
    * @throws SystemdError `systemd/refused`, with the client's message
    */
   pullImage(image: ContainerImage, signal: AbortSignal, unit?: string): Promise<void>
+  /**
+   * Removes the images that were loaded from a file set, which must still be on the machine. An image stays if it has
+   * another name or a container, or if its engine is down.
+   */
+  removeImages(fileSet: string): Promise<void>
   /**
    * For a unit that has just been stopped: those of these units that are being stopped with it, or have been since. They
    * may be units of the host.

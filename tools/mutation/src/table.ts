@@ -6,6 +6,7 @@ import { dataCommandBugs } from './bugs/data-commands.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
+import { imageBugs } from './bugs/images.ts'
 import { invariantBugs } from './bugs/invariants.ts'
 import { largeFileBugs } from './bugs/large-files.ts'
 import { leaseBugs } from './bugs/leases.ts'
@@ -39,6 +40,7 @@ export const plantedBugs = Object.entries({
   'stolen-machine': stolenMachineBugs,
   streams: streamBugs,
   'large-files': largeFileBugs,
+  images: imageBugs,
   'old-images': oldImageBugs,
   hosts: hostBugs,
   idle: idleBugs,

@@ -2,8 +2,8 @@
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
+import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
+import { groupOf, imageDirectoryOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
@@ -21,14 +21,22 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
-  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderVersionRaise(plan)}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderKeptSecrets(plan)}${renderVersionRaise(plan)}`
 }
 
 function renderUploads({ uploads }: ApplicationPlan): string {
   if (uploads === undefined) return ''
   const sizeBytes = uploads.reduce((sum, upload) => sum + upload.sizeBytes, 0)
-  const paths = joinTruncated([...new Set(uploads.map(({ path }) => path))], 3)
+  const paths = joinTruncated([...new Set(uploads.map(({ path }) => imageDirectoryOf(path) ?? path))], 3)
   return `To upload: ${formatBytes(sizeBytes)} (${escapeControlCharacters(paths)})\n`
+}
+
+function renderKeptSecrets({ keptSecrets }: ApplicationPlan): string {
+  if (keptSecrets === undefined) return ''
+  return renderLines([
+    `Secrets are not rolled back. These have changed since, and keep their present value: ${escapeControlCharacters(keptSecrets.join(', '))}`,
+    '  to undo that too, use "fleetctl secret set"; for a Compose project, restore its .env and env files, and apply it',
+  ])
 }
 
 function renderVersionRaise({ versionRaise }: ApplicationPlan): string {
@@ -47,10 +55,14 @@ export function renderGroups(plan: ApplicationPlan, style: TextStyle): string {
   const removed = new Set(
     groups.flatMap(({ instances }) => instances.flatMap(({ unit, change }) => (change === 'remove' ? unit : []))),
   )
+  const images = groupBy(plan.images ?? [], ({ group }) => group)
   const lines = groups.flatMap((group) => {
-    const [first = 'unchanged', ...more] = [...actionsOf(group), ...notesOf(group, removed, style)].map(
-      escapeControlCharacters,
-    )
+    const [first = 'unchanged', ...more] = [
+      ...actionsOf(group),
+      ...(images.get(group.name) ?? []).flatMap(imageNoteOf),
+      ...notesOf(group, removed, style),
+      ...hostPathNotes(group, style),
+    ].map(escapeControlCharacters)
     const mark = markOf(group)
     return [
       `  ${colours[mark](`${mark} ${group.name.padEnd(width)}`)}  ${first}`,
@@ -106,6 +118,17 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
     .join('')
 }
 
+function imageNoteOf({ image, before, digest, resolve, problem }: NonNullable<ApplicationPlan['images']>[number]) {
+  const short = (whole: string): string => whole.slice(0, 'sha256:'.length + 12)
+  if (problem !== undefined)
+    return `image ${image} ${before === undefined ? 'gets no digest' : 'keeps its digest'}, because it cannot be pulled: ${problem}`
+  if (digest !== undefined)
+    return digest === before ? [] : `image ${image}: ${before ? `${short(before)} -> ` : ''}${short(digest)}`
+  return resolve === undefined
+    ? `image ${image} has no digest, so machines may differ; "apply --pull" gives it one`
+    : []
+}
+
 function notesOf(
   { instances, data, backup, secrets = [], scaled, replicas, interrupts, others, jobs, source, rollback }: Group,
   removed: ReadonlySet<string>,
@@ -142,4 +165,21 @@ function notesOf(
       `${jobs.areEnded ? 'interrupts' : 'waits for'} the running job ${joinTruncated(jobs.units, 4)}${jobs.areEnded ? '' : '; --force ends it'}`,
     others && `left alone (started by hand): ${joinTruncated(others, 4)}`,
   ].filter((note) => typeof note === 'string')
+}
+
+function hostPathNotes({ hostPaths = [], isGlobal }: Group, { machines }: TextStyle): readonly string[] {
+  const labels = (ids: readonly string[]) =>
+    joinTruncated(
+      ids.map((id) => machineLabel(id, machines)),
+      4,
+    )
+  const unknown = [...new Set(hostPaths.flatMap(({ unknownOn }) => unknownOn))]
+  const notes = hostPaths.map(({ path, foundOn, createdOn }) => {
+    if (createdOn.length === 0) return `${path} exists on ${labels(foundOn)}`
+    const where =
+      createdOn.length === 1 || isGlobal ? labels(createdOn) : `the machine that gets it (${labels(createdOn)})`
+    return `${path} is created, empty, on ${where}${foundOn.length === 0 ? '' : `; it exists on ${labels(foundOn)}`}`
+  })
+  if (unknown.length === 0) return notes
+  return [...notes, `${labels(unknown)} could not be asked for these paths; if the data is there, add MachineID=`]
 }

@@ -4,10 +4,12 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
+import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
+import { createTagResolver, type ResolveTag } from './resolve-tag.ts'
 import { type Masking, type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
 import { encodeUsage } from './usage.ts'
@@ -16,15 +18,21 @@ import { encodeUsage } from './usage.ts'
 export type StreamPorts = {
   readonly scanLog: ScanLog
   readonly openSession: OpenUnitSession
+  /** For each path: 0 if it is missing, 1 if it is empty, and otherwise 2. */
+  readonly probePaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>) | undefined
   readonly readUsage: () => Promise<MachineUsage>
+  readonly resolveTag?: ResolveTag | undefined
 }
 
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
+const probesMax = 8
 const sessionsMax = 32
+const pullsMax = 16
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs }: Masking, clock: Clock) {
+export function createStreamServer(ports: StreamPorts, secrets: Masking & Pick<SecretSets, 'withLogin'>, clock: Clock) {
+  const { masker, unmaskedUntilMs } = secrets
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
   const nextTurn = async (signal: AbortSignal): Promise<void> => {
@@ -33,7 +41,10 @@ export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs
   }
   const logs = { scanLog: ports.scanLog, masker, unmaskedUntilMs, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
+  const asProbe = createLimit(probesMax, 'checks of paths')
   const asSession = createLimit(sessionsMax, 'sessions')
+  const asPull = createLimit(pullsMax, 'pulls of images')
+  const resolveTag = createTagResolver(ports.resolveTag, secrets)
 
   async function serve(socket: MessageSocket): Promise<void> {
     const request = parseStoredJson(streamRequestSchema, String(await socket.receive()), Number.POSITIVE_INFINITY)
@@ -42,8 +53,12 @@ export function createStreamServer(ports: StreamPorts, { masker, unmaskedUntilMs
     await match(request.value)
       .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
+      .with({ kind: 'probe-paths' }, ({ paths }) =>
+        asProbe(async () => socket.send(JSON.stringify({ scores: await ports.probePaths?.(paths, socket.closed) }))),
+      )
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))
+      .with({ kind: 'resolve-tag' }, (tag) => asPull(async () => socket.send(JSON.stringify(await resolveTag(tag)))))
       .exhaustive()
   }
 

@@ -82,11 +82,12 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     stop: unitCall('stop', stop),
     reloadUnit: unitCall('reload-unit', reloadUnit),
     pullImage: (found) =>
-      pullMissingImage(found, async ([, verb]) => {
-        if (verb !== 'pull') return 'no such image'
+      pullMissingImage(found, async (argv) => {
+        if (argv.includes('inspect')) return machine.images.has(found.image) ? undefined : 'no such image'
         calls.push(`pull ${found.image}`)
         return await machine.pulls.get(found.image)?.()
       }),
+    removeImages: async (fileSet) => void calls.push(`remove-images ${fileSet}`),
     findStoppedRequirements: async (name, requirements) => {
       requireConnection()
       return machine.jobs.findStoppedRequirements(name, requirements)
