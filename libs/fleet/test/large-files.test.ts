@@ -238,9 +238,13 @@ describe('an apply', () => {
     expect(await cluster.problems()).toEqual([])
   })
 
-  it('is refused above the quota, by the plan and by the upload', async () => {
+  it('is refused above the quota, by the plan, and at the start and the end of an upload', async () => {
     await using cluster = await openCluster({ largeFileQuotaBytes: 2 * mebibyte })
+    const send = (bytes: Uint8Array<ArrayBuffer>) =>
+      cluster.client.putLargeFile(hashOf(program(3)), { sizeBytes: mebibyte + 1, offset: 0 }, bytes)
+    await send(new Uint8Array())
     await cluster.apply(shop(1))
+    await expect(send(program(3))).rejects.toThrow('quota of 2M')
     await expect(cluster.apply(shop(2))).rejects.toMatchObject({
       code: 'fleet-ops/refused',
       message: expect.stringContaining('quota of 2M'),

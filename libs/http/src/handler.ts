@@ -43,6 +43,11 @@ export type HttpRequest = {
   readonly headers: HttpHeaders
   /** Yields at most the listener's limit, then throws `http/body-too-large`. Can be read once. */
   readonly body: AsyncIterable<Uint8Array>
+  /**
+   * Call it before reading a large body of a caller whose right has been checked. A TLS client without a certificate
+   * otherwise sends it in turns with all strangers, who share a quarter of the thread.
+   */
+  readonly prioritizeBody?: (() => void) | undefined
   readonly peer: HttpPeer
   /** Fires when the client disconnects or the listener is force-closed. */
   readonly signal: AbortSignal

@@ -25,6 +25,7 @@ import { listenerBaseUrl, startListening } from './listen-on.ts'
 import type { MemoryBudgetConsumer } from './memory-budget.ts'
 import { createErrorResponse, tooManyLargeRequests } from './parse-head.ts'
 import { identifySocketPeer } from './peer.ts'
+import { prioritizeRecords } from './priority-records.ts'
 import { readInTurns } from './read-scheduler.ts'
 import { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
 import { mayHaveBody, renderErrorBody, renderErrorResponse } from './write-response.ts'
@@ -391,6 +392,7 @@ function requestOf(
     query: new URLSearchParams(query),
     headers: rawHeadersToPairs(incoming.rawHeaders),
     body: limited(incoming, bodySizeBytesMax, held),
+    prioritizeBody: () => prioritizeRecords(incoming.socket, incoming.complete ? 0 : lengthBytes),
     peer,
     signal,
   }

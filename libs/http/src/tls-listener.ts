@@ -12,6 +12,7 @@ import { FairQueue } from './fair-queue.ts'
 import { HandshakeScheduler, type ScheduledConnection } from './handshake-scheduler.ts'
 import { HandshakeRefusedError, HandshakeScreen } from './handshake-screen.ts'
 import { handshakeLimits } from './limits.ts'
+import { takePriorityRecord } from './priority-records.ts'
 import { formatRemoteAddress, type RefusedConnectionLog } from './refusal-log.ts'
 import type { ServerTls } from './tls.ts'
 import { emitTlsErrors, markHandshakeFinished } from './tls-internals.ts'
@@ -60,6 +61,7 @@ export function terminateTls(server: Server, options: TerminateTlsOptions): () =
     let phase: 'handshake' | 'scheduled' | 'admitted' = 'handshake'
 
     const onData = (): void => {
+      while (screen.hasRecord && takePriorityRecord(socket)) screen.deliverRecord()
       if (!screen.hasRecord) return
       screen.tap.pause()
       scheduler.schedule(connection)

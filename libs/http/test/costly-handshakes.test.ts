@@ -12,12 +12,13 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
-import { createHttpClient, fetchServerCertificates, type ServeOptions, serve, textResponse } from '@cluster/http'
+import { createHttpClient, fetchServerCertificates, type Handler, readBytes, type ServeOptions, serve, textResponse } from '@cluster/http'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { anyExtension, costlyChain, unparsedCertificate } from '@cluster/pki/support/any-certificate'
 import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ConnectionLimiter } from '../src/capacity.ts'
+import { HandshakeScheduler } from '../src/handshake-scheduler.ts'
 import { screenedCipherSuites } from '../src/handshake-screen.ts'
 
 const authority = await createAuthority({ subject: 'root' })
@@ -47,7 +48,7 @@ const padded = (count: number, paddingBytes: number) => {
   return { ...ours, cert: ours.cert + pem.repeat(count) }
 }
 
-async function listen(options: Partial<ServeOptions> = {}, handler = () => textResponse(200, 'in')) {
+async function listen(options: Partial<ServeOptions> = {}, handler: Handler = () => textResponse(200, 'in')) {
   const lines: LogFields[] = []
   const log = { ...silentLogger, warn: (_: string, fields: LogFields = {}) => void lines.push(fields) }
   const listener = await serve(handler, {
@@ -229,6 +230,28 @@ describe('a listener', () => {
     socket.write(request.replace('\r\n\r\n', `\r\nX: ${'x'.repeat(512)}\r\n\r\n`).repeat(30))
     await expect.poll(() => handled).toBe(31)
     expect(mostInTurn).toBe(1)
+  })
+
+  it.each([
+    ['skips the turns', 16_384, 0],
+    ['takes turns again if its records are tiny', 512, 100],
+  ])('a body that the handler has prioritized %s', async (_, recordBytes, turnsMin) => {
+    const bodyBytes = 64 * 1024
+    let isWaiting = false
+    const { port } = await listen({ tls: { ...ours, clientAuth: 'none' } }, async ({ prioritizeBody, body }) => {
+      prioritizeBody?.()
+      isWaiting = true
+      return textResponse(200, `${(await readBytes(body)).length}`)
+    })
+    const socket = open(port, {})
+    socket.write(`PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${bodyBytes}\r\n\r\n`)
+    await expect.poll(() => isWaiting).toBe(true)
+    const turns = vi.spyOn(HandshakeScheduler.prototype, 'schedule')
+    onTestFinished(() => turns.mockRestore())
+    socket.setMaxSendFragment(recordBytes)
+    socket.write(Buffer.alloc(bodyBytes))
+    expect(String(await once(socket, 'data'))).toContain(`${bodyBytes}`)
+    expect(Math.min(turns.mock.calls.length, 100)).toBe(turnsMin)
   })
 })
 

@@ -51,6 +51,24 @@ it('a database waits for its machine through a drain and a power cut', async () 
   expect(succeeded).toEqual(['apply', 'uncordon', 'status'])
 })
 
+it('a large file is updated without the member that took its upload, and rolled back without another', async () => {
+  const { succeeded } = await expectNoFailure(`
+    cluster machines=4
+    write shop/web@.service Replicas=2 Port=auto DrainSec=0 MinReadySec=2 File=web.bin
+    fleetctl apply --yes shop/
+    power-off m1
+    sleep 20
+    edit shop/web@.service version=2
+    fleetctl apply --yes shop/
+    repair m1
+    power-off m2
+    sleep 20
+    fleetctl rollback --yes shop/
+    settle
+  `)
+  expect(succeeded.slice(0, 3)).toEqual(['apply', 'apply', 'rollback'])
+})
+
 it('a removed label moves instances within their budget', () =>
   expectNoFailure(`
     cluster machines=2

@@ -54,6 +54,8 @@ export type FileSets = ReturnType<typeof createFileSets>
 /** A rollback within this time finds its files on the machine. */
 const keepUnusedMs = 600_000
 const readsAtOnce = 4
+/** Several times what `apply` takes from a directory. The entries of a set are in memory together. */
+const entriesMax = 100_000
 
 export function createFileSets({
   fileSetStorage: storage,
@@ -86,7 +88,13 @@ export function createFileSets({
     if (largeFiles === undefined) throw new FleetError('fleet/unit-files', 'this fleetd cannot fetch large files')
     await largeFiles.withCopies(large, signal, async () => {
       const copied: (readonly Entry[])[] = []
-      for (const file of large) copied.push(await entriesOf(file, largeFiles.read))
+      let count = 0
+      for (const file of large) {
+        const entries = await entriesOf(file, largeFiles.read)
+        count += entries.length
+        if (count > entriesMax) throw invalidFiles(`its archives have more than ${entriesMax} entries`)
+        copied.push(entries)
+      }
       // A unit may name a directory and a path below it, and so get a file twice.
       await write([...new Map([...copied.flat(), ...small].map((entry) => [entry.path, entry])).values()])
     })

@@ -25,7 +25,7 @@ export const blobQuotaReply = (kind: keyof typeof blobQuotaBytes): ErrorReply =>
   errorReply(
     409,
     `the files and histories of all applications would exceed their quota of ${blobQuotaBytes[kind] / 2 ** 20} MiB\n` +
-      '  put large files into an image or a package, or remove an application: fleetctl destroy NAME/\n' +
+      '  pack them into a file above 1 MiB, or remove an application: fleetctl destroy NAME/\n' +
       '  files that no history names are deleted after about ten minutes',
   )
 

@@ -261,7 +261,11 @@ async function runAdmitted(
   subject: Subject,
   admitted: AdmittedRequest,
 ): Promise<JobResult> {
-  const { body: stream, query, signal, ...request } = whole
+  const { body: stream, prioritizeBody, query, signal, ...request } = whole
+  async function* readRawBody(): HttpRequest['body'] {
+    prioritizeBody?.()
+    yield* stream
+  }
   const reauthorize = createReauthorization(context, whole, subject)
   const { bodyBytesMax: sizeBytesMax = defaultBodyBytesMax } = route
   // A client that hangs up is not a failure of fleetd. Logging it would let any caller flood the journal.
@@ -280,7 +284,7 @@ async function runAdmitted(
     workerBytesMin === undefined &&
     new TextDecoder().decode(body).split(/[,[{]|\\u/, jsonValuesMax + 1).length > jsonValuesMax
       ? { response: errorResponse(errorReply(413, `the body has more than ${jsonValuesMax} values: send fewer`)) }
-      : ((await reauthorize()) ?? (await runJob(context, job, signal, admitted, route.hasRawBody && stream))),
+      : ((await reauthorize()) ?? (await runJob(context, job, signal, admitted, route.hasRawBody && readRawBody()))),
   )
 }
 

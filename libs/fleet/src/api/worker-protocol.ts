@@ -41,7 +41,7 @@ export type Job = Pick<ApiContext, 'daemonFacts'> & {
   readonly caller: Principal
   /** The application that owns the unit in the path, if the caller's roles depend on it. */
   readonly application: string | undefined
-  readonly request: Omit<HttpRequest, 'query' | 'body' | 'signal'>
+  readonly request: Omit<HttpRequest, 'query' | 'body' | 'prioritizeBody' | 'signal'>
   readonly query: string
   readonly body: Uint8Array
 }

@@ -9,7 +9,7 @@ type UploadPart<Refusal> = LargeFileId & {
   readonly user: string
   readonly offset: number
   readonly body: AsyncIterable<Uint8Array>
-  /** Called before a file begins that the index lacks. Resolves to the refusal, if any. */
+  /** Called at the start and at the end of a file that the index lacks. Resolves to the refusal, if any. */
   readonly admit: () => Promise<Refusal | undefined>
 }
 
@@ -80,12 +80,12 @@ export function createUploads(context: MemberContext) {
     return { kind: 'too-many', uploadsMax }
   }
 
-  async function append(
+  async function append<Refusal>(
     id: string,
     copy: PartialCopy,
-    part: UploadPart<unknown>,
+    part: UploadPart<Refusal>,
     signal: AbortSignal,
-  ): Promise<UploadOutcome<never> | undefined> {
+  ): Promise<UploadOutcome<Refusal> | undefined> {
     const before = copy.receivedBytes()
     try {
       if (part.offset === before) for await (const chunk of part.body) await copy.append(chunk)
@@ -97,7 +97,15 @@ export function createUploads(context: MemberContext) {
       events.largeFileBytes('uploaded', copy.receivedBytes() - before)
     }
     if (copy.receivedBytes() < part.sizeBytes) return { kind: 'incomplete', receivedBytes: copy.receivedBytes() }
-    return (await copy.commit().finally(() => end(id))) ? await announce(part, signal) : { kind: 'wrong-content' }
+    try {
+      // Other uploads may have used up the quota since this one began.
+      const isNew = (await registry.api.keys.largeFile(part.sha256).get(signal)) === undefined
+      const reply = isNew ? await part.admit() : undefined
+      if (reply !== undefined) return { kind: 'refused', reply }
+      return (await copy.commit()) ? await announce(part, signal) : { kind: 'wrong-content' }
+    } finally {
+      await end(id)
+    }
   }
 
   async function awaitMajority({ sha256, sizeBytes }: LargeFileId, signal: AbortSignal): Promise<UploadOutcome<never>> {

@@ -51,3 +51,10 @@ it('the end of a migration also waits for a machine that has no units', async ()
   await stores.from.put(keyspace.machine('m2'), '{}', { ttlSeconds: 5 })
   expect(await finishMigration(stores, false)).toEqual({ kind: 'waits', missing: ['m1', 'm2'] })
 })
+
+it('the records of large files are not copied', async () => {
+  const stores = await openStores()
+  await stores.from.put(keyspace.largeFile('a'.repeat(64)), '{}')
+  await copyStoreKeys(stores)
+  expect(await stores.to.get(keyspace.largeFile('a'.repeat(64)))).toBeUndefined()
+})

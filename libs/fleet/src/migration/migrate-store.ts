@@ -208,6 +208,8 @@ function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
   // The CA is not copied, so nothing would keep its addresses up to date in the new store.
   if (isKeyUnderPrefix(key, keyspace.certified)) return false
   const { kind } = keyspace.parse(key)
+  // The new store has no members with these files. Without their records, `status` and `apply` say so.
+  if (kind === 'large-file') return false
   return ttlSeconds === undefined && kind !== 'machine' && kind !== 'engine-lease' && kind !== 'engine-version'
 }
 
