@@ -81,6 +81,16 @@ describe('a Compose project', () => {
     expect([diff, applied, ...stored].filter((text) => /-sesame/.test(text))).toEqual([])
   })
 
+  it('is retried without its secrets on the command line, and is found by the path of its directory', async () => {
+    const yaml =
+      'services: {a: {image: localhost/a, environment: [TOKEN=sesame], x-fleet: {HealthCheck: exec /bin/check, ReadyTimeoutSec: 6}}}'
+    const { run, cluster } = await open({ 'src/a/compose.yaml': yaml })
+    await run('secret init')
+    for (const { failCheck } of cluster.machines) failCheck('a-a.service', 'no')
+    expect(await run('apply --yes src/a/', 1)).toContain('fleetctl apply --retry a/')
+    await run('destroy --yes src/a/')
+  })
+
   it('cites the line of the Compose file for what the cluster refuses', async () => {
     const { run } = await open({
       'a/compose.yaml': 'services:\n  a:\n    image: localhost/a\n    x-fleet:\n      MachineMetadata: gpu=yes\n',

@@ -4,6 +4,7 @@ import { downgradeCommand, secretsOfCause } from '@cluster/rollout/internal'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
+import { isFromCompose } from '../files/compose-file.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
 
@@ -40,7 +41,8 @@ export function renderKeptGroups({ name, state, newest, good = 0, kept = [], dow
 }
 
 /** The command that ends a halted update. It is no rollback without a good revision, or if that needs a downgrade. */
-export const haltedRemedy = ({ name, newest, good, rollbackFailure, downgrades }: ApplicationStatus): Remedy => {
+export const haltedRemedy = (status: ApplicationStatus): Remedy => {
+  const { name, newest, good, rollbackFailure, downgrades } = status
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
   const secrets = secretsOfCause(newest.cause)
   const withFiles = (flag: string): string => secrets.map((secret) => `${flag} ${secret}=FILE `).join('')
@@ -57,7 +59,7 @@ export const haltedRemedy = ({ name, newest, good, rollbackFailure, downgrades }
   return good === undefined || rollbackFailure !== undefined || downgrades !== undefined
     ? {
         text: 'correct the cause, then apply it again; if no file changes',
-        command: `fleetctl apply --retry ${withFiles('--secret')}${name}/`,
+        command: `fleetctl apply --retry ${isFromCompose(status) ? '' : withFiles('--secret')}${name}/`,
       }
     : { text: `apply a corrected version, or go back to revision ${good}`, command: `fleetctl rollback ${name}/` }
 }

@@ -6,7 +6,7 @@ import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@
 import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
-import { composeFileOf, composeSubdirectory } from '../files/compose-file.ts'
+import { composeFileOf, isFromCompose } from '../files/compose-file.ts'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
 import {
   baseName,
@@ -191,9 +191,8 @@ async function findApplication({ fleet, files, signal }: NameContext, nameOrPath
   if (!isApplicationName(name)) return undefined
   const status = await catchUnsupportedRoute(fleet.getApplication(name, signal))
   if (typeof status === 'string') return undefined
-  if (directory === undefined) return status
-  const has = (source: string): boolean =>
-    directory.tree.get(source) !== undefined ||
-    (source.startsWith(`${composeSubdirectory}/`) && composeFileOf(directory.tree) !== undefined)
-  return status.groups.some(({ source }) => source !== undefined && has(source)) ? status : undefined
+  if (directory === undefined || (isFromCompose(status) && composeFileOf(directory.tree) !== undefined)) return status
+  return status.groups.some(({ source }) => source !== undefined && directory.tree.get(source) !== undefined)
+    ? status
+    : undefined
 }
