@@ -224,6 +224,13 @@ describe('data', () => {
     expect(convert(named('db', 'data:/d'), {}, options).errors).toEqual([expect.stringContaining('"name: shop"')])
     expect(convert(`name: shop\n${named('db', 'data:/d')}`, {}, options).conversion?.newStorage).toEqual([])
   })
+
+  it.each([
+    ['another image', named('db', 'data:/d').replace('image: ', '$&other-')],
+    ['only absolute paths', named('db', '/srv/d:/d')],
+  ])('does not stop a project with the same names of services and %s', (_, yaml) =>
+    expect(convert(yaml, {}, { ...deployed('data:/d'), directoryName: 'wiki' }).errors).toEqual([]),
+  )
 })
 
 it('an external network is that of another application, or else is created', () => {

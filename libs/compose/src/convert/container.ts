@@ -75,6 +75,11 @@ export function writeContainer(
       `${ownName.text} cannot be the name of a container`,
       'use letters, digits, ".", "_" and "-"',
     )
+  const twin = [...project.services.keys()].find(
+    (other) => other !== name && containerNameOf(project, other) === ownName?.text,
+  )
+  if (ownName && twin !== undefined)
+    problems.error(ownName.at, `the container of ${twin} has this name too`, 'give each service a name of its own')
   unit.add('Container', 'ContainerName', containerNameOf(project, name), ownName?.at)
   if (entrypoint !== undefined)
     unit.command('Entrypoint', entrypoint.length === 0 ? [literal('', at)] : entrypoint, entrypoint[0]?.at ?? at)

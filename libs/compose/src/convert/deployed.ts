@@ -4,6 +4,7 @@ import type { ClusterUnits } from '@cluster/quadlet'
 import { applicationKey, createdResourceName } from '@cluster/quadlet/internal'
 import { findLocalData } from '@cluster/unit-file/internal'
 import type { Project } from '../load/load-project.ts'
+import type { Mount } from '../load/mounts.ts'
 import type { Problems } from '../problem.ts'
 
 /** The labels that Compose gives each container. Programs such as Traefik read them, and so does this module. */
@@ -21,7 +22,7 @@ export function readDeployed(cluster: ClusterUnits, project: string) {
     const data = findLocalData(options).flatMap(({ source }) => source ?? [])
     for (const source of data) volumes.add(source)
     const [of, service] = Object.values(composeLabels).map((label) => find(`Label=${label}=`)?.slice(label.length + 1))
-    return of === undefined || service === undefined ? [] : { project: of, service, data }
+    return of === undefined || service === undefined ? [] : { project: of, service, image: find('Image=') ?? '', data }
   })
   return {
     /** The application that has each network, by its name in podman. */
@@ -32,6 +33,9 @@ export function readDeployed(cluster: ClusterUnits, project: string) {
     projects: groupBy(containers, (container) => container.project),
   }
 }
+
+/** The name of an image without its registry, tag and digest. */
+const programOf = (image: string): string => image.replace(/^.*\/|[:@].*/g, '')
 
 /**
  * Refuses a project that looks like a deployed one in a renamed directory. The names of its volumes begin with the
@@ -44,9 +48,15 @@ export function checkRenamedDirectory(
 ): void {
   const [first] = services.values()
   if (isNamed || projects.has(name) || first === undefined) return
-  const namesOf = (names: Iterable<string>): string => [...new Set(names)].sort().join()
+  const isAtStake = ({ type, source, isReadOnly }: Mount) => type !== 'tmpfs' && !isReadOnly && !/^[/~]/.test(source)
+  if (![...services.values()].some(({ volumes }) => volumes?.some(isAtStake))) return
+  // Unrelated projects often have the same names, such as `app` and `db`, so the images must match too.
+  const isSame = ({ service, image }: { service: string; image: string }): boolean => {
+    const own = services.get(service)
+    return own !== undefined && (own.build !== undefined || programOf(own.image?.text ?? '') === programOf(image))
+  }
   for (const [other, containers] of projects) {
-    if (namesOf(containers.map(({ service }) => service)) !== namesOf(services.keys())) continue
+    if (new Set(containers.map(({ service }) => service)).size !== services.size || !containers.every(isSame)) continue
     if (!containers.some(({ data }) => data.length > 0)) continue
     const message = `the application ${other} has the same services, and ${name} would not find its data`
     problems.error(
