@@ -3,12 +3,14 @@
  * only if our answer differs in exactly these places. The list is printed with every run of its set.
  */
 import { cloudConfigDeviations } from './sets/cloud-config-deviations.ts'
+import { composeDeviations } from './sets/compose.ts'
 import { etcdV3Deviations, etcdV3GatewayDeviations, laterDeviations } from './sets/etcd-v3-deviations.ts'
 import { etcdctlV3Deviations } from './sets/etcdctl-v3.ts'
 import type { Deviation } from './vector-set.ts'
 
 export const deviations: readonly Deviation[] = [
   ...cloudConfigDeviations,
+  ...composeDeviations,
   ...etcdctlV3Deviations,
   ...etcdV3Deviations,
   ...laterDeviations,

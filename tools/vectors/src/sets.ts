@@ -1,5 +1,6 @@
 /** The sets that can be run, by name. */
 import { cloudConfig } from './sets/cloud-config.ts'
+import { compose } from './sets/compose.ts'
 import { corpus } from './sets/corpus.ts'
 import { dropins } from './sets/dropins.ts'
 import { etcdV2 } from './sets/etcd-v2.ts'
@@ -35,6 +36,7 @@ export const vectorSets: readonly VectorSet[] = [
   dropins,
   xfleetOptions,
   quadlet,
+  compose,
   fleetScheduler,
   fleetAgent,
   fleetApi,
