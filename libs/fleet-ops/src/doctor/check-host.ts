@@ -21,6 +21,7 @@ export async function checkHost(probe: HostProbe): Promise<readonly HostCheckRes
     checkSelinux,
     checkDisk,
     checkOverlay,
+    checkForwarding,
     checkTrustFiles,
     checkOwnStore,
   ]
@@ -112,6 +113,18 @@ async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostChec
   const problem = findBridgeOutsideSubnet(subnet, addresses)
   if (problem === undefined) return [resultsAbout('overlay').good('no container engine needs to move into the overlay')]
   return [resultsAbout('overlay').error('bridge-outside-subnet', problem.message, problem.remedy)]
+}
+
+/** Docker sets the policy of FORWARD to DROP in iptables, and podman's rules in nftables cannot override that. */
+async function checkForwarding({ run }: HostProbe): Promise<readonly HostCheckResult[]> {
+  if (!/^\d+: podman\d/m.test((await run('ip', '-oneline', 'link', 'show', 'type', 'bridge')) ?? '')) return []
+  const rules = (await run('iptables', '--list-rules')) ?? ''
+  const isDropping = rules.includes('-P FORWARD DROP') && rules.includes('-A FORWARD -j DOCKER-USER')
+  if (!isDropping || rules.includes('-o podman+ -j ACCEPT')) return []
+  const message = "Docker's firewall drops packets to and from podman's containers"
+  const hint =
+    'run this now and after each boot: for way in i o; do iptables -I DOCKER-USER -$way podman+ -j ACCEPT; done'
+  return [resultsAbout('firewall').error('docker-blocks-podman', message, hint)]
 }
 
 /** Only root can read the key. */

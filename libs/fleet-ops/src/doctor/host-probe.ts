@@ -24,6 +24,7 @@ export type HostProblemKind =
   | 'selinux'
   | 'disk-full'
   | 'bridge-outside-subnet'
+  | 'docker-blocks-podman'
   | 'not-root'
   | 'port-taken'
   | 'address-changed'
