@@ -86,6 +86,7 @@ export const needs = {
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),
   postgresql17: fromCondaForge(20, 'pg_upgrade', 'postgresql=17'),
+  'docker-compose': fromCondaForge(10, 'docker-compose', 'docker-compose=5'),
   traefik: fromCondaForge(15, 'traefik', 'traefik'),
   nomad: fromCondaForge(15, 'nomad', 'nomad'),
   ext4: fromDebian(5, ['mkfs.ext4'], ['e2fsprogs']),

@@ -64,6 +64,8 @@ const localImagesOnDocker = {
 /** The scenarios of `local-images` that depend on the container engine. */
 const byEngine = '^(?!.*after the loss)'
 
+const compose = { ...installed('compose'), needs: ['package', 'rootfs-containers', 'postgresql17', 'docker-compose'] }
+
 /** Read by vitest.config.ts. */
 const downloads = { CLUSTER_TEST_DOWNLOADS: '1' }
 
@@ -148,12 +150,14 @@ export const systemSuites = [
   { ...localImagesOnDocker, title: byEngine },
   { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
   { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
+  compose,
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
   cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),
   containers('docker', 'classic examples failure-scenarios overlay'),
   containers('podman', 'failure-scenarios overlay quadlet'),
 
   onDebian13(containers('podman', 'failure-scenarios quadlet')),
+  onDebian13(compose),
   onDebian13(installed('podman', 'containers')),
   onDebian13(installed('name-podman', 'containers')),
   onDebian13(installed('docker', 'containers')),

@@ -1,4 +1,5 @@
 /** What the tests of backups share: a cluster with restic, whose first machine keeps the store and the repositories. */
+import type { EngineChoice } from '../src/plain-machines.ts'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
 import { installPackages } from './names-lab.ts'
@@ -10,9 +11,15 @@ export const workers = ['m2', 'm3'] as const
 export const resticEnvironment = (application: string, password = 'correct#horse'): string =>
   `RESTIC_REPOSITORY=sftp:172.30.0.11:/home/restic/${application}\nRESTIC_PASSWORD=${password}\n`
 
+/** Starts the server of the repositories on `m1`. It does not survive a reboot. */
+export const startRepository = 'mkdir -p /run/sshd; systemd-run --quiet --unit repository /usr/sbin/sshd -D'
+
 /** Three machines with podman, restic and these Debian packages. `m1` is cordoned. */
-export async function openDataCluster(...packages: string[]): Promise<GuideLab> {
-  const cluster = await openPackagedCluster({ members: 1, agents: 2, engine: 'podman' })
+export async function openDataCluster(
+  packages: readonly string[] = [],
+  engine: EngineChoice = 'podman',
+): Promise<GuideLab> {
+  const cluster = await openPackagedCluster({ members: 1, agents: 2, engine })
   const { sh } = cluster
   const machines = ['m1', ...workers]
   try {
@@ -24,7 +31,7 @@ export async function openDataCluster(...packages: string[]): Promise<GuideLab> 
       'm1',
       `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic
       echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
-      mkdir -p /home/restic /run/sshd; systemd-run --quiet --unit repository /usr/sbin/sshd -D
+      mkdir -p /home/restic; ${startRepository}
       fleetctl secret init > /dev/null; fleetctl cordon node1 > /dev/null`,
     )
     const settings =

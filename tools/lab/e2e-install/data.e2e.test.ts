@@ -98,7 +98,7 @@ const untilWaiting = () =>
   untilSucceeds(cluster, 'm1', '(fleetctl status || true) | grep "^db.service waits.* is down"')
 
 beforeAll(async () => {
-  cluster = await openDataCluster('postgresql-15')
+  cluster = await openDataCluster(['postgresql-15'])
   await writeFiles(cluster, 'm1', files)
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())

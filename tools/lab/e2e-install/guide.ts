@@ -6,12 +6,11 @@ import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
 import { ensurePackage } from '../src/package-cache.ts'
-import { bringUpPlain } from '../src/plain-machines.ts'
+import { bringUpPlain, type EngineChoice } from '../src/plain-machines.ts'
 import { ensurePreviousPackage } from '../src/previous-package.ts'
 import { streamProgress } from '../src/progress.ts'
 import type { RootfsKind } from '../src/root.ts'
 import { describeNetwork, type Network, type NetworkShape } from '../src/shapes.ts'
-import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
 
 export const guide = readMarkedBlocks('getting-started.md')
@@ -67,7 +66,7 @@ export const closePublicInterface = ({ sh }: GuideLab, machine: string): Promise
 export async function openGuideLab(
   machines: number,
   versions: readonly string[],
-  engine?: ContainerEngine,
+  engine?: EngineChoice,
   rootfs?: RootfsKind,
   shape: NetworkShape = 'flat',
 ): Promise<GuideLab> {
@@ -114,7 +113,7 @@ export type ClusterShape = {
   /** Machines on which the package is only installed. */
   readonly spare?: number
   /** With it, the machines also have that container engine. */
-  readonly engine?: ContainerEngine
+  readonly engine?: EngineChoice
   readonly rootfs?: RootfsKind
   readonly shape?: NetworkShape
   /** The packages at hand, of which 0.1.0 is installed. `previous` is the previous release, under that number. */

@@ -12,13 +12,16 @@ import { ensureRootfs, type RootfsKind } from './root.ts'
 import { describeNetwork, type Network, type NetworkShape, routerFile } from './shapes.ts'
 import type { ContainerEngine, MachineState } from './state.ts'
 
+/** `both` is podman on every machine, and docker beside it on the first. */
+export type EngineChoice = ContainerEngine | 'both'
+
 export type PlainOptions = {
   readonly machines: number
   readonly environment: LabEnvironment
   /** Folder of the host that the machines see as /root/download. */
   readonly downloads: string
   /** With it, the machines also have that container engine, and the lab's images. */
-  readonly engine?: ContainerEngine | undefined
+  readonly engine?: EngineChoice | undefined
   /** Default: `containers` with an engine, else `plain`. */
   readonly rootfs?: RootfsKind | undefined
   /** Default: `flat`, with one IPv4 address for each machine. */
@@ -47,14 +50,15 @@ export async function bringUpPlain(
     assert(own !== undefined, 'a shape describes every machine')
     const machine = stockMachine(names, identity, own, downloads)
     const write: BindFileWriter = (name, text, mode) => writeBindFile(names, identity.name, name, text, mode)
+    const engines = engine === undefined ? [] : enginesOf(engine, index)
     return {
       ...machine,
-      engine,
+      engine: engines[0],
       binds: [
         ...machine.binds,
         ...(shape === 'flat' ? [] : [{ from: names.networkFile, to: routerFile, writable: true }]),
         ...(network.binds ?? []),
-        ...(engine === undefined ? [] : stockEngineBinds(engine, names, identity.name, write)),
+        ...(engine === undefined ? [] : stockEngineBinds(engines, names, identity.name, write)),
       ],
     }
   })
@@ -72,6 +76,9 @@ export async function bringUpPlain(
     progress,
   )
 }
+
+const enginesOf = (choice: EngineChoice, index: number): readonly ContainerEngine[] =>
+  choice !== 'both' ? [choice] : index === 0 ? ['podman', 'docker'] : ['podman']
 
 /** A machine with its identity, its address, a disk, and `downloads` as /root/download. This writes its bound files. */
 export function stockMachine(

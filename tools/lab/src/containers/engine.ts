@@ -2,6 +2,7 @@
  * Machines on which units run containers: with Debian's docker, or with podman under the name docker. The root file
  * system has both; the bind mounts defined here select one.
  */
+import { basename } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { hostAddress, type LabNames, type MachineIdentity, storeUrl } from '../names.ts'
 import type { BindMount, ContainerEngine } from '../state.ts'
@@ -61,7 +62,7 @@ export function engineBinds(
     bound('/etc/hosts', hosts),
     bound('/etc/environment', `COREOS_PUBLIC_IPV4=${address}\nCOREOS_PRIVATE_IPV4=${address}\n`),
     bound('/usr/bin/etcdctl', '#!/bin/sh\nexec /usr/local/bin/node /opt/cluster/etcdctl.cjs "$@"\n', 0o755),
-    ...stockEngineBinds(engine, names, name, write),
+    ...stockEngineBinds([engine], names, name, write),
     ...(engine === 'docker'
       ? []
       : [
@@ -71,28 +72,29 @@ export function engineBinds(
   ]
 }
 
-/** What Debian's docker or podman needs to run inside a machine of the lab, and to find the lab's registry. */
+/** What Debian's docker and podman need to run inside a machine of the lab, and to find the lab's registry. */
 export function stockEngineBinds(
-  engine: ContainerEngine,
+  engines: readonly ContainerEngine[],
   names: LabNames,
   machine: string,
   write: BindFileWriter,
 ): readonly BindMount[] {
   const bound = fileBinder(write)
-  return engine === 'docker'
+  const docker = engines.includes('docker')
     ? [
         storageBind(names, machine, '/var/lib/docker'),
         bound('/etc/docker/daemon.json', JSON.stringify(dockerSettings)),
         bound('/usr/local/bin/runc-here', runcHere, 0o755),
       ]
-    : [
-        storageBind(names, machine, '/var/lib/containers'),
-        bound('/etc/containers/registries.conf.d/lab.conf', podmanRegistries),
-        bound('/etc/containers/containers.conf', podmanSettings),
-        // An empty file masks a unit. docker.service requires this socket, so docker does not start.
-        bound('/usr/lib/systemd/system/docker.socket', ''),
-        bound('/usr/lib/systemd/system/containerd.service', ''),
-      ]
+    : // An empty file masks a unit. docker.service requires this socket, so docker does not start.
+      [bound('/usr/lib/systemd/system/docker.socket', ''), bound('/usr/lib/systemd/system/containerd.service', '')]
+  if (!engines.includes('podman')) return docker
+  return [
+    ...docker,
+    storageBind(names, machine, '/var/lib/containers'),
+    bound('/etc/containers/registries.conf.d/lab.conf', podmanRegistries),
+    bound('/etc/containers/containers.conf', podmanSettings),
+  ]
 }
 
 const fileBinder =
@@ -104,7 +106,7 @@ const fileBinder =
 
 /** Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one. */
 export function storageBind(names: LabNames, machine: string, to: string): BindMount {
-  const from = `${names.runtimeFolder}/${machine}/containers`
+  const from = `${names.runtimeFolder}/${machine}/${basename(to)}`
   ensureDirectory(from)
   return { from, to, writable: true }
 }

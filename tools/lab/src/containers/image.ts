@@ -22,8 +22,13 @@ export type Layer = Blob & {
 /** The `config` section of a docker image. */
 export type ImageConfig = {
   readonly Env?: readonly string[]
+  readonly Entrypoint?: readonly string[]
   readonly Cmd?: readonly string[]
   readonly ExposedPorts?: Readonly<Record<string, object>>
+  readonly Volumes?: Readonly<Record<string, object>>
+  readonly StopSignal?: string
+  /** Durations are in nanoseconds. */
+  readonly Healthcheck?: { readonly Test: readonly string[]; readonly Interval: number }
 }
 
 /** Stores the files of a folder as a layer. The same files give the same layer. */
