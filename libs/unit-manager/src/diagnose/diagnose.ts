@@ -424,7 +424,12 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
 function hostPathReason(status: number): UnitFailureReason {
   if (status !== unmountedExitStatus) return reason('assertion', 'a path of CreateHostPath= cannot be created')
   const hint = `mount it, and start the unit again; to start without that data, first remove ${hostPathRecordDirectory}/PATH/.mount`
-  return reason('assertion', 'a path of CreateHostPath= was on a file system that is no longer mounted', undefined, hint)
+  return reason(
+    'assertion',
+    'a path of CreateHostPath= was on a file system that is no longer mounted',
+    undefined,
+    hint,
+  )
 }
 
 /** The reason for a file that systemd could not read, if all candidates are secrets of the cluster. */
