@@ -12,7 +12,15 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
-import { createHttpClient, fetchServerCertificates, type Handler, readBytes, type ServeOptions, serve, textResponse } from '@cluster/http'
+import {
+  createHttpClient,
+  fetchServerCertificates,
+  type Handler,
+  readBytes,
+  type ServeOptions,
+  serve,
+  textResponse,
+} from '@cluster/http'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { anyExtension, costlyChain, unparsedCertificate } from '@cluster/pki/support/any-certificate'
 import { describeError, type LogFields, silentLogger } from '@cluster/prelude'
