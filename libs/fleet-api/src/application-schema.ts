@@ -89,11 +89,14 @@ const imageName = limitedString(512)
 /** The most tags that one plan asks to resolve, and that one commit can bring. */
 export const digestsAtOnceMax = 256
 
+/** The most machines that a plan offers for one tag. */
+export const resolversMax = 3000
+
 export const resolveRequest = wireObject({
   group: limitedString(),
   image: imageName,
   client: imageName,
-  machines: limitedArray(limitedString(), 3000),
+  machines: limitedArray(limitedString(), resolversMax),
 })
 
 /** `skipped`: the image may be on the machines only, or no machine can be asked. */

@@ -4,7 +4,12 @@
  * @packageDocumentation
  */
 
-export { digestsAtOnceMax, fileEntries as fileEntriesSchema, revision as revisionSchema } from './application-schema.ts'
+export {
+  digestsAtOnceMax,
+  fileEntries as fileEntriesSchema,
+  resolversMax,
+  revision as revisionSchema,
+} from './application-schema.ts'
 export { createFleetClient } from './client.ts'
 export {
   addressLabel,

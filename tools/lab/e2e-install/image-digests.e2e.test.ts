@@ -28,7 +28,8 @@ const push = (version: string) => digests.set(version, storeVersion(store(), 'sh
 
 /** Waits until the containers with this name run exactly these versions. */
 async function untilRunning(name: string, versions: string, client = 'podman', on = machines): Promise<void> {
-  const list = `for id in $(${client} ps -q --filter name=${name}); do ${client} exec $id printenv VERSION; done`
+  const list = `${client} ps -q --filter name=${name} | xargs -r ${client} inspect --format '{{.Config.Env}}' |
+    sed -E 's/.*VERSION=(\\w+).*/\\1/'`
   const read = async () => (await Promise.all(on.map((machine) => sh(list, machine)))).join('').replaceAll('\n', '')
   await until(read, {
     what: `${name} to run ${versions}`,
@@ -84,11 +85,9 @@ it('follows the tag with --pull, and a rollback brings the earlier digest back',
   const change = `${short(digests.get('1'))} -> ${short(digests.get('2'))}`
   const tagged = () =>
     Promise.all(machines.map((machine) => sh(`podman images -q ${privateHost}/shop/web:latest`, machine)))
-  await Promise.all(
-    machines.map((machine) =>
-      sh('podman images -q | xargs -r -I{} podman tag {} registry.example.com/shop/web:latest', machine),
-    ),
-  )
+  // Whichever machine resolves the tag has an image under it.
+  const tagOld = `podman tag ${privateHost}/shop/web@${digests.get('1')} ${privateHost}/shop/web:latest || true`
+  await Promise.all(machines.map((machine) => sh(tagOld, machine)))
   const before = await tagged()
   expect(await type('diff')).toContain(change)
   expect(await tagged()).toEqual(before)

@@ -1,6 +1,7 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
 import { downgradeCommand, secretsOfCause } from '@cluster/rollout/internal'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
@@ -102,7 +103,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         ...renderRevisionFailure(name, newest),
         ...secretsOfCause(newest.cause).map(
           (secret) =>
-            `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' ? ', unless it was its first' : ''}`,
+            `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' || isLoginSecret(secret) ? ', unless it was its first' : ''}`,
         ),
         ...renderKeptGroups(status),
       ]

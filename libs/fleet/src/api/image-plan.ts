@@ -5,7 +5,7 @@
  * @see docs/decisions/054-image-digests.md
  */
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { digestsAtOnceMax } from '@cluster/fleet-api/internal'
+import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Revision, RevisionGroup, StoredApplication } from '@cluster/rollout'
 import { groupOf, keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
@@ -24,6 +24,9 @@ type Request = {
 
 /** By tag: its digest, or `undefined` for a tag that runs without one. */
 type Digests = ReadonlyMap<string, string | undefined>
+
+/** Bounds the work for a long chain of `MachineOf=`. */
+const peersMax = 16
 
 /** The content with digests, and its tags. Those that have yet to be resolved name the machines that may do so. */
 export function pinImages(
@@ -145,7 +148,8 @@ function createMachineFinder({ groups }: Revision, { units, machines }: ClusterV
   function admittedBy(group: string): readonly string[] {
     // In a directory of Quadlet files, one unit has the rules of all, and the others follow it.
     const chain = new Set([group])
-    for (const each of chain) for (const peer of rulesOf(each).requirements.machineOf) chain.add(groupOf(peer))
+    for (const each of chain)
+      for (const peer of rulesOf(each).requirements.machineOf) if (chain.size < peersMax) chain.add(groupOf(peer))
     const rules = Array.from(chain, rulesOf)
     const admits = (machine: (typeof all)[number]) => (unit: (typeof rules)[number]) =>
       matchesMetadata(unit, machine) && machine.id.startsWith(unit.requirements.machineId ?? '')
@@ -154,6 +158,6 @@ function createMachineFinder({ groups }: Revision, { units, machines }: ClusterV
   return (names: ReadonlySet<string>): string[] => {
     const admitted = new Set([...names].flatMap(admittedBy))
     const hosts = [...units.values()].flatMap(({ name, machine = '' }) => (names.has(groupOf(name)) ? machine : []))
-    return [...new Set([...hosts.filter((id) => admitted.has(id)), ...admitted])]
+    return [...new Set([...hosts.filter((id) => admitted.has(id)), ...admitted])].slice(0, resolversMax)
   }
 }
