@@ -44,6 +44,7 @@ async function open(files: Readonly<Record<string, string>> = { 'web@.container'
     )
   return {
     cluster,
+    world,
     registry,
     write,
     run,
@@ -98,6 +99,20 @@ describe('a revision', () => {
     expect(await run('apply --pull shop/', 1)).toContain('this content has failed as revision 2')
     await run('apply shop/')
     expect(running()).toBe('11')
+  })
+
+  it('names the remedy when a new instance finds its digest deleted', async () => {
+    const { cluster, world, run } = await open()
+    await run('apply shop/')
+    for (const { systemd } of cluster.machines) systemd.slowStart('web@3.service')
+    world.meanwhile = () => {
+      for (const { systemd } of cluster.machines.filter((each) => each.systemd.upNames().includes('web@3.service'))) {
+        systemd.say('web@3.service', `Error: reading manifest ${digestOf(1)} in a.io/shop/web: manifest unknown`)
+        systemd.crash('web@3.service', { kind: 'exited', status: 125 })
+      }
+    }
+    await run('scale web@ 3', 1)
+    expect(await run('status web@3', 3)).toContain('fleetctl apply --pull')
   })
 
   it('keeps the digest of a unit with data that a rollback has left ahead', async () => {

@@ -7,7 +7,7 @@
 export type { CheckpointStorage } from './agent/checkpoint.ts'
 export type { DataJobs } from './agent/data-jobs-port.ts'
 export type { FileSetStorage } from './agent/file-sets.ts'
-export type { SecretSetStorage } from './agent/secret-sets.ts'
+export type { SecretSetStorage } from './agent/secret-set-storage.ts'
 export type { AuthorityPort } from './api/authority-port.ts'
 export { assertLocalListener } from './api/check-listener.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'

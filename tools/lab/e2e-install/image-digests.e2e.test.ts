@@ -119,9 +119,13 @@ it('names the remedy for a digest that the registry has deleted', async () => {
   await sh('fleetctl scale --yes web@ 0')
   rmSync(`${store()}/${digests.get('1')}`)
   await Promise.all(machines.map((machine) => sh('podman rmi --all --force', machine)))
-  const remedy = /"(fleetctl apply --pull)"/.exec(
-    await failureOf('fleetctl scale --yes web@ 1 || fleetctl status'),
-  )?.[1]
+  expect(await failureOf('fleetctl scale --yes web@ 1')).toContain('does not exist')
+  const status = await until(() => sh('fleetctl status web@1 2>&1 || true'), {
+    what: 'the remedy',
+    everyMs: 1000,
+    is: (text) => text.includes('--pull'),
+  })
+  const remedy = /"(fleetctl apply .*?)"/.exec(status)?.[1]
   await sh(`${remedy} --yes shop/`)
   await untilRunning('web', '3')
 })
@@ -136,7 +140,7 @@ it('covers a .image file, a pod and AutoUpdate=, and gives the login to a build'
   )
   await write('blog/Containerfile', `FROM ${privateHost}/blog/base\nENV VERSION=built`)
   await write('blog/own.build', '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit')
-  await write('blog/own.container', `[Container]\nImage=own.build\n[X-Fleet]\n${quickly}`)
+  await write('blog/own.container', `[Container]\nImage=own.build\nPod=blog.pod\n[X-Fleet]\n${quickly}`)
   storeVersion(store(), 'blog/base', 'base', 'manifest')
   await sh(`fleetctl secret login --username ci blog/ ${privateHost} < token`)
   expect(await sh('fleetctl apply --yes blog/')).toContain(short(digest))

@@ -1,7 +1,8 @@
 import { createManualClock } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import type { CheckpointStorage } from './checkpoint.ts'
-import { createSecretSets, type SecretSetStorage } from './secret-sets.ts'
+import type { SecretSetStorage } from './secret-set-storage.ts'
+import { createSecretSets } from './secret-sets.ts'
 
 type Values = ReadonlyMap<string, Uint8Array>
 

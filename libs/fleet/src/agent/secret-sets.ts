@@ -6,23 +6,9 @@ import { loginDirectorySuffix, secretSetsDirectory } from '@cluster/unit-file/in
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import type { CheckpointStorage } from './checkpoint.ts'
-import { withLoginFiles } from './login-files.ts'
 import { createSecretHistory } from './secret-history.ts'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'
-
-type Values = ReadonlyMap<string, Uint8Array>
-
-/** The machine's directories of `${FLEET_SECRETS}`, by the SHA-256 in `SecretSet=`. They outlive fleetd, not a reboot. */
-export type SecretSetStorage = {
-  /** All sets, also incomplete ones. */
-  readonly list: () => Promise<readonly string[]>
-  /** The values that a set has, by name; none if it is missing. */
-  readonly read: (sha256: string) => Promise<Values>
-  /** Rejects if the values would reach a disk. */
-  readonly write: (sha256: string, values: Values) => Promise<void>
-  /** Deletes a set with all its values. */
-  readonly remove: (sha256: string) => Promise<void>
-}
+import { type SecretSetStorage, type SecretValues, withLoginFiles } from './secret-set-storage.ts'
 
 /** The secrets of one text. */
 export type SecretSetNeeds = { readonly sha256: string; readonly names: readonly string[] }
@@ -51,7 +37,7 @@ export type SecretSetsOptions = {
   /** Keeps the history of the sets across restarts. */
   readonly historyFile?: CheckpointStorage | undefined
   /** Resolves to `undefined` while the store has no grant for this machine's present key. */
-  readonly openGrant: (sha256: string, signal: AbortSignal) => Promise<Values | undefined>
+  readonly openGrant: (sha256: string, signal: AbortSignal) => Promise<SecretValues | undefined>
   readonly events: Pick<FleetEvents, 'agentFailed'>
   readonly clock: Clock
 }
@@ -78,7 +64,7 @@ export function createSecretSets({ storage: directory, historyFile, openGrant, e
   /** The masks, by the sets that they cover. */
   const masks = new Map<string, (text: string) => string>()
 
-  function addToMask(sha256: string, values: Values): void {
+  function addToMask(sha256: string, values: SecretValues): void {
     maskedTexts.delete(sha256)
     maskedTexts.set(sha256, [...values.values()].flatMap(findSecretTexts))
     let length = 0
@@ -120,7 +106,7 @@ export function createSecretSets({ storage: directory, historyFile, openGrant, e
     return names.every((name) => values?.has(name))
   }
 
-  async function awaitGrant({ sha256, names }: SecretSetNeeds, signal: AbortSignal): Promise<Values> {
+  async function awaitGrant({ sha256, names }: SecretSetNeeds, signal: AbortSignal): Promise<SecretValues> {
     const beganMs = clock.monotonicMs()
     for (let waitedMs = 0; waitedMs < grantTimeoutMs; waitedMs = clock.monotonicMs() - beganMs) {
       signal.throwIfAborted()
@@ -164,13 +150,20 @@ export function createSecretSets({ storage: directory, historyFile, openGrant, e
       })
     },
     /** Keeps a registry's login in memory while `work` runs. After a crash, the next fleetd collects it like any unused set. */
-    async withLogin<T>(name: string, value: Uint8Array, work: (loginDirectory: string) => Promise<T>): Promise<T> {
+    async withLogin<T>(
+      name: string,
+      value: Uint8Array,
+      work: (loginDirectory: string, mask: (text: string) => string) => Promise<T>,
+    ): Promise<T> {
       if (storage === undefined) throw new FleetError('fleet/unit-secrets', 'this fleetd has no directory for secrets')
       await adopted()
       const set = `${Math.floor(clock.nowMs())}${temporaryCount++}`.padStart(64, '0')
       try {
         await storage.write(set, new Map([[name, value]]))
-        return await work(`${secretSetsDirectory}/${set}${loginDirectorySuffix}`)
+        return await work(
+          `${secretSetsDirectory}/${set}${loginDirectorySuffix}`,
+          createSecretMask(findSecretTexts(value)),
+        )
       } finally {
         await storage.remove(set)
       }

@@ -3,14 +3,21 @@
 import { createKeyedSerialQueue, valueOr } from '@cluster/prelude/internal'
 import type { ContainerImage, TagResolution } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { createSecretMask, findSecretTexts } from '../agent/secret-mask.ts'
-import type { SecretSets } from '../agent/secret-sets.ts'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { sanitizedLineSchema, sanitizeLine } from '../registry/stored-value.ts'
 import type { StreamHub } from './hub.ts'
 import { type RequestOf, receiveReply } from './protocol.ts'
 
 export type ResolveTag = (image: ContainerImage) => Promise<TagResolution>
+
+/** Keeps a login in this machine's memory while `work` runs. */
+export type LoginKeeper = {
+  readonly withLogin: <T>(
+    name: string,
+    value: Uint8Array,
+    work: (loginDirectory: string, mask: (text: string) => string) => Promise<T>,
+  ) => Promise<T>
+}
 
 const resolutionSchema = v.variant('kind', [
   v.object({ kind: v.literal('resolved'), digest: v.pipe(v.string(), v.regex(/^sha256:[\da-f]{64}$/)) }),
@@ -32,20 +39,17 @@ export async function requestResolution(
 }
 
 /** A machine's side. A pull goes on when its stream has closed, because the machine's tag must be put back after it. */
-export function createTagResolver(resolve: ResolveTag | undefined, { withLogin }: Pick<SecretSets, 'withLogin'>) {
+export function createTagResolver(resolve: ResolveTag | undefined, { withLogin }: LoginKeeper) {
   const enqueue = createKeyedSerialQueue()
   return (request: RequestOf<'resolve-tag'>): Promise<TagResolution> =>
     enqueue(request.image, async () => {
       const { client, image, login } = request
       if (resolve === undefined) return { kind: 'no-engine' }
-      if (login === undefined) return masked(await resolve({ client, image }), [])
-      const value = valueOr(base64.decode(login.base64), new Uint8Array())
-      const found = await withLogin(login.name, value, (loginDirectory) => resolve({ client, image, loginDirectory }))
-      return masked(found, findSecretTexts(value))
+      const work = async (loginDirectory?: string, mask = (text: string) => text): Promise<TagResolution> => {
+        const found = await resolve({ client, image, loginDirectory })
+        return found.kind === 'failed' ? { ...found, text: sanitizeLine(mask(found.text)) } : found
+      }
+      if (login === undefined) return await work()
+      return await withLogin(login.name, valueOr(base64.decode(login.base64), new Uint8Array()), work)
     })
 }
-
-const masked = (resolution: TagResolution, texts: readonly string[]): TagResolution =>
-  resolution.kind === 'failed'
-    ? { ...resolution, text: sanitizeLine(createSecretMask(texts)(resolution.text)) }
-    : resolution

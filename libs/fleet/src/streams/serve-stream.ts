@@ -4,12 +4,11 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
-import type { SecretSets } from '../agent/secret-sets.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
 import { encodeProblem, streamRequestSchema } from './protocol.ts'
-import { createTagResolver, type ResolveTag } from './resolve-tag.ts'
+import { createTagResolver, type LoginKeeper, type ResolveTag } from './resolve-tag.ts'
 import { type Masking, type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
 import { encodeUsage } from './usage.ts'
@@ -31,7 +30,7 @@ const sessionsMax = 32
 const pullsMax = 16
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, secrets: Masking & Pick<SecretSets, 'withLogin'>, clock: Clock) {
+export function createStreamServer(ports: StreamPorts, secrets: Masking & LoginKeeper, clock: Clock) {
   const { masker, unmaskedUntilMs } = secrets
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */

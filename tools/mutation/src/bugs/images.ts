@@ -53,7 +53,7 @@ export const imageBugs: readonly PlantedBug[] = [
     name: 'login-among-secrets',
     about: 'a container that mounts its secrets sees the login of the registry',
     promise: ['docs/security.md', '[^image-mount]'],
-    file: 'libs/fleet/src/agent/login-files.ts',
+    file: 'libs/fleet/src/agent/secret-set-storage.ts',
     find: '.filter(([name]) => !isLoginSecret(name))',
     replace: '',
     test: [tests, 'reaches only the units of its registry'],

@@ -1,9 +1,23 @@
-/** Keeps the registry logins of a secret set beside it, with the file from which docker and podman read them. */
+/** Where a machine keeps the values of secrets. */
 
 import { isLoginSecret, loginDirectorySuffix, registryOfLogin } from '@cluster/unit-file/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
-import type { SecretSetStorage } from './secret-sets.ts'
 
+export type SecretValues = ReadonlyMap<string, Uint8Array>
+
+/** The machine's directories of `${FLEET_SECRETS}`, by the SHA-256 in `SecretSet=`. They outlive fleetd, not a reboot. */
+export type SecretSetStorage = {
+  /** All sets, also incomplete ones. */
+  readonly list: () => Promise<readonly string[]>
+  /** The values that a set has, by name; none if it is missing. */
+  readonly read: (sha256: string) => Promise<SecretValues>
+  /** Rejects if the values would reach a disk. */
+  readonly write: (sha256: string, values: SecretValues) => Promise<void>
+  /** Deletes a set with all its values. */
+  readonly remove: (sha256: string) => Promise<void>
+}
+
+/** Keeps the registry logins of a set beside it, with the file from which docker and podman read them. */
 export function withLoginFiles(storage: SecretSetStorage): SecretSetStorage {
   const beside = (sha256: string): string => sha256 + loginDirectorySuffix
   return {
