@@ -14,6 +14,7 @@ import {
   findNeededLogins,
   isLoginSecret,
   loginDirectorySuffix,
+  mayRunContainers,
   secretSetsDirectory,
   secretsPlaceholder,
 } from '@cluster/unit-file/internal'
@@ -44,9 +45,7 @@ export const secretSetOf = (application: string, secrets: readonly SecretReferen
 
 /** Whether binding may change a revision: it names secrets, or may need the login of a registry. */
 export const mayNeedSecrets = (revision: Revision | undefined): boolean =>
-  revisionSecrets(revision).length > 0 || (revision?.groups.some(({ text }) => containerClient.test(text)) ?? false)
-
-const containerClient = /docker|podman|nerdctl/
+  revisionSecrets(revision).length > 0 || (revision?.groups.some(({ text }) => mayRunContainers(text)) ?? false)
 
 /**
  * The revision with the versions that hold now. A name that `versions` lacks stays without a version. Each unit also gets
@@ -92,7 +91,7 @@ export function withoutSecretBinding(options: readonly UnitOption[]): readonly U
 
 function rewriteTexts(revision: Revision, change: (options: readonly UnitOption[]) => readonly UnitOption[]): Revision {
   const rewrite = (text: string): string => {
-    const options = text.includes('Secret') || containerClient.test(text) ? readOptionsOrEmpty(text) : []
+    const options = text.includes('Secret') || mayRunContainers(text) ? readOptionsOrEmpty(text) : []
     const changed = change(options)
     return [...options, ...changed].some(isSecretSetting) ? renderOptions(changed) : text
   }

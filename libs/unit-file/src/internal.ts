@@ -107,6 +107,7 @@ export {
   countArgsBeforeImage,
   findContainerRunCommands,
   isContainerClient,
+  mayRunContainers,
 } from './values/container-run.ts'
 export {
   type Environment,

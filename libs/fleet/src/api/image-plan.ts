@@ -11,7 +11,7 @@ import type { Revision, RevisionGroup, StoredApplication } from '@cluster/rollou
 import { groupOf, keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
 import { matchesMetadata, readPlacementSettings } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
 import { findImageTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager/internal'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 
@@ -35,7 +35,7 @@ export function pinImages(
   content: Revision,
   { isPull = false, digests = [] }: Request,
 ): { readonly revision: Revision; readonly images: readonly PlannedImage[] } {
-  if (!content.groups.some((group) => textsOf(group).some(mayHaveImages))) return { revision: content, images: [] }
+  if (!content.groups.some((group) => textsOf(group).some(mayRunContainers))) return { revision: content, images: [] }
   const known = findKnownDigests(stored, view, content)
   // A digest wins over its absence, so those come last.
   const ofAnyGroup: Digests = new Map([...known.values()].flatMap((each) => [...each]).sort(byHasDigest))
@@ -45,7 +45,7 @@ export function pinImages(
   const open = new Map<string, { readonly key: string; readonly client: string; readonly groups: Set<string> }>()
 
   const pin = (group: string, text: string): string => {
-    const options = mayHaveImages(text) ? readOptionsOrEmpty(text) : []
+    const options = mayRunContainers(text) ? readOptionsOrEmpty(text) : []
     const pins = new Map<string, string>()
     for (const { client, image, written } of tagsOf(group, options)) {
       const source = [known.get(group), ofAnyGroup].find((each) => each?.has(image))
@@ -86,8 +86,6 @@ export function compareDigests(
   )
 }
 
-const mayHaveImages = (text: string): boolean => /docker|podman|nerdctl/.test(text)
-
 const byHasDigest = (...[[, one], [, other]]: [[string, unknown], [string, unknown]]): number =>
   Number(one !== undefined) - Number(other !== undefined)
 
@@ -97,7 +95,7 @@ const textsOf = ({ text, instances = [] }: Pick<RevisionGroup, 'text' | 'instanc
 ]
 
 function digestsOf(group: Pick<RevisionGroup, 'name' | 'text' | 'instances'>): Digests {
-  const texts = textsOf(group).filter(mayHaveImages)
+  const texts = textsOf(group).filter(mayRunContainers)
   const images = texts.flatMap((text) => findUnitImages(group.name, readOptionsOrEmpty(text)))
   return new Map(images.map(({ image }) => [image.split('@')[0] ?? '', image.split('@')[1]]))
 }

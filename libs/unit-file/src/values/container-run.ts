@@ -13,6 +13,9 @@ export type ContainerRunCommand = {
 
 export const isContainerClient = (program: string): boolean => /^(?:\S*\/)?(?:docker|podman|nerdctl)$/.test(program)
 
+/** A cheap test before a parse: whether a unit file or a command may run a container. */
+export const mayRunContainers = (source: string): boolean => /docker|podman|nerdctl/.test(source)
+
 const flagsWithoutValue =
   /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi|rootfs|env-host|http-proxy|no-hosts|no-hostname|passwd|read-only-tmpfs|unsetenv-all|disable-content-trust|use-api-socket)$|^-[ditPq]+$/
 
@@ -37,7 +40,7 @@ export function findContainerRunCommands(
   verbs: readonly string[] = ['run'],
 ): readonly ContainerRunCommand[] {
   // Every fleetd asks this for every unit, and most have no container.
-  if (!/docker|podman|nerdctl/.test(value)) return []
+  if (!mayRunContainers(value)) return []
   const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
   return words.flatMap((word, index) => {
     if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word, verbs)
