@@ -28,7 +28,8 @@ const push = (version: string) => digests.set(version, storeVersion(store(), 'sh
 
 /** Waits until the containers with this name run exactly these versions. */
 async function untilRunning(name: string, versions: string, client = 'podman', on = machines): Promise<void> {
-  const list = `for id in $(${client} ps -q --filter name=${name}); do ${client} exec $id printenv VERSION; done`
+  const list = `${client} ps -q --filter name=${name} | xargs -r ${client} inspect --format '{{.Config.Env}}' |
+    sed -E 's/.*VERSION=(\\w+).*/\\1/'`
   const read = async () => (await Promise.all(on.map((machine) => sh(list, machine)))).join('').replaceAll('\n', '')
   await until(read, {
     what: `${name} to run ${versions}`,
@@ -84,11 +85,9 @@ it('follows the tag with --pull, and a rollback brings the earlier digest back',
   const change = `${short(digests.get('1'))} -> ${short(digests.get('2'))}`
   const tagged = () =>
     Promise.all(machines.map((machine) => sh(`podman images -q ${privateHost}/shop/web:latest`, machine)))
-  await Promise.all(
-    machines.map((machine) =>
-      sh('podman images -q | xargs -r -I{} podman tag {} registry.example.com/shop/web:latest', machine),
-    ),
-  )
+  // Whichever machine resolves the tag has an image under it.
+  const tagOld = `podman tag ${privateHost}/shop/web@${digests.get('1')} ${privateHost}/shop/web:latest || true`
+  await Promise.all(machines.map((machine) => sh(tagOld, machine)))
   const before = await tagged()
   expect(await type('diff')).toContain(change)
   expect(await tagged()).toEqual(before)
@@ -120,9 +119,13 @@ it('names the remedy for a digest that the registry has deleted', async () => {
   await sh('fleetctl scale --yes web@ 0')
   rmSync(`${store()}/${digests.get('1')}`)
   await Promise.all(machines.map((machine) => sh('podman rmi --all --force', machine)))
-  const remedy = /"(fleetctl apply --pull)"/.exec(
-    await failureOf('fleetctl scale --yes web@ 1 || fleetctl status'),
-  )?.[1]
+  expect(await failureOf('fleetctl scale --yes web@ 1')).toContain('does not exist')
+  const status = await until(() => sh('fleetctl status web@1 2>&1 || true'), {
+    what: 'the remedy',
+    everyMs: 1000,
+    is: (text) => text.includes('--pull'),
+  })
+  const remedy = /"(fleetctl apply .*?)"/.exec(status)?.[1]
   await sh(`${remedy} --yes shop/`)
   await untilRunning('web', '3')
 })
@@ -137,7 +140,7 @@ it('covers a .image file, a pod and AutoUpdate=, and gives the login to a build'
   )
   await write('blog/Containerfile', `FROM ${privateHost}/blog/base\nENV VERSION=built`)
   await write('blog/own.build', '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit')
-  await write('blog/own.container', `[Container]\nImage=own.build\n[X-Fleet]\n${quickly}`)
+  await write('blog/own.container', `[Container]\nImage=own.build\nPod=blog.pod\n[X-Fleet]\n${quickly}`)
   storeVersion(store(), 'blog/base', 'base', 'manifest')
   await sh(`fleetctl secret login --username ci blog/ ${privateHost} < token`)
   expect(await sh('fleetctl apply --yes blog/')).toContain(short(digest))

@@ -5,13 +5,13 @@
  * @see docs/decisions/054-image-digests.md
  */
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { digestsAtOnceMax } from '@cluster/fleet-api/internal'
+import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Revision, RevisionGroup, StoredApplication } from '@cluster/rollout'
 import { groupOf, keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
 import { matchesMetadata, readPlacementSettings } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
 import { findImageTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager/internal'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 
@@ -25,6 +25,9 @@ type Request = {
 /** By tag: its digest, or `undefined` for a tag that runs without one. */
 type Digests = ReadonlyMap<string, string | undefined>
 
+/** Bounds the work for a long chain of `MachineOf=`. */
+const peersMax = 16
+
 /** The content with digests, and its tags. Those that have yet to be resolved name the machines that may do so. */
 export function pinImages(
   stored: StoredApplication,
@@ -32,7 +35,7 @@ export function pinImages(
   content: Revision,
   { isPull = false, digests = [] }: Request,
 ): { readonly revision: Revision; readonly images: readonly PlannedImage[] } {
-  if (!content.groups.some((group) => textsOf(group).some(mayHaveImages))) return { revision: content, images: [] }
+  if (!content.groups.some((group) => textsOf(group).some(mayRunContainers))) return { revision: content, images: [] }
   const known = findKnownDigests(stored, view, content)
   // A digest wins over its absence, so those come last.
   const ofAnyGroup: Digests = new Map([...known.values()].flatMap((each) => [...each]).sort(byHasDigest))
@@ -42,7 +45,7 @@ export function pinImages(
   const open = new Map<string, { readonly key: string; readonly client: string; readonly groups: Set<string> }>()
 
   const pin = (group: string, text: string): string => {
-    const options = mayHaveImages(text) ? readOptionsOrEmpty(text) : []
+    const options = mayRunContainers(text) ? readOptionsOrEmpty(text) : []
     const pins = new Map<string, string>()
     for (const { client, image, written } of tagsOf(group, options)) {
       const source = [known.get(group), ofAnyGroup].find((each) => each?.has(image))
@@ -83,8 +86,6 @@ export function compareDigests(
   )
 }
 
-const mayHaveImages = (text: string): boolean => /docker|podman|nerdctl/.test(text)
-
 const byHasDigest = (...[[, one], [, other]]: [[string, unknown], [string, unknown]]): number =>
   Number(one !== undefined) - Number(other !== undefined)
 
@@ -94,7 +95,7 @@ const textsOf = ({ text, instances = [] }: Pick<RevisionGroup, 'text' | 'instanc
 ]
 
 function digestsOf(group: Pick<RevisionGroup, 'name' | 'text' | 'instances'>): Digests {
-  const texts = textsOf(group).filter(mayHaveImages)
+  const texts = textsOf(group).filter(mayRunContainers)
   const images = texts.flatMap((text) => findUnitImages(group.name, readOptionsOrEmpty(text)))
   return new Map(images.map(({ image }) => [image.split('@')[0] ?? '', image.split('@')[1]]))
 }
@@ -145,7 +146,8 @@ function createMachineFinder({ groups }: Revision, { units, machines }: ClusterV
   function admittedBy(group: string): readonly string[] {
     // In a directory of Quadlet files, one unit has the rules of all, and the others follow it.
     const chain = new Set([group])
-    for (const each of chain) for (const peer of rulesOf(each).requirements.machineOf) chain.add(groupOf(peer))
+    for (const each of chain)
+      for (const peer of rulesOf(each).requirements.machineOf) if (chain.size < peersMax) chain.add(groupOf(peer))
     const rules = Array.from(chain, rulesOf)
     const admits = (machine: (typeof all)[number]) => (unit: (typeof rules)[number]) =>
       matchesMetadata(unit, machine) && machine.id.startsWith(unit.requirements.machineId ?? '')
@@ -154,6 +156,6 @@ function createMachineFinder({ groups }: Revision, { units, machines }: ClusterV
   return (names: ReadonlySet<string>): string[] => {
     const admitted = new Set([...names].flatMap(admittedBy))
     const hosts = [...units.values()].flatMap(({ name, machine = '' }) => (names.has(groupOf(name)) ? machine : []))
-    return [...new Set([...hosts.filter((id) => admitted.has(id)), ...admitted])]
+    return [...new Set([...hosts.filter((id) => admitted.has(id)), ...admitted])].slice(0, resolversMax)
   }
 }
