@@ -9,6 +9,7 @@ export {
   createMemoryReleaser,
   type MemoryRuntime,
   memoryCheckIntervalMs,
+  noteStreamedBytes,
   releaseMemoryWhenIdle,
 } from './system-memory.ts'
 export { systemRandom } from './system-random.ts'
