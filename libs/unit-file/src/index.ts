@@ -7,10 +7,11 @@
  */
 
 export { UnitFileError, type UnitFileErrorCode } from './errors.ts'
+export { checkUnit } from './fleet/check-unit.ts'
 export { type UnitFailureKind, unitFailureKinds } from './fleet/failure-kinds.ts'
 export type { FleetRequirements } from './fleet/fleet-options.ts'
 export { readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
-export { checkUnit, type ParsedFleetUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
+export { type ParsedFleetUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
 export {
   type FleetSettings,
   type HealthCheck,

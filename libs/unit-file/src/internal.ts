@@ -6,7 +6,9 @@
 export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './fleet/amounts.ts'
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
+export { checkRequirements } from './fleet/check-requirements.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
+export { checkStandaloneUnit } from './fleet/check-unit.ts'
 export { containerNameAsPort, findFixedContainerNames, findNamedContainers } from './fleet/container-names.ts'
 export {
   type DataPlace,
@@ -45,7 +47,7 @@ export { listedUnits } from './fleet/listed-units.ts'
 export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
-export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
+export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
 export {
   findNeededLogins,
   isLoginSecret,
@@ -54,7 +56,7 @@ export {
   registryOfImage,
   registryOfLogin,
 } from './fleet/registry-logins.ts'
-export { checkRequirements, readRequirements } from './fleet/requirements.ts'
+export { readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,
   classifyUnitChange,

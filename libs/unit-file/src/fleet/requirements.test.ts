@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { UnitOption } from '../syntax/unit-option.ts'
+import { checkRequirements } from './check-requirements.ts'
 import { readFleetRequirements } from './fleet-options.ts'
-import { checkRequirements, readRequirements } from './requirements.ts'
+import { readRequirements } from './requirements.ts'
 
 const xFleet = (...pairs: readonly (readonly [string, string])[]): readonly UnitOption[] =>
   pairs.map(([name, value]) => ({ section: 'X-Fleet', name, value }))

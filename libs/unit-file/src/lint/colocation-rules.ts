@@ -4,9 +4,10 @@
  */
 
 import { getOrCreate } from '@cluster/prelude/internal'
+import { checkRequirements } from '../fleet/check-requirements.ts'
 import { hasFleetUnitType } from '../fleet/fleet-name.ts'
 import type { FleetRequirements } from '../fleet/fleet-options.ts'
-import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
+import { readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName, templateOf } from '../names/unit-name.ts'
 import { findTriggeredUnit } from './dependency-rules.ts'
 import type { CrossUnitFinding, LintFix, RuleFinding } from './finding.ts'

@@ -1,11 +1,12 @@
 /** Lint rules for units in a cluster: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
 
 import { defaultGraceMs, findNamedContainer, isStopTimeoutKey, stopTimeoutToGraceMs } from '../fleet/at-most-one.ts'
+import { checkRequirements } from '../fleet/check-requirements.ts'
 import { knownFleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { blockToUnitOption } from '../fleet/read-options.ts'
 import { checkUnitSize } from '../fleet/read-unit.ts'
-import { checkRequirements, hasAtMostOne, readRequirements } from '../fleet/requirements.ts'
+import { hasAtMostOne, readRequirements } from '../fleet/requirements.ts'
 import { isUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
