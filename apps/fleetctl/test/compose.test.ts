@@ -58,7 +58,7 @@ function createDirectory(files: Readonly<Record<string, string>>): string {
 describe('a Compose project', () => {
   it('runs on one machine, and a changed variable restarts only its service, in one revision with the files', async () => {
     const { run, world, cluster } = await open(project)
-    expect(await run('apply --yes shop/compose.yaml', 1)).toContain('fleetctl secret init')
+    expect(await run('apply --yes -f shop/compose.yaml', 1)).toContain('fleetctl secret init')
     await run('secret init')
     expect(await run('apply --yes shop/compose.yaml')).toContain('volume shop_data starts empty (shop/compose.yaml:17)')
     const units: { unit: string; machine: string }[] = JSON.parse(await run('list-units --output json'))
@@ -179,9 +179,10 @@ describe('an overlay', () => {
     expect(await read(`${root}/shop/inner`)).toMatchObject({ error: [{ remedy: 'move it beside that directory' }] })
   })
 
-  it("replaces a Compose project's .env, and brings its override", async () => {
+  it("replaces a Compose project's .env, and adds its override to the project's", async () => {
     const root = createDirectory({
       ...project,
+      'shop/compose.override.yaml': 'services: {web: {environment: [A=$PASSWORD]}}',
       'shop/prod/.env': 'PASSWORD=other',
       'shop/prod/compose.override.yaml': 'services: {worker: {scale: 5}}',
     })
@@ -191,6 +192,6 @@ describe('an overlay', () => {
         Buffer.from(read.value.secrets['web.env'] ?? '').toString(),
         read.value.revision.groups.at(-1)?.replicas,
       ],
-    ).toEqual(['DATABASE="postgres://shop:other@db/shop"\n', 5])
+    ).toEqual(['A="other"\nDATABASE="postgres://shop:other@db/shop"\n', 5])
   })
 })

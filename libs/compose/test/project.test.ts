@@ -68,6 +68,9 @@ it.each([
   ['deploy: {replica: 2}', 'write replicas'],
   ['ports: [80:80]\n    scale: 2', 'cannot share a host port'],
   ['volumes: [/data]\n    scale: 2', 'all replicas would write'],
+  ['scale: -1', 'a number from 0'],
+  ['volumes: [/a/b, /a_b]', 'would get the name'],
+  ['security_opt: [seccomp:./a.json]', 'absolute path'],
   ['ports: [70000]', 'ports has an invalid value'],
   ['volumes: [../data:/data]', 'outside the project'],
   ['volumes: [data:/data]', 'the volume data is not defined'],
@@ -164,7 +167,7 @@ describe('the order of starts', () => {
 
   it('a job that others wait for is a oneshot, and the warning says that it runs after a reboot', () => {
     expect(lines('shop-migrate.container').filter((line) => /^(?:Type|Restart)=/.test(line))).toEqual(['Type=oneshot'])
-    expect(orderOf('web')).toEqual(['StartAfter=shop-migrate.service', 'StartAfter=shop-db.service'])
+    expect(orderOf('web')).toEqual(['StartAfter=shop-migrate.service'])
     expect(warnings[0]).toContain('after each reboot')
   })
 
@@ -173,7 +176,6 @@ describe('the order of starts', () => {
       'Wants=shop-web.service',
       'After=shop-web.service',
       'StartAfter=shop-migrate.service',
-      'StartAfter=shop-db.service',
     ]))
 
   it("service_healthy without a test uses the image's check", () =>
@@ -190,7 +192,9 @@ describe('data', () => {
   it('that the cluster does not have is listed as starting empty', () => {
     const yaml = withKeys('volumes: [data:/a, /b, ./c:/c, ./seeded:/d]').concat('volumes: {data: }')
     const listed = (options = {}) =>
-      convert(yaml, { 'seeded/a': '' }, options).conversion?.newStorage.map(({ name }) => name)
+      convert(yaml, { 'seeded/a': '' }, options).conversion?.newStorage.flatMap(({ name, isEmpty }) =>
+        isEmpty ? name : [],
+      )
     expect(listed()).toEqual(['shop_data', 'shop_a_b', './c'])
     expect(listed({ name: 'shop', ...deployed('data:/a') })).toEqual(['shop_a_b', './c'])
   })
@@ -242,7 +246,43 @@ it('an external network is that of another application, or else is created', () 
   )
 })
 
+it('an external volume keeps a project on the machine of the application that writes to it', () => {
+  const yaml = (mount: string) => withKeys(`volumes: ["${mount}"]`).concat('volumes: {media: {external: true}}')
+  const cluster = new Map(unitsOf(convert(yaml('media:/m'), {}, { name: 'first' }).conversion))
+  const second = convert(yaml('media:/m'), {}, { cluster, name: 'second' })
+  for (const [name, options] of unitsOf(second.conversion)) cluster.set(name, options)
+  const peersOf = (name: string, mount: string) =>
+    convert(yaml(mount), {}, { cluster, name })
+      .lines(`${name}-a.container`)
+      .filter((line) => line.startsWith('MachineOf='))
+  expect([peersOf('first', 'media:/m'), peersOf('second', 'media:/m'), peersOf('third', 'media:/m:ro')]).toEqual([
+    [],
+    ['MachineOf=first-a.service'],
+    ['MachineOf=first-a.service'],
+  ])
+  expect(convert(yaml('media:/m:ro')).conversion?.newStorage).toMatchObject([{ name: 'media' }])
+})
+
+it('a list or a quoted text may continue without indentation', () => {
+  const { conversion } = convert(withKeys('command: [', '"one",', '"two"', ']', 'entrypoint: "a', 'b', 'c"', 'user: x'))
+  expect(start(conversion)).toMatchObject({ command: ['one', 'two'], entrypoint: ['a', 'b', 'c'] })
+})
+
 describe('files', () => {
+  it('a read-only directory shows what another service writes below it', () => {
+    const { lines } = convert(`${withKeys('volumes: [./data:/d:ro]')}  b: {image: b, volumes: [./data/certs:/c]}`)
+    expect(lines('shop-a.container')).toContain('Volume=./data/certs:/d/certs:ro')
+  })
+
+  it('no env file travels with a directory, whatever its name, and other files of that name do', () => {
+    const files = { '.env': 'A=1', 'd/link': 'A=1', 'd/.envrc': 'x', 'd/off': 'B=2', 'd/compose.yaml': 'other' }
+    const { conversion } = convert(
+      `${withKeys('volumes: [./d:/d:ro]')}  b: {image: b, profiles: [x], env_file: d/off}`,
+      files,
+    )
+    expect(conversion?.shipped).toEqual(['d', 'd/compose.yaml'])
+  })
+
   it('secrets come from a file, a variable or the cluster, and a config is a file of the revision', () => {
     const top =
       'secrets: {f: {file: ./pw}, e: {environment: E}, x: {external: true}, gone: {file: gone}}\nconfigs: {c: {content: a=b}}'

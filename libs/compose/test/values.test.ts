@@ -38,7 +38,7 @@ it('any words and values arrive in the container unchanged', () => {
     fc.property(words, words, hostile, hostile, (command, entrypoint, value, hidden) => {
       const keys = {
         command: [...command.map(escaped), '$HIDDEN'],
-        entrypoint: entrypoint.map(escaped),
+        entrypoint: [...entrypoint.map(escaped), '<$HIDDEN>'],
         environment: { PLAIN: escaped(value), FROM_FILE: '$HIDDEN' },
         labels: { a: escaped(value) },
       }
@@ -46,7 +46,7 @@ it('any words and values arrive in the container unchanged', () => {
       const started = start(convert(service(keys), { '.env': `HIDDEN="${quoted}"` }).conversion)
       expect(started).toMatchObject({
         command: [...command, hidden],
-        entrypoint,
+        entrypoint: [...entrypoint, `<${hidden}>`],
         environment: { PLAIN: value, FROM_FILE: hidden },
       })
       expect(started.valuesOf('--label')).toContain(`a=${value}`)
@@ -103,6 +103,11 @@ describe('a password', () => {
     ['a default', { command: 'serve ${DB_PASSWORD:-sesame}' }],
     ['a command', { command: 'redis-server --requirepass $VALUE' }],
     ['a literal flag', { command: 'redis-server --requirepass sesame' }],
+    ['a flag of mysql', { healthcheck: { test: ['CMD', 'mysqladmin', 'ping', '-psesame'] } }],
+    ['a flag of redis', { healthcheck: { test: 'redis-cli -a sesame ping' } }],
+    ['a login', { environment: { NEO4J_AUTH: 'neo4j/sesame' } }],
+    ['a data source name', { environment: { DSN: 'root:sesame@tcp(db)/shop' } }],
+    ['a header', { labels: { 'headers.Authorization': 'Bearer $VALUE' } }],
     ['a script', { command: ['sh', '-c', 'exec serve --password=sesame'] }],
     ['an entrypoint', { entrypoint: 'serve $VALUE' }],
     ['a health check', { healthcheck: { test: 'redis-cli -a $VALUE ping' } }],
@@ -120,15 +125,36 @@ describe('a password', () => {
     const converted = convert({ ...service({ volumes: ['nas:/a'] }), volumes })
     expect([textOf(converted).includes('sesame'), converted.secret('nas.volume.env')]).toEqual([
       false,
-      'COMPOSE_WORD_1="o=username=a,password=sesame"\n',
+      'COMPOSE_WORD_LITERAL="o=username=a,password=sesame"\n',
     ])
   })
 
   it('with a space is hidden in each of its words, and gets the warning about ps', () => {
     const converted = convert(service({ command: 'serve $A last' }), { '.env': 'A=open sesame' })
-    expect(converted.lines('shop-a.container')).toContain('Exec=serve ${COMPOSE_WORD_1} ${COMPOSE_WORD_2} last')
+    expect(converted.lines('shop-a.container')).toContain('Exec=serve ${COMPOSE_WORD_A} ${COMPOSE_WORD_A_2} last')
     expect(start(converted.conversion).command).toEqual(['serve', 'open', 'sesame', 'last'])
     expect(converted.warnings).toEqual([expect.stringContaining('"ps"')])
+  })
+
+  it.each([
+    { hostname: '$PASSWORD' },
+    { 'x-fleet': { HealthCheck: 'exec check $PASSWORD' } },
+    { image: undefined, build: 'https://a:sesame@a.org/a.git' },
+    { environment: ['$PASSWORD a=1'] },
+  ])('in %j is refused, and not quoted', (keys) =>
+    expect(convert(service(keys), { '.env': 'PASSWORD=sesame' }).errors).toEqual([
+      expect.not.stringContaining('sesame'),
+    ]),
+  )
+
+  it("has the variable's name in the text, so that an earlier text fits a later secret, or does not start", () => {
+    const { lines } = convert(service({ command: `sh -c "serve --port $PORT --requirepass '$PW'"` }), {
+      '.env': 'PORT=1\nPW=sesame',
+    })
+    expect(lines('shop-a.container').filter((line) => line.startsWith('Exec'))).toEqual([
+      `Exec=sh -c "serve --port \${COMPOSE_WORD_PORT} --requirepass '\${COMPOSE_WORD_PW}'"`,
+      "ExecStartPre=/bin/sh -fuc ': $$COMPOSE_WORD_PORT $$COMPOSE_WORD_PW'",
+    ])
   })
 
   it('gets one warning about the disk for the whole project', () => {

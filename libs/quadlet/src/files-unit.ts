@@ -1,4 +1,5 @@
 /** Generates the unit that ships local files to a machine: a shell script, passed as standard input, writes them. */
+import { isPathWithin } from '@cluster/prelude/internal'
 import { hashRenderedUnit } from '@cluster/unit-file/internal'
 
 /** The permission bits, and the numeric `UID:GID`. Without an owner, the file belongs to root. */
@@ -91,8 +92,13 @@ export const renderSeedScript = (place: string, found: ReadonlyMap<string, Local
   renderScript(
     place,
     found,
-    [...found.keys()].filter((path) => isMountSource(path, found)),
+    [...found.keys()].filter((path) => isMountSource(path, found) && !isPlaceholder(path, found)),
   )
+
+/** Whether a directory is empty but for files such as `.gitkeep`. A clone has data in this form, which must remove nothing. */
+const isPlaceholder = (path: string, found: ReadonlyMap<string, LocalFile>): boolean =>
+  found.get(path)?.kind === 'folder' &&
+  ![...found].some(([each, { kind }]) => kind === 'file' && isPathWithin(each, path) && !/(?:^|\/)\.[^/]*$/.test(each))
 
 /** Whether a unit names this path itself, as opposed to a directory above it. */
 const isMountSource = (path: string, found: ReadonlyMap<string, LocalFile>): boolean =>

@@ -125,3 +125,16 @@ it('lets units that share a directory seed their own mounts, and remove only the
   seed('web', 'new')
   expect([list('web'), list('db')]).toEqual([['new'], ['init']])
 })
+
+it('a clone without the files of a writable mount removes none of them', () => {
+  const seed = (name: string): void => {
+    const found = new Map<string, LocalFile>([
+      ['uploads', conf],
+      [`uploads/${name}`, { kind: 'file', bytes: Buffer.of() }],
+    ])
+    execFileSync('/bin/sh', ['-e'], { input: renderSeedScript(place, found) })
+  }
+  seed('a.jpg')
+  seed('.gitkeep')
+  expect(list('uploads')).toEqual(['.gitkeep', 'a.jpg'])
+})

@@ -82,9 +82,11 @@ export async function renderDirectoryPlan(
   const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
   const shown = plan.sources.filter(({ imageBlobs }) => plan.basedOn !== 0 || imageBlobs !== undefined)
   const sources = await renderSourceChanges(context, shown, content.blobs, style)
-  const empty = newStorage.map(({ kind, name, at }) => {
+  const empty = newStorage.map(({ kind, name, at, isEmpty }) => {
     const { path, line } = placeOf(at.path, at.line)
-    return escapeControlCharacters(`  ${kind} ${name} starts empty (${path}:${line})`)
+    return escapeControlCharacters(
+      `  ${kind} ${name} starts ${isEmpty ? 'empty' : 'as a copy of the one here'} (${path}:${line})`,
+    )
   })
   const advice =
     empty.length > 0 ? ["  Docker's volumes are not used. Data stays only if this cluster has had it before."] : []

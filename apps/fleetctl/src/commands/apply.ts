@@ -33,6 +33,7 @@ import { printErrorLines, printFailure, printStderr, printUsage } from '../print
 const diffLinesMax = 60
 
 const applyFlags = {
+  f: booleanFlag({ help: 'Ignored; the file may follow it, as in "docker compose -f"', hidden: true }),
   force: forceFlag,
   ...sourceFlags,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),

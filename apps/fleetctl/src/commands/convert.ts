@@ -7,7 +7,7 @@ import { printErrorLines, printFailure, printSourceProblems, printStderr, printU
 
 async function run(context: CommandContext, { args: [path, target, ...rest], flags }: Invocation<typeof sourceFlags>) {
   if (path === undefined || !target || rest.length > 0)
-    return printUsage(context, 'Name a Compose file, and a new directory', 'convert compose.yaml units/')
+    return printUsage(context, 'Name a Compose file, and a new directory', 'convert compose.yaml ../shop-units/')
   const read = await readSource(context, path, flags, { isConverted: true })
   printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
   if (!read.ok) return printErrorLines(context, 'Nothing done')
@@ -35,7 +35,7 @@ export const command = defineCommand({
   description:
     'Writes the Quadlet files that "apply" makes of a Compose project into a new directory, with the files that\n' +
     'they need, and without the values of secrets. Edit them to spread a service over several machines.',
-  examples: [{ line: 'fleetctl convert compose.yaml units/', about: 'Leave Compose behind' }],
+  examples: [{ line: 'fleetctl convert compose.yaml ../shop-units/', about: 'Leave Compose behind' }],
   flags: sourceFlags,
   run,
 })

@@ -14,6 +14,7 @@ import { confirmSubmission, submitAndPrint } from '../print/submit-events.ts'
 
 const applyDefaults = {
   name: '',
+  f: false,
   envFile: '',
   overlay: [],
   prune: false,

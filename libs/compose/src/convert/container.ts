@@ -114,6 +114,7 @@ export function writeContainer(
     if (value !== undefined && !own.has(key)) unit.add('X-Fleet', key, value)
   for (const [key, values] of own) {
     for (const value of values) {
+      unit.checkPublic(value)
       if (!/^[\w-]+$/.test(key))
         problems.error(value.at, `[X-Fleet] has no key ${key}`, 'write a key such as Backup or MachineID')
       else unit.add('X-Fleet', key, value.text, value.at)
@@ -161,8 +162,12 @@ function writeOptions({ project, problems }: Context, { service, unit }: Target)
   for (const [name, value] of service.sysctls ?? []) unit.flag('sysctl', derive(`${name}=${value.text}`, value))
   for (const [name, value] of service.ulimits ?? []) unit.set('Ulimit', derive(`${name}=${value.text}`, value))
   // Docker also takes a colon after the name of the option.
-  for (const option of service.security_opt ?? [])
-    unit.flag('security-opt', derive(option.text.replace(/^([\w-]+):/, '$1='), option))
+  for (const option of service.security_opt ?? []) {
+    const text = option.text.replace(/^([\w-]+):/, '$1=')
+    if (/^seccomp=(?!\/|unconfined$)/.test(text))
+      problems.error(option.at, 'podman reads the profile on the machine', 'put it there, and write its absolute path')
+    unit.flag('security-opt', derive(text, option))
+  }
   for (const [flag, mode] of Object.entries({ pid: service.pid, ipc: service.ipc }))
     if (mode)
       unit.flag(
@@ -237,16 +242,15 @@ function healthSettings(
   if (isDisabled) unit.add('Container', 'PodmanArgs', '--no-healthcheck', at)
   if (isDisabled && awaitedAt)
     problems.error(awaitedAt, `the health check of ${name} is disabled`, 'write condition: service_started')
+  if (service.healthcheck && !isDisabled && !hasHealthTest(service) && !awaitedAt)
+    problems.warn(at, 'healthcheck is ignored, because it has no test', "write the image's command as test")
   if (isDisabled || jobs.has(name) || !(hasHealthTest(service) || awaitedAt)) return { HealthCheck: 'none' }
   if (form !== undefined && hasHealthTest(service)) {
     // podman runs a list of one word in a shell, which the image may lack, and misreads a list that begins with CMD.
-    const isBare = form.text === 'CMD' && words.length === 1 && /^[\w./-]+$/.test(words[0]?.text ?? '')
-    unit.command(
-      'HealthCmd',
-      form.text === 'CMD' ? words : [form, ...words],
-      form.at,
-      isBare ? ([word]) => `CMD ${word}` : undefined,
-    )
+    const [first] = words
+    const isBare = form.text === 'CMD' && words.length === 1 && /^[\w./-]+$/.test(first?.text ?? '')
+    if (isBare && first) unit.set('HealthCmd', derive(`CMD ${first.text}`, first))
+    else unit.command('HealthCmd', form.text === 'CMD' ? words : [form, ...words], form.at)
     unit.add('Container', 'HealthInterval', 'disable', at)
     if (timeout?.value) unit.add('Container', 'HealthTimeout', `${Math.max(seconds(timeout.value), 1)}s`, timeout.at)
   }

@@ -5,12 +5,14 @@ import type { Place, Problems } from '../problem.ts'
 import type { Deployed } from './deployed.ts'
 import type { GeneratedFile } from './quadlet-writer.ts'
 
-/** A volume or a directory that the cluster does not have yet, and that starts empty. */
+/** A volume, or a writable path of the project, that no unit of the cluster has yet. */
 export type NewStorage = {
-  readonly kind: 'volume' | 'directory'
+  readonly kind: 'volume' | 'path'
   /** The volume's name in podman, or the path as the Compose file has it. */
   readonly name: string
   readonly at: Place
+  /** If not, it starts with a copy of the project's files at that path. */
+  readonly isEmpty: boolean
 }
 
 export type Context = {

@@ -61,10 +61,10 @@ export function planStartOrder({ project: { services }, problems }: Context) {
         .flat()
         .flatMap((each) => (each.condition === condition ? [[each.name, each.at] as const] : [])),
     )
-  /** The direct and indirect dependencies of a service. */
-  const closureOf = (start: string): ReadonlySet<Dependency> => {
+  /** The dependencies of a service, and in turn those of the ones that `isFollowed` selects. */
+  const closureOf = (start: string, isFollowed = (_: Dependency) => true): ReadonlySet<Dependency> => {
     const found = new Set(edges.get(start))
-    for (const { name } of found) for (const next of edges.get(name) ?? []) found.add(next)
+    for (const each of found) for (const next of isFollowed(each) ? (edges.get(each.name) ?? []) : []) found.add(next)
     return found
   }
   for (const name of services.keys()) {
@@ -94,6 +94,6 @@ export function writeDependencies({ project }: Context, { name, unit }: Target, 
     if (!isWanted || !isChecked(other)) unit.add('X-Fleet', 'StartAfter', unitOf(other), at)
   }
   // systemd starts a wanted unit without regard to its `StartAfter=`, so this one waits in its place.
-  for (const { name: other, at, condition } of order.closureOf(name))
+  for (const { name: other, at, condition } of order.closureOf(name, (each) => each.condition === 'service_started'))
     if (condition !== 'service_started') unit.add('X-Fleet', 'StartAfter', unitOf(other), at)
 }

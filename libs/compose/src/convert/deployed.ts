@@ -1,8 +1,8 @@
 /** What the cluster has already: networks to join, and data that a renamed service or directory must not lose. */
-import { groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { ClusterUnits } from '@cluster/quadlet'
 import { applicationKey, createdResourceName } from '@cluster/quadlet/internal'
-import { findLocalData } from '@cluster/unit-file/internal'
+import { findLocalData, readRequirements } from '@cluster/unit-file/internal'
 import type { Project } from '../load/load-project.ts'
 import type { Mount } from '../load/mounts.ts'
 import type { Problems } from '../problem.ts'
@@ -14,21 +14,31 @@ export type Deployed = ReturnType<typeof readDeployed>
 
 export function readDeployed(cluster: ClusterUnits, project: string) {
   const foreignNetworks = new Map<string, string>()
-  const volumes = new Set<string>()
+  const writers = new Map<string, string[]>()
   const containers = [...cluster].flatMap(([unit, options]) => {
     const find = (prefix: string) => options.find(({ name, value }) => `${name}=${value}`.startsWith(prefix))?.value
     const [network, owner = unit] = [createdResourceName(options, 'network'), find(`${applicationKey}=`)]
     if (network !== undefined && owner !== project) foreignNetworks.set(network, owner)
     const data = findLocalData(options).flatMap(({ source }) => source ?? [])
-    for (const source of data) volumes.add(source)
+    for (const source of data) getOrCreate(writers, source, () => []).push(unit)
     const [of, service] = Object.values(composeLabels).map((label) => find(`Label=${label}=`)?.slice(label.length + 1))
-    return of === undefined || service === undefined ? [] : { project: of, service, image: find('Image=') ?? '', data }
+    return of === undefined || service === undefined
+      ? []
+      : { unit, project: of, service, image: find('Image=') ?? '', data }
   })
+  const own = containers.filter((each) => each.project === project).map(({ unit }) => unit)
   return {
     /** The application that has each network, by its name in podman. */
     foreignNetworks,
     /** The volumes and paths that units write to. */
-    volumes,
+    volumes: new Set(writers.keys()),
+    /** The unit of another application whose volume this is. The one that has had it first follows no other. */
+    ownerOfVolume(name: string): string | undefined {
+      const foreign = (writers.get(name) ?? []).filter((unit) => !own.includes(unit)).sort()
+      const peers = own.flatMap((unit) => readRequirements(unit, cluster.get(unit) ?? []).machineOf)
+      const hasIt = own.some((unit) => writers.get(name)?.includes(unit))
+      return foreign.find((unit) => peers.includes(unit)) ?? (hasIt ? undefined : foreign[0])
+    },
     /** The containers of each Compose project. */
     projects: groupBy(containers, (container) => container.project),
   }
@@ -62,7 +72,7 @@ export function checkRenamedDirectory(
     problems.error(
       first.at,
       message,
-      `to update it, write "name: ${other}" in this file; for a new one, write "name: ${name}"`,
+      `for a second one, write "name: ${name}" in this file; if you have renamed its directory, "name: ${other}"`,
     )
   }
 }

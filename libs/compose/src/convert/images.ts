@@ -8,6 +8,7 @@ import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, type Context } from './context.ts'
 import { parseDockerignore } from './dockerignore.ts'
 import type { Target } from './mounts.ts'
+import { isPassword } from './passwords.ts'
 import { createQuadletWriter, type QuadletWriter } from './quadlet-writer.ts'
 import { quoteFleetPath, ship } from './shipping.ts'
 
@@ -33,6 +34,13 @@ export function writeImage(context: Context, target: Target): undefined {
   if (!image?.text) return problems.error(service.at, `${target.name} has no image`, 'add image or build')
   if (!imageName.test(image.text))
     problems.error(image.at, `${image.text} is not the name of an image`, 'write NAME:TAG')
+  const [builder] = [...context.project.services].filter(
+    ([, other]) => other.build && other.pull_policy?.text === 'build' && other.image?.text === image.text,
+  )
+  if (builder !== undefined) {
+    unit.set('Image', literal(buildFileOf(context, builder[0]), image.at))
+    return
+  }
   if (build !== undefined)
     problems.warn(
       build.at,
@@ -45,9 +53,11 @@ export function writeImage(context: Context, target: Target): undefined {
     problems.warn(policy.at, 'pull_policy is ignored', 'to get a newer image, run "fleetctl apply --pull"')
 }
 
+const buildFileOf = ({ project }: Context, service: string): string => `${project.name}-${service}.build`
+
 /** Returns the name of the `.build` file. */
 function writeBuild(context: Context, { name, service }: Target, build: Build): string {
-  const file = `${context.project.name}-${name}.build`
+  const file = buildFileOf(context, name)
   const unit = createQuadletWriter(context, file, `${name}.build`, build.at)
   unit.set('ImageTag', literal(`localhost/${context.project.name}-${name}`.toLowerCase(), build.at))
   for (const tag of [service.image ?? [], build.tags ?? []].flat())
@@ -56,7 +66,13 @@ function writeBuild(context: Context, { name, service }: Target, build: Build): 
   unit.flag('format', literal('docker', build.at))
   const { context: source = literal('.', build.at), dockerfile } = build
   if (/^(?:https?|git):\/\//.test(source.text)) {
-    unit.set('SetWorkingDirectory', source)
+    if (isPassword('', source))
+      context.problems.error(
+        source.at,
+        "the password would be in the unit's text",
+        'clone the repository into the directory',
+      )
+    else unit.set('SetWorkingDirectory', source)
     if (dockerfile !== undefined) unit.set('File', dockerfile)
   } else writeLocalContext(context, { name, service, unit }, build, source)
   unit.variables('BuildArg', build.args)

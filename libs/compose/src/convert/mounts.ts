@@ -1,6 +1,7 @@
 /** Converts a service's `volumes`, `secrets` and `configs`. */
+import { isPathWithin } from '@cluster/prelude/internal'
 import { canHoldData } from '@cluster/unit-file/internal'
-import { readBytes, resolvePath } from '../directory.ts'
+import { joinPath, readBytes, resolvePath } from '../directory.ts'
 import type { Mount } from '../load/mounts.ts'
 import type { FileDefinition, Service } from '../load/schema.ts'
 import type { Place } from '../problem.ts'
@@ -66,8 +67,10 @@ function writeVolume(context: Context, target: Target, mount: Mount): boolean {
       'use the driver local, whose driver_opts can mount NFS or CIFS',
     )
   const options = volume?.driver_opts ?? new Map<string, Value>()
-  if (options.size === 0 && !mount.isReadOnly && !deployed.volumes.has(name))
-    context.newStorage.set(name, { kind: 'volume', name, at })
+  if (options.size === 0 && !deployed.volumes.has(name) && (!mount.isReadOnly || volume?.external))
+    context.newStorage.set(name, { kind: 'volume', name, at, isEmpty: true })
+  const owner = volume?.external ? deployed.ownerOfVolume(name) : undefined
+  if (owner !== undefined) target.unit.add('X-Fleet', 'MachineOf', owner, at)
   if (volume === undefined || options.size + (volume.labels?.size ?? 0) === 0) writeLine(target, name, mount)
   else {
     const file = `${project.name}-${key}.volume`
@@ -84,10 +87,15 @@ function writeVolume(context: Context, target: Target, mount: Mount): boolean {
 /** Compose keeps an anonymous volume when it recreates a container, and podman's `--rm` would delete it. So it gets a name. */
 function nameAnonymousVolume(
   { project, deployed, problems }: Context,
-  { name: service }: Target,
+  { name: service, service: { volumes: mounts = [] } }: Target,
   { target, at }: Mount,
 ): string {
-  const nameIn = (service: string): string => `${project.name}_${service}${target.replace(/[^A-Za-z\d.-]/g, '_')}`
+  const nameIn = (service: string): string => `${project.name}_${service}${slugOf(target)}`
+  const twin = mounts.find(
+    (each) => each.type === 'volume' && each.source === '' && slugOf(each.target) === slugOf(target),
+  )
+  if (twin !== undefined && twin.target !== target)
+    problems.error(at, `this volume would get the name of that for ${twin.target}`, 'mount a named volume')
   const isNew = !deployed.volumes.has(nameIn(service))
   for (const { service: old, data } of isNew ? (deployed.projects.get(project.name) ?? []) : []) {
     if (project.services.has(old) || !data.includes(nameIn(old))) continue
@@ -96,6 +104,8 @@ function nameAnonymousVolume(
   }
   return nameIn(service)
 }
+
+const slugOf = (path: string): string => path.replace(/[^A-Za-z\d.-]/g, '_')
 
 const podmanSocket = '/run/podman/podman.sock'
 
@@ -137,7 +147,7 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
   const { at, isReadOnly } = mount
   const entry = project.directory.get(path)
   if (/[%$]/.test(path)) problems.error(at, 'a path in the directory cannot have % or $', 'rename it')
-  if (entry?.kind === 'file' && (isWithheld(context, path) || (isReadOnly && privacyOf(entry) !== undefined))) {
+  if (entry?.kind === 'file' && (isWithheld(context, path, entry) || (isReadOnly && privacyOf(entry) !== undefined))) {
     const name = `${path
       .replace(/[^\w.-]/g, '-')
       .slice(-59)
@@ -154,9 +164,11 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
         `./${path} does not exist, so the container gets an empty directory`,
         'create it, or correct the path',
       )
-    else if (![...deployed.volumes].some((each) => each.endsWith(`/${project.name}/${path}`)))
-      context.newStorage.set(`./${path}`, { kind: 'directory', name: `./${path}`, at })
     context.shipped.add(path)
+  }
+  if (!isReadOnly && ![...deployed.volumes].some((each) => each.endsWith(`/${project.name}${path && `/${path}`}`))) {
+    const isEmpty = entry === undefined || (entry.kind === 'directory' && entry.names.length === 0)
+    context.newStorage.set(`./${path}`, { kind: 'path', name: `./${path}`, at, isEmpty })
   }
   const onMachine = 'put it on a machine, write its absolute path here, and name that machine with MachineID in x-fleet'
   const hidden = isReadOnly
@@ -177,8 +189,22 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
       'mount those that it needs by themselves',
     )
   writeLine(target, relativeToUnit(context, path), mount)
+  for (const inner of isReadOnly ? findDataBelow(context, path) : []) {
+    const destination = `${mount.target}/${inner.slice(joinPath(path, '').length)}`
+    if (!target.service.volumes?.some((each) => each.target === destination))
+      writeLine(target, relativeToUnit(context, inner), { ...mount, target: destination })
+  }
   return !isReadOnly
 }
+
+/** The paths below a read-only mount that a service writes to. The revision's copy would never show what it writes. */
+const findDataBelow = ({ project }: Context, directory: string): readonly string[] =>
+  [...project.services.values()]
+    .flatMap(({ volumes = [] }) => volumes.filter(({ type, isReadOnly }) => type === 'bind' && !isReadOnly))
+    .map(({ source }) => resolvePath(source))
+    .flatMap((resolved) => (resolved.kind === 'project' ? resolved.path : []))
+    .filter((path) => path !== directory && isPathWithin(path, directory || '.'))
+    .filter((path) => project.directory.get(path)?.kind !== 'file' || !project.inputs.has(path))
 
 /** Quadlet resolves a relative path from the directory of its file. */
 const relativeToUnit = ({ prefix }: Context, path: string): string =>

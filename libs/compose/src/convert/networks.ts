@@ -42,6 +42,16 @@ export function writeNetworks(context: Context, target: Target): void {
         value?.text ? `${option}=${value.text}` : [],
       ),
     ]
+    if (
+      network?.external &&
+      (ip ?? ip6) &&
+      !context.deployed.foreignNetworks.has(resourceNameOf(project, key, network))
+    )
+      problems.error(
+        at,
+        `no application has the network ${key}, so its subnet is not known`,
+        'define it here with ipam, or apply its project first',
+      )
     if (network === undefined)
       problems.error(at, `the network ${key} is not defined`, `add ${key} to the top-level networks`)
     else unit.set('Network', literal(`${writeNetwork(context, key, network, at)}:${options.join()}`, at))

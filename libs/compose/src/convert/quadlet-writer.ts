@@ -7,7 +7,7 @@ import { fileSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/intern
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'
-import { isPassword, isSensitiveWord } from './passwords.ts'
+import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
 
 /** A Quadlet file, or a file that one names. */
 export type GeneratedFile = {
@@ -47,8 +47,8 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
   const { problems } = context
   const main = file.replace(/^.*\.(.)/, (_, first: string) => first.toUpperCase())
   const sections = new Map<string, Line[]>(['Unit', main, 'Service', 'X-Fleet', 'Install'].map((name) => [name, []]))
-  /** The lines of the two secrets: the one that systemd reads, and the one that podman reads. */
-  const [forSystemd, forPodman] = [[] as string[], [] as string[]]
+  /** The variables of the secret that systemd reads, and the lines of the one that podman reads. */
+  const [forSystemd, forPodman] = [new Map<string, string>(), [] as string[]]
 
   /** Adds a line as it is, unless the section has it already. */
   function add(section: string, key: string, value: string, at = origin): void {
@@ -59,74 +59,99 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
       lines.push({ key, value, at })
   }
 
-  /** The rules of `EnvironmentFile=` in systemd.exec(5): in double quotes, only these four characters are special. */
-  function hide(name: string, { text, at }: Value): void {
+  function checkText(text: string, at: Place): string {
     if (text.includes('\0')) problems.error(at, 'the value has a zero byte', 'remove it')
-    forSystemd.push(`${name}="${text.replace(/["\\`$]/g, '\\$&')}"\n`)
+    return text
   }
 
-  /** The text of a word, or a variable that systemd expands to it. */
-  function render(word: Value, isSensitive: boolean): string {
-    if (word.text.includes('\0')) problems.error(word.at, 'the value has a zero byte', 'remove it')
-    if (!isSensitive && !isReserved(word.text)) return escapeExpansions(word.text)
-    const name = `COMPOSE_WORD_${forSystemd.filter((line) => line.startsWith('COMPOSE_WORD_')).length + 1}`
-    hide(name, word)
-    if (isSensitive) {
+  /**
+   * The text of a word, with variables that systemd expands in place of its hidden parts. Their names follow from the
+   * user's, so that the text of an earlier revision means the same with today's secret.
+   */
+  function render(parts: readonly Part[], at: Place, encode = (text: string) => text): string {
+    const rendered = parts.map(({ text, variable }) => {
+      const value = encode(checkText(text, at))
+      if (variable === undefined && !isReserved(text)) return escapeExpansions(value)
+      const stem = `COMPOSE_WORD_${variable || 'LITERAL'}`
+      let name = stem
+      for (let count = 2; (forSystemd.get(name) ?? value) !== value; count++) name = `${stem}_${count}`
+      forSystemd.set(name, value)
+      return `\${${name}}`
+    })
+    if (parts.some(({ variable }) => variable !== undefined)) {
       const message = 'the value is kept out of the unit, but every user of the machine sees it in "ps"'
-      problems.warn(word.at, message, 'if it is a password, let the program read it from a variable or a file')
+      problems.warn(at, message, 'if it is a password, let the program read it from a variable or a file')
     }
-    return `\${${name}}`
+    return rendered.join('')
   }
 
-  const isSensitive = (words: readonly Value[]) => words.map((word, index) => isSensitiveWord(word, words[index - 1]))
+  /** Refuses a password in a key that the cluster reads, where no variable can stand for it. */
+  function checkPublic({ at, substitutions = [] }: Pick<Value, 'at'> & Partial<Value>): void {
+    if (hasPasswordVariable({ substitutions }))
+      problems.error(
+        at,
+        "a password here would be in the unit's text, which every machine can read",
+        'pass it in environment, or rename the variable if it is none',
+      )
+  }
 
   return {
     add,
+    checkPublic,
     /** Sets a key whose value Quadlet takes as it is. An empty value sets nothing. */
-    set(key: string, { text, at }: Pick<Value, 'text' | 'at'>): void {
-      if (text.trim() !== '') add(main, key, escapeExpansions(text.trim()), at)
+    set(key: string, value: Pick<Value, 'text' | 'at'> & Partial<Value>): void {
+      checkPublic(value)
+      if (value.text.trim() !== '') add(main, key, escapeExpansions(value.text.trim()), value.at)
     },
     /** Passes a flag to podman. */
-    flag(name: string, value: Value, key = ''): void {
+    flag(name: string, value: Value): void {
       if (value.text !== '')
-        add(main, 'PodmanArgs', `--${name} ${quote(render(value, isPassword(key, value)))}`, value.at)
+        add(main, 'PodmanArgs', `--${name} ${quote(render(splitSetting('', value), value.at))}`, value.at)
     },
     /** Sets a key that takes `NAME=VALUE`, once for each name. */
     pairs(key: string, pairs: ReadonlyMap<string, Value> | undefined): void {
       for (const [name, value] of pairs ?? [])
-        add(main, key, quote(`${escapeExpansions(name)}=${render(value, isPassword(name, value))}`), value.at)
+        add(main, key, quote(`${escapeExpansions(name)}=${render(splitSetting(name, value), value.at)}`), value.at)
     },
     /** Sets a key that takes the words of a command. */
     words(key: string, words: readonly Value[], at: Place): void {
-      const flags = isSensitive(words)
-      add(main, key, words.map((word, index) => quote(render(word, flags[index] === true))).join(' '), at)
+      add(
+        main,
+        key,
+        splitCommand(words)
+          .map((parts) => quote(render(parts, at)))
+          .join(' '),
+        at,
+      )
     },
-    /** Sets a key that takes a command in one word, which `encode` makes. */
-    command(
-      key: string,
-      words: readonly Value[],
-      at: Place,
-      encode: (words: readonly string[]) => string = JSON.stringify,
-    ): void {
-      const whole = { text: encode(words.map(({ text }) => text)).replaceAll('\x7f', '\\u007f'), at, substitutions: [] }
-      add(main, key, render(whole, isSensitive(words).includes(true)), at)
+    /** Sets a key that takes a command as a list in JSON. */
+    command(key: string, words: readonly Value[], at: Place): void {
+      const encode = (text: string): string =>
+        JSON.stringify(text)
+          .slice(1, -1)
+          .replace(/\p{Cc}/gu, (each) => `\\u00${each.charCodeAt(0).toString(16)}`)
+      add(
+        main,
+        key,
+        `[${splitCommand(words)
+          .map((parts) => `"${render(parts, at, encode)}"`)
+          .join()}]`,
+        at,
+      )
     },
     /** Sets variables. Only the names of passwords, and of values that come from a variable or an env file, are in the text. */
     variables(key: 'Environment' | 'BuildArg', values: ReadonlyMap<string, Value>): void {
       for (const [name, value] of [...values].sort(([one], [other]) => (one < other ? -1 : 1))) {
         const { text, at, substitutions } = value
         if (!/^[^\s=#\0][^\s=\0]*$/.test(name))
-          problems.error(
-            at,
-            `“${name}” cannot be the name of a variable`,
-            'write NAME=value, without spaces in the name',
-          )
+          problems.error(at, 'this cannot be the name of a variable', 'write NAME=value, without spaces in the name')
         else if (substitutions.length === 0 && !isPassword(name, value) && !isReserved(text))
-          add(main, key, quote(`${escapeExpansions(name)}=${render(value, false)}`), at)
+          add(main, key, quote(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
         else if (/^[A-Za-z_]\w*$/.test(name) && !hostVariable.test(name)) {
-          hide(name, value)
+          forSystemd.set(name, checkText(text, at))
           add(main, key, name, at)
-        } else if (key === 'BuildArg') add(main, key, quote(`${escapeExpansions(name)}=${render(value, true)}`), at)
+        } else if (key === 'BuildArg')
+          add(main, key, quote(`${escapeExpansions(name)}=${render([{ text, variable: '' }], at)}`), at)
         else if (/[\r\n\0]/.test(text))
           problems.error(
             at,
@@ -138,8 +163,13 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
     },
     /** Adds the file and its secrets to the conversion. */
     finish(): void {
+      // systemd.exec(5), `EnvironmentFile=`: in double quotes, only these four characters are special.
+      const assignments = Array.from(forSystemd, ([name, text]) => `${name}="${text.replace(/["\\`$]/g, '\\$&')}"\n`)
+      // A rollback keeps today's secret, which may lack a variable of this text. It must not start without a password.
+      const required = Array.from(forSystemd.keys(), (name) => `$$${name}`)
+      if (required.length > 0) add('Service', 'ExecStartPre', `/bin/sh -fuc ': ${required.join(' ')}'`)
       const readers = [
-        ['Service', `${secretStem}.env`, forSystemd],
+        ['Service', `${secretStem}.env`, assignments],
         [main, `${secretStem}.podman.env`, forPodman],
       ] as const
       for (const [section, secret, lines] of readers.filter(([, , { length }]) => length > 0)) {

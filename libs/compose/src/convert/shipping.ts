@@ -15,10 +15,15 @@ export type ShippingRules = {
 const entriesMax = 15_000
 
 /** Whether a file holds variables or secrets. Every machine can read the files of a revision, so it is never one. */
-export const isWithheld = ({ project, secretFiles }: Context, path: string): boolean =>
-  secretFiles.has(path) ||
-  (/\.env$|^\.env\./.test(fileNameOf(path)) && !/example|sample|template|\.dist$/.test(fileNameOf(path))) ||
-  [...project.inputs].some((input) => fileNameOf(input) === fileNameOf(path))
+export function isWithheld({ project, secretFiles }: Context, path: string, entry: DirectoryEntry): boolean {
+  const name = fileNameOf(path)
+  if (secretFiles.has(path) || project.inputs.has(path)) return true
+  if (/^\.env|\.env$/.test(name) && !/example|sample|template|\.dist$/.test(name)) return true
+  // A link or a copy has another path. `.env.example` with the content of `.env` is one too.
+  const content = readBytes(entry, textBytesMax)
+  const text = content.ok ? new TextDecoder().decode(content.value) : ''
+  return text !== '' && [...project.inputs.values()].includes(text)
+}
 
 /** Why other users, or other machines, must not see a file; `undefined` if they may. */
 export function privacyOf(entry: DirectoryEntry): string | undefined {
@@ -45,9 +50,9 @@ export function ship(
   for (const path of open) {
     const entry = project.directory.get(path)
     if (entry === undefined || (path !== start && isIgnored?.(path, entry))) continue
-    if (entry.kind === 'file' && isWithheld(context, path)) {
+    if (entry.kind === 'file' && isWithheld(context, path, entry)) {
       const message = `${path} is not copied with ./${start}, because it holds variables or secrets`
-      if (!/\.ya?ml$/.test(path)) problems.warn(at, message, 'if a container needs it, mount that file by itself')
+      if (!/^[^/]*\.ya?ml$/.test(path)) problems.warn(at, message, 'if a container needs it, mount that file by itself')
       continue
     }
     totalBytes += entry.kind === 'file' ? entry.sizeBytes : 0

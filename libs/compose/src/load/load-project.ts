@@ -18,6 +18,9 @@ import {
 } from './schema.ts'
 import { parseYaml, type YamlNode } from './yaml-nodes.ts'
 
+/** A file from outside the project's directory. `path` appears in problems. */
+export type TextFile = { readonly path: string; readonly text: string }
+
 /** The input of `loadProject`. */
 export type LoadOptions = {
   readonly directory: ProjectDirectory
@@ -27,8 +30,10 @@ export type LoadOptions = {
   readonly file: string
   /** Takes precedence over `COMPOSE_PROJECT_NAME` in `.env`, and over `name`. */
   readonly name?: string | undefined
-  /** Replaces `.env`. `path` appears in problems. */
-  readonly envFile?: { readonly path: string; readonly text: string } | undefined
+  /** Replaces `.env`. */
+  readonly envFile?: TextFile | undefined
+  /** Further Compose files, which are merged last, in this order. */
+  readonly overrides?: readonly TextFile[] | undefined
 }
 
 /** A Compose project after interpolation and merging, without the services whose profiles are not selected. */
@@ -44,8 +49,8 @@ export type Project = {
   readonly configs: ReadonlyMap<string, FileDefinition>
   /** The variables of `.env`. */
   readonly variables: ReadonlyMap<string, Value>
-  /** The paths of the Compose files and env files that were read. Any of them may hold a password. */
-  readonly inputs: ReadonlySet<string>
+  /** The texts of the Compose files and env files, by path. Any of them may hold a password. */
+  readonly inputs: ReadonlyMap<string, string>
   readonly warnings: readonly ComposeProblem[]
 }
 
@@ -61,22 +66,24 @@ type Loader = ReadContext & {
  * @returns on failure all errors and warnings, sorted by file and line
  */
 export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
-  const { directory, file } = options
+  const { directory, file, overrides = [] } = options
   const problems = createProblems()
-  const inputs = new Set(options.envFile && [options.envFile.path])
+  const inputs = new Map([options.envFile ?? [], overrides].flat().map(({ path, text }) => [path, text]))
   const read = (path: string, at: Place = { path, line: 1 }): string | undefined => {
     const entry = directory.get(path)
     const content = entry && readBytes(entry, textBytesMax)
     if (!content?.ok) return content && problems.error(at, `${path}: ${content.error.why}`, content.error.remedy)
-    inputs.add(path)
     const text = new TextDecoder().decode(content.value)
+    inputs.set(path, text)
     return text.includes('\0') ? problems.error(at, `${path} is not text in UTF-8`, 'save it as UTF-8') : text
   }
   const envText = options.envFile?.text ?? read('.env')
   const variables = parseDotenv(options.envFile?.path ?? '.env', envText ?? '', () => undefined, problems)
   const top = { path: file, line: 1 }
   if (directory.get(file) === undefined) problems.error(top, 'there is no such file', 'check the name')
-  const texts = [file, ...overrideOf(file, directory)].map((path) => ({ path, text: read(path) ?? '' }))
+  const texts = [file, ...overrideOf(file, directory)]
+    .map((path) => ({ path, text: read(path) ?? '' }))
+    .concat(overrides)
   const parse = (toValue: (text: string, at: Place) => Value) =>
     mergeDocuments(texts.flatMap(({ path, text }) => parseYaml(path, text, toValue, problems)))
 
@@ -92,9 +99,10 @@ export function loadProject(options: LoadOptions): Result<Project, readonly Comp
       .toLowerCase()
       .replace(/[^a-z\d_-]/g, '')
       .replace(/^[_-]+/, '')
-  // `$PWD/data` is a common way to write `./data`.
-  const builtIn = new Map(Object.entries({ COMPOSE_PROJECT_NAME: name, PWD: variables.get('PWD')?.text ?? '.' }))
-  const lookup: Lookup = (name) => builtIn.get(name) ?? variables.get(name)?.text
+  // `$PWD/data` is a common way to write `./data`, and root runs the containers.
+  const defaults = new Map(Object.entries({ PWD: '.', HOME: '/root' }))
+  const lookup: Lookup = (variable) =>
+    variable === 'COMPOSE_PROJECT_NAME' ? name : (variables.get(variable)?.text ?? defaults.get(variable))
   const root = problems.hasErrors() ? undefined : parse((text, at) => interpolate(text, at, lookup, problems))
   if (problems.hasErrors()) return err(problems.sorted())
 
@@ -151,6 +159,13 @@ function readServices(node: YamlNode | undefined, loader: Loader): ReadonlyMap<s
         `${name} is left out: its profile is not selected`,
         `to run it, add ${first.text} to COMPOSE_PROFILES in .env`,
       )
+      // Its env files must not travel with a directory that another service mounts.
+      const listed = childOf(child, 'env_file')
+      for (const item of listed?.kind === 'list' ? listed.items : []) {
+        const written = childOf(item, 'path') ?? item
+        const resolved = resolvePath(written.kind === 'scalar' ? written.value.text : '/')
+        if (resolved.kind === 'project') loader.read(resolved.path, item.at)
+      }
       continue
     }
     if (!/^[\w.-]+$/.test(name))
@@ -172,7 +187,7 @@ function resolveVariables({ environment, env_file = [], build, ...keys }: Servic
     }
     const [first, ...others] = [...(own ?? [])].filter(([name]) => !values.has(name))
     if (first !== undefined) {
-      const message = `${first[0]} has no value, and is left out${others.length === 0 ? '' : `, like ${others.length} more`}`
+      const message = `this variable has no value, and is left out${others.length === 0 ? '' : `, like ${others.length} more`}`
       loader.problems.warn(first[1].at, message, 'set it in .env; the variables of the shell are not read')
     }
     return values

@@ -30,7 +30,7 @@ export const text: Reader<Value> = (node, context) => {
     if (hasEnvFile) problems.warn(node.at, `the variable ${name} is not set, and counts as empty`, 'set it in .env')
     else {
       const remedy =
-        'create .env beside the Compose file, or name one with --env-file; the variables of the shell are not read'
+        'create .env beside the Compose file, even an empty one, or name one with --env-file; the shell is not read'
       problems.error(node.at, `the variable ${name} is not set, and there is no .env`, remedy)
     }
   }

@@ -57,7 +57,7 @@ const oneOrMore = either<readonly Value[]>(
 
 /** As `HOST:ADDRESS`. */
 const extraHosts = listOf(
-  mapped(matching(/^[^=:]+[=:]./, 'HOST=ADDRESS'), (value) =>
+  mapped(matching(/^[^=:]{1,253}[=:].{1,64}$/, 'HOST=ADDRESS'), (value) =>
     derive(value.text.replace(/[=:]\[?(.*?)\]?$/, ':$1'), value),
   ),
   (value) => value.text,
@@ -119,6 +119,10 @@ const build = fields({
   ),
 })
 
+const replicaCount = mapped(integer, (count, context, node) =>
+  count.value >= 0 && count.value <= 1000 ? count : expected(node, 'a number from 0 to 1000', context),
+)
+
 const deploy = fields({
   mode: mapped(oneOf('replicated', 'global'), ({ value, at }, { problems }) =>
     value === 'global'
@@ -129,7 +133,7 @@ const deploy = fields({
         )
       : undefined,
   ),
-  replicas: integer,
+  replicas: replicaCount,
   resources: fields({
     limits: fields({ cpus: decimal, memory: size, pids: integer }),
     reservations: fields({ memory: size, devices: gpuRequests, ...each(['cpus', 'generic_resources'], ignored()) }),
@@ -153,7 +157,8 @@ export const service = fields({
   ...each(['dns', 'dns_search', 'dns_opt'], texts),
   ...each(['privileged', 'read_only', 'init', 'tty', 'stdin_open', 'oom_kill_disable'], boolean),
   ...each(['mem_limit', 'mem_reservation', 'memswap_limit', 'shm_size'], size),
-  ...each(['pids_limit', 'cpu_shares', 'cpu_quota', 'cpu_period', 'oom_score_adj', 'scale'], integer),
+  ...each(['pids_limit', 'cpu_shares', 'cpu_quota', 'cpu_period', 'oom_score_adj'], integer),
+  scale: replicaCount,
   ...each(['labels', 'annotations', 'sysctls'], pairs),
   ...each(['command', 'entrypoint'], words),
   ...each(['secrets', 'configs'], fileReferences),

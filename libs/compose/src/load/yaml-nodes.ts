@@ -1,5 +1,6 @@
 /** Parses YAML into a tree without aliases and merge keys, in which each node has its line. */
 import {
+  type Document,
   isAlias,
   isMap,
   isScalar,
@@ -37,16 +38,8 @@ export function parseYaml(
   toValue: (text: string, at: Place) => Value,
   problems: Problems,
 ): readonly YamlNode[] {
-  const lineCounter = new LineCounter()
+  const { documents, lineCounter } = parseLeniently(text)
   const placeOf = (offset = 0): Place => ({ path, line: Math.max(lineCounter.linePos(offset).line, 1) })
-  // The failsafe schema leaves every scalar as text, and plain errors quote no line, which may hold a password.
-  const options = {
-    lineCounter,
-    schema: 'failsafe',
-    prettyErrors: false,
-    uniqueKeys: false,
-    logLevel: 'silent',
-  } as const
   const targets = new Map<unknown, unknown>()
   let count = 0
 
@@ -87,13 +80,10 @@ export function parseYaml(
     return { ...base, kind: 'map', entries: new Map([...merged, ...own]) }
   }
 
-  return parseAllDocuments(text, options).flatMap((document) => {
-    // Compose's parser accepts a comment directly after a quote, and continuation lines that are not indented.
-    const [error] = document.errors.filter(
-      ({ code, message }) => code !== 'MISSING_CHAR' || !message.startsWith('Comments'),
-    )
+  return documents.flatMap((document) => {
+    const error = firstErrorOf(document)
     if (error !== undefined) {
-      const reason = error.message.split(/: | "/, 1).join()
+      const reason = error.message.split(/: | "(?!quote)/, 1).join()
       return (
         problems.error(placeOf(error.pos[0]), `invalid YAML: ${reason}`, 'correct the line, or its indentation') ?? []
       )
@@ -107,6 +97,39 @@ export function parseYaml(
   })
 }
 
+/** Compose's parser accepts a comment directly after a quote. */
+const firstErrorOf = ({ errors }: Document) =>
+  errors.find(({ code, message }) => code !== 'MISSING_CHAR' || !message.startsWith('Comments'))
+
+function parse(text: string) {
+  const lineCounter = new LineCounter()
+  // The failsafe schema leaves every scalar as text, and plain errors quote no line, which may hold a password.
+  const options = {
+    lineCounter,
+    schema: 'failsafe',
+    prettyErrors: false,
+    uniqueKeys: false,
+    logLevel: 'silent',
+  } as const
+  const documents = parseAllDocuments(text, options)
+  return { lineCounter, documents, error: documents.map(firstErrorOf).find((error) => error !== undefined) }
+}
+
+/** Compose's parser also accepts a `[…]` or a quoted text that continues without indentation. Such lines get one here. */
+function parseLeniently(text: string) {
+  const first = parse(text)
+  let [current, parsed] = [text, first]
+  for (let bytesLeft = 256 * 1024; parsed.error !== undefined; parsed = parse(current)) {
+    const { message, pos } = parsed.error
+    const isQuote = message.startsWith('Missing closing')
+    const before = isQuote ? current.slice(pos[0]).search(/\S/) + pos[0] : pos[0]
+    bytesLeft -= current.length + 2048
+    if (bytesLeft < 0 || !(isQuote || message.includes('sufficiently indented'))) return first
+    current = `${current.slice(0, before)}${' '.repeat(32)}${current.slice(before)}`
+  }
+  return parsed
+}
+
 /**
  * The text that Compose makes of a scalar; `undefined` for null. Its parser reads `22:22` and `no` as text, but `0440`
  * as the number 288, and `1.10` as 1.1.
@@ -116,6 +139,8 @@ function textOf({ value, type, tag }: Scalar): string | undefined {
   if (type !== 'PLAIN' || tag?.endsWith(':str')) return text
   if (/^(?:~|null|Null|NULL|)$/.test(text)) return undefined
   if (/^(?:True|TRUE|False|FALSE)$/.test(text)) return text.toLowerCase()
+  const [, day, time = '00:00:00'] = /^(\d{4}-(?:0\d|1[0-2])-[0-3]\d)(?:T(\d\d:\d\d:\d\d)Z)?$/.exec(text) ?? []
+  if (day !== undefined) return `${day} ${time} +0000 UTC`
   const digits = /^[-+.\d]/.test(text) ? text.replaceAll('_', '') : ''
   const [, sign, integer] = /^([-+]?)(0x[\da-f]+|0o?[0-7]+|0b[01]+|0|[1-9]\d*)$/i.exec(digits) ?? []
   const whole =
@@ -124,6 +149,6 @@ function textOf({ value, type, tag }: Scalar): string | undefined {
   const number = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i.test(digits) ? Number(digits) : Number.NaN
   if (!Number.isFinite(number)) return text
   // Go's %v.
-  const isExponential = number !== 0 && (Math.abs(number) < 1e-4 || Math.abs(number) >= 1e21)
+  const isExponential = number !== 0 && (Math.abs(number) < 1e-4 || Math.abs(number) >= 1e6)
   return isExponential ? number.toExponential().replace(/e([-+])(\d)$/, 'e$10$2') : `${number}`
 }

@@ -1,6 +1,7 @@
 /** Builds the revision of a directory, whether it has unit files or a Compose project. fleetctl and the SDK both do it here. */
-import type { LoadOptions, NewStorage } from '@cluster/compose'
+import type { NewStorage, TextFile } from '@cluster/compose'
 import { err, ok, type Result } from '@cluster/prelude'
+import { isDropInPath } from '@cluster/quadlet/internal'
 import {
   type BuiltRevision,
   buildRevision,
@@ -16,7 +17,9 @@ export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
   readonly name?: string | undefined
   readonly directoryName: string
   /** Replaces the `.env` of a Compose project. */
-  readonly envFile?: LoadOptions['envFile']
+  readonly envFile?: TextFile | undefined
+  /** The Compose files of overlays. */
+  readonly overrides?: readonly TextFile[] | undefined
   /** The Quadlet files of a Compose project are at the top of `files`, where they are placed like any others. */
   readonly isConverted?: boolean | undefined
 }
@@ -40,7 +43,9 @@ export type BuiltApplication = BuiltRevision & {
 export function findComposeFile(files: SourceTree, only: string | undefined): string | undefined {
   if (only !== undefined) return isComposePath(only) ? only : undefined
   const file = composeFileOf(files)
-  return file !== undefined && readUnitSources(files, undefined).sources.length === 0 ? file : undefined
+  return file !== undefined && readUnitSources(files, undefined).sources.every(({ path }) => isDropInPath(path))
+    ? file
+    : undefined
 }
 
 /** @returns on failure all errors and warnings */
@@ -48,7 +53,7 @@ export async function buildApplication(
   source: ApplicationSource,
 ): Promise<Result<BuiltApplication, readonly SourceProblem[]>> {
   const { files, only, envFile, directoryName } = source
-  const composeFile = findComposeFile(files, only)
+  const composeFile = source.isConverted && only === undefined ? composeFileOf(files) : findComposeFile(files, only)
   if (composeFile !== undefined)
     return (await import('./compose-application.ts')).buildComposeApplication(composeFile, source)
   if (envFile !== undefined || source.isConverted)

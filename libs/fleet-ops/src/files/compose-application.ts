@@ -16,9 +16,9 @@ import { layerTrees } from './overlay.ts'
 
 export function buildComposeApplication(
   file: string,
-  { files: directory, directoryName, name, envFile, isConverted, only: _, ...facts }: ApplicationSource,
+  { files: directory, directoryName, name, envFile, overrides, isConverted, only: _, ...facts }: ApplicationSource,
 ): Result<BuiltApplication, readonly SourceProblem[]> {
-  const project = loadProject({ directory, directoryName, file, name, envFile })
+  const project = loadProject({ directory, directoryName, file, name, envFile, overrides })
   if (!project.ok) return project
   const converted = convertProject(project.value, {
     subdirectory: isConverted ? undefined : composeSubdirectory,
@@ -47,7 +47,7 @@ export function buildComposeApplication(
     files: layerTrees(shipped, unitFiles),
     unitFiles,
     placeOf,
-    inputs: project.value.inputs,
+    inputs: new Set(project.value.inputs.keys()),
     secrets: Object.fromEntries(secrets),
     newStorage,
   })

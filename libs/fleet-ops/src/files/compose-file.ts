@@ -9,6 +9,8 @@ export const composeSubdirectory = 'compose'
 export const isFromCompose = ({ groups }: ApplicationStatus): boolean =>
   groups.some(({ source }) => source?.startsWith(`${composeSubdirectory}/`))
 
+export const isComposeOverride = (path: string): boolean => /^(?:docker-)?compose\.override\.ya?ml$/.test(path)
+
 export const isComposePath = (path: string): boolean => /\.ya?ml$/.test(path)
 
 /** The file that Compose would choose in a directory. */

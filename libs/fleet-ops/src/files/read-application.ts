@@ -1,9 +1,10 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
+import type { TextFile } from '@cluster/compose'
 import { err, ok, type Result } from '@cluster/prelude'
 import { isPathWithin } from '@cluster/prelude/internal'
 import { directoryOf, fileNameOf } from '@cluster/quadlet/internal'
-import type { SourceProblem } from '@cluster/rollout'
+import type { SourceProblem, SourceTree } from '@cluster/rollout'
 import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt } from '@cluster/rollout/internal'
 import {
   type ApplicationSource,
@@ -11,12 +12,13 @@ import {
   buildApplication,
   findComposeFile,
 } from './build-application.ts'
+import { isComposeOverride } from './compose-file.ts'
 import { layerTrees } from './overlay.ts'
 import { createLineLocator } from './quadlet-units.ts'
 import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import type { LineLocator } from './unit-argument.ts'
 
-export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName'> & {
+export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {
   /** The paths of directories whose files replace those of the application; a later one takes precedence. */
   readonly overlays?: readonly string[] | undefined
 }
@@ -49,17 +51,18 @@ export async function readApplication(
     if (found === undefined) return err([notFound(overlay, 'directory')])
     overlays.push({ ...found, prefix: prefixOf(overlay) })
   }
-  const tree = overlays.reduce((below, above) => layerTrees(below, above.tree), base.tree)
+  const tree = overlays.reduce((below, above) => layerTrees(below, withoutOverrides(above.tree)), base.tree)
+  const overrides = overlays.flatMap(readOverrides)
   const nested = overlays.find(({ realPath }) => realPath && base.realPath && isPathWithin(realPath, base.realPath))
   if (nested !== undefined && findComposeFile(tree, only) === undefined) {
     const message = "the overlay is inside the application's directory, where its files count for every environment"
     return err([errorAt({ path: nested.prefix, line: 1 }, message, 'move it beside that directory')])
   }
 
-  const built = await buildApplication({ ...source, files: tree, only, directoryName: base.name })
+  const built = await buildApplication({ ...source, files: tree, only, overrides, directoryName: base.name })
   const typed = (file: string): string => {
-    if (file === '' || file === source.envFile?.path) return file || path
-    return `${(overlays.findLast(({ tree }) => tree.get(file) !== undefined) ?? base).prefix}${file}`
+    if (file === '' || [source.envFile, ...overrides].some((each) => each?.path === file)) return file || path
+    return `${(overlays.findLast(({ tree }) => withoutOverrides(tree).get(file) !== undefined) ?? base).prefix}${file}`
   }
   const asTyped = (problem: SourceProblem) => ({ ...problem, path: typed(problem.path) })
   if (!built.ok) return err(built.error.map(asTyped))
@@ -79,6 +82,20 @@ export async function readApplication(
   return ok({ ...built.value, placeOf, locate, warnings: [...warnings.map(asTyped), ...unused] })
 }
 
+/** An overlay's Compose override is merged after the project's own, and must not replace it. */
+const withoutOverrides = (tree: SourceTree): SourceTree => ({
+  get: (path) => (isComposeOverride(path) && tree.get(path)?.kind === 'file' ? undefined : tree.get(path)),
+})
+
+function readOverrides({ tree, prefix }: Layer): readonly TextFile[] {
+  const top = tree.get('')
+  return (top?.kind === 'directory' ? top.names.filter(isComposeOverride).sort() : []).flatMap((name) => {
+    const entry = tree.get(name)
+    const content = entry?.kind === 'file' ? entry.read() : undefined
+    return content?.ok ? { path: prefix + name, text: new TextDecoder().decode(content.value) } : []
+  })
+}
+
 const notFound = (path: string, what: string): SourceProblem =>
   errorAt({ path, line: 1 }, `there is no such ${what}`, 'check the name, its permissions, or the directory you are in')
 
@@ -86,7 +103,7 @@ const notFound = (path: string, what: string): SourceProblem =>
 function findUnusedFiles({ tree, prefix }: Layer, { revision, inputs }: BuiltApplication): readonly SourceProblem[] {
   const used = new Set([...inputs, ...revision.sources.map(({ path }) => path)])
   return walkTree(tree, '')
-    .filter(({ path, entry }) => entry.kind === 'file' && !used.has(path))
+    .filter(({ path, entry }) => entry.kind === 'file' && !used.has(path) && !used.has(prefix + path))
     .slice(0, 10)
     .map(({ path }) =>
       warningAt(
