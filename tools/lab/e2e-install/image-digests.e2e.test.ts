@@ -140,7 +140,10 @@ it('covers a .image file, a pod and AutoUpdate=, and gives the login to a build'
   )
   await write('blog/Containerfile', `FROM ${privateHost}/blog/base\nENV VERSION=built`)
   await write('blog/own.build', '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit')
-  await write('blog/own.container', `[Container]\nImage=own.build\nPod=blog.pod\n[X-Fleet]\n${quickly}`)
+  await write(
+    'blog/own.container',
+    `[Container]\nImage=own.build\nPod=blog.pod\nRunInit=yes\nExec=sleep 99999\n[X-Fleet]\n${quickly}`,
+  )
   storeVersion(store(), 'blog/base', 'base', 'manifest')
   await sh(`fleetctl secret login --username ci blog/ ${privateHost} < token`)
   expect(await sh('fleetctl apply --yes blog/')).toContain(short(digest))
