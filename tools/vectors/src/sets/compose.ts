@@ -161,9 +161,4 @@ export const composeDeviations: readonly Deviation[] = [
     expected: '-0',
     actual: '0',
   }),
-  deviation('yaml.json: dates', "a date stays as it is written, and does not get the format of Go's time.Time", {
-    at: 'services.a.environment.V0',
-    expected: '2024-01-02 00:00:00 +0000 UTC',
-    actual: '2024-01-02',
-  }),
 ]
