@@ -55,6 +55,15 @@ it('in a mixed cluster, instances run only on machines of the architecture of th
   expect([1, 2].flatMap((number) => cluster.runsOn(`web@${number}.service`)).sort()).toEqual([0, 2])
 })
 
+it('a machine that what-if adds has the architecture of the others', async () => {
+  const { world, put, type } = await createShop('amd64')
+  put(['one'])
+  world.files.set('shop/web@.container', `${unit}Conflicts=web@*\n`)
+  await type('apply --yes --force --no-block shop/')
+  await advance(world, 20_000)
+  expect((await type('what-if add-machine')).stdout).toMatch(/new-machine-1\s+web@2/)
+})
+
 it('a machine removes the images of a file set with that set, and not before', async () => {
   const { cluster, world, put, type, calls } = await createShop('amd64')
   put(['one'])

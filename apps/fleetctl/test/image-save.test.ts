@@ -106,6 +106,12 @@ it('leaves the directory as it was if the engine fails', async () => {
   expect(readSaved()).toMatchObject([{ text: 'base' }])
 })
 
+it('reports a directory that cannot be written', async () => {
+  install('podman', ['base'])
+  writeFileSync(at('shop'), '')
+  expect(await save()).toMatchObject({ exit: 1, stderr: expect.stringContaining('shop/image cannot be written') })
+})
+
 it('refuses a directory with other files, an image that no engine has, and one that differs between them', async () => {
   expect((await save()).stderr).toMatch(/no image shop .*podman: it is not installed.*docker: it is not installed/s)
   install('podman', ['old'])

@@ -505,7 +505,7 @@ it('destroy deletes the secrets of an application that was never applied, and no
 })
 
 it('--only does not believe the metadata that a successor has inherited from a replaced machine', async () => {
-  const { cluster, world, must, type } = await open([{}, { metadata: { role: 'db' } }])
+  const { cluster, world, must, type } = await open([{}, { metadata: { role: 'db', 'fleet.arch': 'arm64' } }])
   const old = cluster.machine(1)
   await must('secret init')
   await cluster.clock.advance(5000)
@@ -517,6 +517,7 @@ it('--only does not believe the metadata that a successor has inherited from a r
   await successor.start()
   await cluster.clock.advance(5000)
   const known = (await cluster.client.listKnownMachines()).find(({ id }) => id === old.id)
+  // The architecture is not inherited at all.
   expect([known?.metadata, { ...known?.apiMetadata }]).toEqual([{ role: 'db' }, {}])
   await must('secret set --yes --only role=db shop/pw', 'one')
   world.files.set('shop/db.service', unit('db', 'Secret=pw', 'MachineMetadata=role=db'))

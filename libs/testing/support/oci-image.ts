@@ -1,7 +1,7 @@
 /** OCI image layouts for tests. Their layers are texts, so no engine can run them. */
 import { createHash } from 'node:crypto'
 
-export type OciImageOptions = {
+type OciImageOptions = {
   readonly layers?: readonly string[]
   /** `OS/ARCHITECTURE`. With several, the layout has an index of them. */
   readonly platforms?: readonly string[]

@@ -97,11 +97,10 @@ it('the images of a file set are removed, except one that has a container or ano
   await cluster.sh(machine, `${engine} tag ${unused} localhost/mine`)
   expect((await removeAll()).toSorted()).toEqual(['localhost/mine', ...names.filter((name) => name !== unused)])
   // The next start loads the image again, without the agent's help.
+  const unit = /web@\d+/.exec(await cluster.sh(machine, "systemctl list-units --state=running 'web@*'"))?.[0]
   await cluster.sh(
     machine,
-    `unit=$(systemctl list-units --plain --no-legend --state=running 'web@*' | cut -d ' ' -f 1)
-    systemctl stop $unit; ${engine} rmi -f $(${engine} images -q); systemctl start $unit
-    until ${engine} ps -q | grep -q .; do sleep 0.1; done`,
+    `fleetctl stop --yes ${unit}; ${engine} rmi -f $(${engine} images -q); fleetctl start ${unit}`,
   )
   expect(await imagesOn(machine)).toHaveLength(1)
 }, 120_000)

@@ -12,12 +12,12 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { err, ok, type Result } from '@cluster/prelude'
-import { blobPathOf, type OciDescriptor, readOciLayout } from '@cluster/rollout/internal'
+import { blobPathOf, type OciDescriptor, ociConfigSchema, readOciLayout } from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { refusal } from '../print/messages.ts'
 import { openDirectory } from './source-tree.ts'
 
-export type SaveRequest = {
+type SaveRequest = {
   readonly image: string
   readonly directory: string
   /** The engines to look in. */
@@ -27,7 +27,7 @@ export type SaveRequest = {
 }
 
 /** `newLayers` and `newBytes` count the layers that the directory did not have. Sizes are compressed ones. */
-export type SavedImage = {
+type SavedImage = {
   readonly engine: string
   readonly platform: string
   readonly layers: number
@@ -37,20 +37,24 @@ export type SavedImage = {
 }
 
 const archiveSchema = v.strictTuple([v.object({ Config: v.string(), Layers: v.array(v.string()) })])
-const configSchema = v.object({
-  architecture: v.string(),
-  os: v.string(),
-  rootfs: v.object({ diff_ids: v.array(v.string()) }),
-})
 const oci = 'application/vnd.oci.image'
 const stagingName = '.saving'
 
 /**
  * The directory has the old image until `index.json` is replaced, and the new one from then on.
  *
- * @throws FleetctlError `fleetctl/refused`; the system's errors
+ * @throws FleetctlError `fleetctl/refused`
  */
-export async function saveImage(request: SaveRequest): Promise<SavedImage> {
+export const saveImage = (request: SaveRequest): Promise<SavedImage> =>
+  writeImage(request).catch((error: unknown) => {
+    if (!(error instanceof Error && 'syscall' in error)) throw error
+    throw refusal(
+      `${request.directory} cannot be written: ${error.message}`,
+      'Check its permissions and the free space.',
+    )
+  })
+
+async function writeImage(request: SaveRequest): Promise<SavedImage> {
   const { image, directory } = request
   const isNew = !existsSync(directory)
   const names = isNew ? [] : await readdir(directory)
@@ -116,7 +120,7 @@ async function convertArchive(staging: string, request: SaveRequest): Promise<Om
     throw refusal(`${image} means several images.`, `Name one with its tag, such as ${image}:latest.`)
   const [{ Config: configPath, Layers: layerPaths }] = listed.output
   const configBytes = await readFile(join(staging, configPath))
-  const { os, architecture, rootfs } = v.parse(configSchema, JSON.parse(configBytes.toString()))
+  const { os, architecture, rootfs } = v.parse(ociConfigSchema, JSON.parse(configBytes.toString()))
   const known = await readIntactLayers(request)
   const had = new Set(known.values())
   await writeFileAtomic(join(directory, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}', { mode: 0o644 })

@@ -68,6 +68,13 @@ it('the image is loaded with the rights of the command that runs it', () => {
   expect(text).toContain('ExecStartPre=+/bin/sh ')
 })
 
+it('a unit with an image cannot reload for a change of its files', () => {
+  const start = '/usr/bin/docker run --rm oci:${FLEET_FILES}/image\nExecReload=/bin/true'
+  expect(build({ ...service(start, 'OnFileChange=reload'), ...image }).errors).toEqual([
+    expect.stringContaining('old image'),
+  ])
+})
+
 const closed = { kind: 'file', sizeBytes: 7, read: () => ok(new TextEncoder().encode('program')) } as const
 
 it.each<[string, Files, RegExp]>([

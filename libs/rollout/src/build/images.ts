@@ -1,5 +1,6 @@
 /** Takes the images that a unit runs as `oci:${FLEET_FILES}/DIRECTORY` into its file set. See docs/own-program.md. */
 import { isQuadletFile } from '@cluster/quadlet'
+import { readFleetSettings } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
   filesPlaceholder,
@@ -53,6 +54,10 @@ export function attachImages(draft: Draft, root: string, context: ImageContext):
     if (path === undefined || !run.image.startsWith(`oci:${root}/`)) return []
     return { run, path, ...collectImage(run, path, context.lineOf(draft, `/${path}`), context) }
   })
+  if (images.length > 0 && readFleetSettings('', draft.options).onFileChange === 'reload') {
+    const message = 'a reload would leave the container on its old image'
+    context.problems.push(errorAt(context.lineOf(draft, 'OnFileChange='), message, 'remove the line'))
+  }
   const renamed = (value: string): string =>
     images.reduce((text, { run, path }) => {
       const name = readsOciDirectories(run.client) ? `oci:${root}/${path}` : shippedImageName(`${root}/${path}`)

@@ -12,7 +12,8 @@ const descriptorSchema = v.object({
 })
 const indexSchema = v.object({ manifests: v.array(descriptorSchema) })
 const manifestSchema = v.object({ config: descriptorSchema, layers: v.array(descriptorSchema) })
-const configSchema = v.object({
+/** The fields of an image's configuration that are used here. */
+export const ociConfigSchema = v.object({
   architecture: v.string(),
   os: v.string(),
   rootfs: v.object({ diff_ids: v.array(v.string()) }),
@@ -75,7 +76,7 @@ export function readOciLayout(tree: SourceTree, prefix: string): Result<OciLayou
     return parsed.success ? ok(parsed.output) : err(`${name} is not valid`)
   }
   function readImage({ config, layers }: v.InferOutput<typeof manifestSchema>): Result<OciImage, string> {
-    const parsed = parse(configSchema, config)
+    const parsed = parse(ociConfigSchema, config)
     if (!parsed.ok) return parsed
     for (const layer of layers) {
       const taken = take(blobPathOf(layer), layer)

@@ -117,3 +117,9 @@ it('finds the one machine among many on which a single change helps, with a few 
     'one more machine with disk=ssd',
   ])
 })
+
+it('does not offer to relabel the architecture of a machine', () => {
+  expect(remedies([unit('a.service', 'MachineMetadata=fleet.arch=arm64')], 'a.service')).toEqual([
+    'one more machine with fleet.arch=arm64',
+  ])
+})
