@@ -3,7 +3,6 @@ import { createHash, randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createKeyedSerialQueue } from '@cluster/prelude/internal'
-import { noteStreamedBytes } from '@cluster/prelude/system'
 import { ensureDirectoryAsync } from './ensure-directory.ts'
 import { flushDirectory, hashFile, ignoring, readChunks, requireSha256, unlessMissing } from './file-access.ts'
 import { createPacedWriter } from './paced-writer.ts'
@@ -68,7 +67,6 @@ export function createLargeFileDirectory(root: string) {
       const [writer, hash, buffer] = [createPacedWriter(file), createHash('sha256'), new Uint8Array(bufferBytes)]
       let buffered = 0
       const drain = async (): Promise<void> => {
-        noteStreamedBytes(buffered)
         hash.update(buffer.subarray(0, buffered))
         await writer.write(buffer.subarray(0, buffered))
         buffered = 0

@@ -100,20 +100,6 @@ export function releaseMemoryWhenIdle(pauseMsMax?: number): void {
   if (runtime !== undefined) setInterval(createMemoryReleaser(runtime, pauseMsMax), memoryCheckIntervalMs).unref()
 }
 
-const streamedBytesPerScavenge = 4 * 1024 * 1024
-let streamedBytes = 0
-
-/**
- * Call it for the bytes of a fast stream. Their buffers are outside the heap, so they cause no scavenge. V8 lets them pile
- * up and then collects the whole heap, which took half the time of an upload. Does nothing without `--expose-gc`.
- */
-export function noteStreamedBytes(count: number): void {
-  streamedBytes += count
-  if (streamedBytes < streamedBytesPerScavenge) return
-  streamedBytes = 0
-  globalThis.gc?.({ type: 'minor' })
-}
-
 /** The runtime of the calling thread; `undefined` unless Node runs with `--expose-gc`. */
 function nodeRuntime(): MemoryRuntime | undefined {
   const { gc } = globalThis

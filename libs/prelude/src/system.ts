@@ -9,7 +9,6 @@ export {
   createMemoryReleaser,
   type MemoryRuntime,
   memoryCheckIntervalMs,
-  noteStreamedBytes,
   releaseMemoryWhenIdle,
 } from './system-memory.ts'
 export { systemRandom } from './system-random.ts'

@@ -1,6 +1,5 @@
 /** Sends this member's copies of large files to machines and to users, within limits for each caller. */
 import { getHeader, type HttpRequest, type HttpResponse, textResponse } from '@cluster/http/internal/portable'
-import { noteStreamedBytes } from '@cluster/prelude/system'
 import { linkPath } from '../streams/protocol.ts'
 import type { LargeFileContext } from './ports.ts'
 
@@ -56,7 +55,6 @@ export function createLargeFileServer({ storage, events }: LargeFileContext, onM
       try {
         for await (const chunk of storage.read(sha256, offset, end - offset)) {
           events.largeFileBytes('sent', chunk.length)
-          noteStreamedBytes(chunk.length)
           // The listener asks for the next chunk before it has sent this one.
           yield chunk.slice()
         }
