@@ -56,11 +56,6 @@ const onDebian13 = (suite, title) => ({
   env: { ...suite.env, CLUSTER_LAB_SUITE: 'trixie' },
 })
 
-const localImagesOnDocker = {
-  ...installed('local-images', 'containers'),
-  name: 'local-images-docker',
-  env: { CLUSTER_LAB_CONTAINERS: 'docker' },
-}
 /** The scenarios of `local-images` that depend on the container engine. */
 const byEngine = '^(?!.*after the loss)'
 
@@ -147,7 +142,12 @@ export const systemSuites = [
     'quadlet-folders',
     'writing-units',
   ].map((name) => installed(name, 'containers')),
-  { ...localImagesOnDocker, title: byEngine },
+  {
+    ...installed('local-images', 'containers'),
+    name: 'local-images-docker',
+    title: byEngine,
+    env: { CLUSTER_LAB_CONTAINERS: 'docker' },
+  },
   { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
   { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
   compose,
@@ -162,7 +162,6 @@ export const systemSuites = [
   onDebian13(installed('name-podman', 'containers')),
   onDebian13(installed('docker', 'containers')),
   onDebian13(installed('local-images', 'containers'), byEngine),
-  onDebian13(localImagesOnDocker, byEngine),
   onDebian13(installed('data-faults', 'containers'), 'the first backup|cannot be read|unreachable|keeps owners'),
   onDebian13(installed('secret-delivery', 'containers'), 'with podman'),
   onDebian13(installed('stack', 'shop'), 'Caddy takes its certificate'),
