@@ -7,6 +7,7 @@ import type { Registry } from '../registry/registry.ts'
 
 /** A machine's copies of large files, by SHA-256. They outlive a reboot. */
 export type LargeFileStorage = {
+  /** The hashes of all complete copies. */
   readonly list: () => Promise<readonly string[]>
   /** The free space of the disk. */
   readonly freeBytes: () => Promise<number>
@@ -16,12 +17,14 @@ export type LargeFileStorage = {
   readonly read: (sha256: string, offset: number, lengthBytes: number) => AsyncIterable<Uint8Array>
   /** Begins a copy. Calls of the writer do not overlap, and `discard` is the last. */
   readonly create: () => Promise<{
+    /** The caller may reuse `bytes` afterwards. */
     readonly append: (bytes: Uint8Array) => Promise<void>
     /** Stores the copy durably if it has this hash, and returns whether it has. */
     readonly commit: (sha256: string) => Promise<boolean>
     /** Deletes what was not committed. */
     readonly discard: () => Promise<void>
   }>
+  /** Deletes a copy, if there is one. */
   readonly remove: (sha256: string) => Promise<void>
 }
 

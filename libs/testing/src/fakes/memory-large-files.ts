@@ -3,6 +3,7 @@ import type { LargeFileStorage } from '@cluster/fleet'
 import { readBytes } from '@cluster/http/internal/portable'
 import { sha256Hex } from '@cluster/rollout/internal'
 
+/** The storage of a test machine, with the means to fill its disk and to damage a copy. */
 export type MemoryLargeFiles = LargeFileStorage & {
   /** The copies by their name. Put other bytes under a name to damage that copy. */
   readonly copies: Map<string, Uint8Array>

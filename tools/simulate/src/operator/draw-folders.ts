@@ -3,7 +3,7 @@ import type { Draw } from './draw.ts'
 import { stemOf } from './unit-files.ts'
 
 type Kind = 'server' | 'database' | 'job' | 'other'
-export type UnitFile = { path: string; readonly kind: Kind; readonly settings: string }
+export type UnitFile = { path: string; readonly kind: Kind; settings: string }
 
 export type Folder = {
   /** With its slash. */

@@ -11,6 +11,8 @@ export function drawScript(seed: number): readonly string[] {
   const machineCount = pick(1, 2, 2, 3, 3, 3, 3, 4, 4, 5)
   const members = machineCount < 3 ? pick(1, 1, 0) : pick(3, 3, 0)
   const folders = seed % 8 === 7 ? [composeProject(draw)] : drawFolders(draw)
+  // Each version of a large file is hashed on every member, so only a quarter of the seeds have one.
+  if (members > 0 && seed % 4 === 0) for (const folder of folders) addLargeFile(folder)
   const wordsOf = (folder: Folder) => createVocabulary(draw, folder, machineCount)
   const lines = [
     `cluster machines=${machineCount} members=${members} ${maybe(0.3, 'view=slice')}`,
@@ -44,14 +46,13 @@ export function drawScript(seed: number): readonly string[] {
     ])
     lines.push(...round(), maybe(0.3, 'sleep 1', 'sleep 5', 'sleep 20'), maybe(0.25, 'check'))
   }
-  // Each version of a large file is hashed on every member, so only a quarter of the seeds have one.
-  const shipped = members > 0 && seed % 4 === 0 ? lines.map(withLargeFile) : lines
-  return [...shipped, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
+  return [...lines, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
 }
 
 /** Gives the web server of an application a program that is too large for the store. */
-const withLargeFile = (line: string): string =>
-  line.startsWith('write shop/web@.service') ? `${line} File=web.bin` : line
+function addLargeFile({ files }: Folder): void {
+  for (const each of files) if (each.path === 'shop/web@.service') each.settings += ' File=web.bin'
+}
 
 function setSecrets({ files, name }: Folder): readonly string[] {
   const hasSecret = files.some(({ settings }) => settings.includes('Secret='))
