@@ -126,7 +126,7 @@ export const secretBugs: readonly PlantedBug[] = [
     file: 'libs/quadlet/src/secrets.ts',
     find: "secret.type === 'env' &&",
     replace: "secret.type === '' &&",
-    test: ['apps/fleetctl/test/secret-variables.test.ts'],
+    test: ['libs/quadlet/test/secret-variables.test.ts'],
   },
   {
     name: 'grant-limit-halved',

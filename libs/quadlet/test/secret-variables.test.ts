@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { translateQuadlet } from '@cluster/quadlet'
 import { relaxedEscapeWordSyntax, secretsPlaceholder, wordsUntilError } from '@cluster/unit-file/internal'
 import { beforeEach, expect, it } from 'vitest'
+import { translateQuadlet } from '../src/translate.ts'
 
 let root = ''
 beforeEach(() => {
