@@ -4,9 +4,8 @@
  * @packageDocumentation
  */
 
-export type { NewStorage } from './convert/context.ts'
+export type { GeneratedFile, NewStorage } from './convert/context.ts'
 export { type Conversion, type ConvertOptions, convertProject } from './convert/convert-project.ts'
-export type { GeneratedFile } from './convert/quadlet-writer.ts'
 export { createProjectDirectory, type DirectoryEntry, type ProjectDirectory } from './directory.ts'
 export { type LoadOptions, loadProject, type Project, type TextFile } from './load/load-project.ts'
 export type { Network, Service, Volume } from './load/schema.ts'

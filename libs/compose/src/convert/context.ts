@@ -3,7 +3,15 @@ import type { Project } from '../load/load-project.ts'
 import type { Service } from '../load/schema.ts'
 import type { Place, Problems } from '../problem.ts'
 import type { Deployed } from './deployed.ts'
-import type { GeneratedFile } from './quadlet-writer.ts'
+
+/** A Quadlet file, or a file that one names. */
+export type GeneratedFile = {
+  /** Relative to the project's directory. */
+  readonly path: string
+  readonly text: string
+  /** For each line, from the first, the line of the Compose file that it comes from. Later lines come from the last. */
+  readonly origins: readonly Place[]
+}
 
 /** A volume, or a writable path of the project, that no unit of the cluster has yet. */
 export type NewStorage = {

@@ -5,10 +5,9 @@ import { resolvePath } from '../directory.ts'
 import type { Project } from '../load/load-project.ts'
 import { type ComposeProblem, createProblems } from '../problem.ts'
 import { writeContainer } from './container.ts'
-import type { Context, NewStorage } from './context.ts'
+import type { Context, GeneratedFile, NewStorage } from './context.ts'
 import { planStartOrder } from './dependencies.ts'
 import { checkRenamedDirectory, readDeployed } from './deployed.ts'
-import type { GeneratedFile } from './quadlet-writer.ts'
 
 /** The options of `convertProject`. */
 export type ConvertOptions = {

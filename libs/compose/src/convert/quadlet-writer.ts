@@ -9,15 +9,6 @@ import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'
 import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
 
-/** A Quadlet file, or a file that one names. */
-export type GeneratedFile = {
-  /** Relative to the project's directory. */
-  readonly path: string
-  readonly text: string
-  /** For each line, from the first, the line of the Compose file that it comes from. Later lines come from the last. */
-  readonly origins: readonly Place[]
-}
-
 export type QuadletWriter = ReturnType<typeof createQuadletWriter>
 
 type Line = { readonly key: string; readonly value: string; readonly at: Place }

@@ -10,7 +10,7 @@ import {
   type SourceProblem,
   type SourceTree,
 } from '@cluster/rollout'
-import type { ApplicationSource, BuiltApplication } from './build-application.ts'
+import type { ApplicationSource, BuiltApplication } from './application-source.ts'
 import { composeSubdirectory } from './compose-file.ts'
 import { layerTrees } from './overlay.ts'
 
