@@ -6,12 +6,8 @@ import { isPathWithin } from '@cluster/prelude/internal'
 import { directoryOf, fileNameOf } from '@cluster/quadlet/internal'
 import type { SourceProblem, SourceTree } from '@cluster/rollout'
 import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt } from '@cluster/rollout/internal'
-import {
-  type ApplicationSource,
-  type BuiltApplication,
-  buildApplication,
-  findComposeFile,
-} from './build-application.ts'
+import type { ApplicationSource, BuiltApplication } from './application-source.ts'
+import { buildApplication, findComposeFile } from './build-application.ts'
 import { isComposeOverride } from './compose-file.ts'
 import { layerTrees } from './overlay.ts'
 import { createLineLocator } from './quadlet-units.ts'
