@@ -164,6 +164,21 @@ describe('a revision', () => {
     expect(running('one')).toBe(version)
   })
 
+  it('fixes the image of a container that depends on one whose name ends in "login"', async () => {
+    const { run, running } = await open({
+      'login.container': `[Container]\nImage=${image}\n${quickly}`,
+      'one.container': `[Unit]\nWants=login.service\n[Container]\nImage=${image}\n${quickly}`,
+    })
+    await run('apply shop/')
+    expect(running('one')).toBe('1')
+  })
+
+  it('says which tags it cannot fix, and --pull does not claim that they have not moved', async () => {
+    const { run } = await open({ 'web@.container': web('PodmanArgs=--platform=linux/amd64') })
+    expect(await run('apply shop/')).toContain(`image ${image} gets no digest`)
+    expect(await run('apply --pull shop/')).not.toContain('No image tag has moved')
+  })
+
   it('takes a running unit over without a new image', async () => {
     const { registry, run, running } = await open({
       'one.service': `[Service]\nExecStart=podman run ${image}\n${quickly}`,

@@ -215,7 +215,7 @@ export const plan = wireObject({
       jobs: v.optional(v.object({ units: v.array(text), areEnded: v.boolean() })),
     }),
   ),
-  /** The image tags of each group. `resolve` is for `resolveImage`, and a client adds `problem` if that gives no digest. */
+  /** The image tags of each group. `resolve` is for `resolveImage`, and `problem` says why a tag gets no new digest. */
   images: v.optional(
     v.array(
       v.object({

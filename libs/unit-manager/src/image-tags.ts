@@ -4,7 +4,7 @@
  * @see docs/decisions/054-image-digests.md
  */
 import type { UnitOption } from '@cluster/unit-file'
-import { findContainerRunCommands } from '@cluster/unit-file/internal'
+import { containerRunOptionValue, findContainerRunCommands } from '@cluster/unit-file/internal'
 import { findWrittenImages, providesOwnImages, type WrittenImage } from './unit-images.ts'
 
 /** `[HOST[:PORT]/]PATH[:TAG]`. */
@@ -21,6 +21,16 @@ export const findImageTags = (unit: string, options: readonly UnitOption[]): rea
     ? []
     : findWrittenImages(unit, options).filter(({ image, written }) => isImageTag(image) && !written.includes('%'))
 
+/** The tags of all `run` commands as they are written, also those that `findImageTags` leaves out. `--pull=never` names no tag. */
+export const findRunTags = (options: readonly UnitOption[]): readonly string[] =>
+  options
+    .flatMap((option) => (isStartCommand(option) ? runsOf(option.value) : []))
+    .filter((run) => containerRunOptionValue(run, 'pull') !== 'never')
+    .map(({ image }) => image)
+    .filter((image) => isImageTag(image.replace(/%\w|\$\{\w+\}/g, 'x')))
+
+const isStartCommand = ({ section, name }: UnitOption): boolean => section === 'Service' && name.startsWith('ExecStart')
+
 /** Each occurrence costs a parse of its line. */
 const occurrencesMax = 32
 /** podman refuses a digest together with this label. */
@@ -32,7 +42,7 @@ export const withImageDigests = (
   digests: ReadonlyMap<string, string>,
 ): readonly UnitOption[] =>
   options.map((option) => {
-    if (option.section !== 'Service' || !option.name.startsWith('ExecStart')) return option
+    if (!isStartCommand(option)) return option
     const value = [...new Set(imagesOf(option.value))].reduce((line, image) => {
       const digest = digests.get(image)
       return digest === undefined ? line : withDigest(line, image, digest)
@@ -40,8 +50,8 @@ export const withImageDigests = (
     return value === option.value ? option : { ...option, value: value.replace(autoUpdateLabel, '') }
   })
 
-const imagesOf = (line: string): readonly string[] =>
-  findContainerRunCommands(line.replaceAll('\\\n', ' ')).map(({ image }) => image)
+const runsOf = (line: string) => findContainerRunCommands(line.replaceAll('\\\n', ' '))
+const imagesOf = (line: string): readonly string[] => runsOf(line).map(({ image }) => image)
 
 /** The word may also be a container's name or an argument, as in `run --name redis redis redis`. The parser decides. */
 function withDigest(line: string, image: string, digest: string): string {

@@ -25,7 +25,7 @@ export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
-export { findImageTags, isImageTag, withImageDigests } from './image-tags.ts'
+export { findImageTags, findRunTags, isImageTag, withImageDigests } from './image-tags.ts'
 export {
   isQuotable,
   lastLogLines,

@@ -61,16 +61,26 @@ export function findWrittenImages(unit: string, options: readonly UnitOption[]):
   return runs.map(({ client, image, written }) => ({ client, image, written }))
 }
 
+/** The variables that tell docker or podman where and how to pull. */
+const engineVariable =
+  /\b(?:DOCKER_(?:HOST|CONTEXT|CONFIG|AUTH_CONFIG|CERT_PATH|DEFAULT_PLATFORM|CONTENT_TRUST)|CONTAINER_(?:HOST|CONNECTION)|CONTAINERS_\w+|CONTAINERD_\w+|REGISTRY_AUTH_FILE|https?_proxy)=/i
+
+/** A single command that provides no image, whatever its paths and container names are. */
+const housekeepingCommand =
+  /^[-+!:]*(?:\S*\/)?(?:mkdir|chown|chmod|install|touch|rm|(?:docker|podman|nerdctl) +(?:rm|kill|stop)) [^;]*$/
+
 /**
  * Whether the unit may get its images in a way that a plain `pull` does not: it logs in, builds them, or has another
  * daemon or proxy. A failed pull then does not mean that the unit cannot start.
  */
 export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
-  valuesOf(options, /^Environment$/).some(
-    (line) => !loginAssignment.test(line) && /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
+  valuesOf(options, /^Environment$/).some((line) => !loginAssignment.test(line) && engineVariable.test(line)) ||
+  ownCommands(options, /^ExecStart/)
+    .flatMap((line) => findContainerRunCommands(line, ['run', 'create', 'pull']))
+    .some(({ hasGlobalOptions, image }) => hasGlobalOptions || image.startsWith('localhost/')) ||
+  ownCommands(options, /^ExecStartPre$/).some(
+    (line) => /\b(?:login|build|load|import|tag)\b/.test(line) && !housekeepingCommand.test(line),
   ) ||
-  ownCommands(options, /^ExecStart/).some((line) => /\b(?:docker|podman|nerdctl) +-| localhost\//.test(line)) ||
-  ownCommands(options, /^ExecStartPre$/).some((line) => /\b(?:login|build|load|import|tag)\b/.test(line)) ||
   options.some(({ name, value }) => /^(?:Requires|Wants)$/.test(name) && /(?:build|image|login)\.service/.test(value))
 
 /** The commands without what `apply` has written for host paths, and for shipped images, which a prefetch loads too. */

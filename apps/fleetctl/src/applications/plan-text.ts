@@ -121,7 +121,7 @@ function paceOf({ instances, isGlobal, maxUnavailable, spare, canary }: Group): 
 function imageNoteOf({ image, before, digest, resolve, problem }: NonNullable<ApplicationPlan['images']>[number]) {
   const short = (whole: string): string => whole.slice(0, 'sha256:'.length + 12)
   if (problem !== undefined)
-    return `image ${image} ${before === undefined ? 'gets no digest' : 'keeps its digest'}, because it cannot be pulled: ${problem}`
+    return `image ${image} ${before === undefined ? 'gets no digest' : 'keeps its digest'}, because ${problem}`
   if (digest !== undefined)
     return digest === before ? [] : `image ${image}: ${before ? `${short(before)} -> ` : ''}${short(digest)}`
   return resolve === undefined

@@ -39,7 +39,7 @@ export async function planRevision(
     onPull?.(image)
     const reply = await fleet.resolveImage(application, { group, image, ...resolve }, signal)
     const { kind, digest, text = '', hint = `check that a machine can pull ${image}` } = reply
-    if (digest === undefined) problems.set(image, text)
+    if (digest === undefined) problems.set(image, `it cannot be pulled: ${text}`)
     else digests.push({ image, digest })
     if (digest !== undefined || options.isForced || (kind === 'skipped' && before === undefined)) continue
     const source = first.groups.find(({ name }) => name === group)?.source
@@ -53,7 +53,10 @@ export async function planRevision(
     })
   }
   const plan = digests.length === 0 ? first : await fleet.planApplication(application, { ...request, digests }, signal)
-  const images = plan.images?.map(({ resolve: _resolved, ...each }) => ({ ...each, problem: problems.get(each.image) }))
+  const images = plan.images?.map(({ resolve: _resolved, ...each }) => ({
+    ...each,
+    problem: each.problem ?? problems.get(each.image),
+  }))
   return { ...plan, images, refusals: [...refusals, ...plan.refusals] }
 }
 

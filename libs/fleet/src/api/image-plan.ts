@@ -12,7 +12,13 @@ import { groupOf, keptAfterFailure, wantedRevision, withKeptGroups } from '@clus
 import { matchesMetadata, readPlacementSettings } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
-import { findImageTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager/internal'
+import {
+  findImageTags,
+  findRunTags,
+  findUnitImages,
+  providesOwnImages,
+  withImageDigests,
+} from '@cluster/unit-manager/internal'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 
 export type PlannedImage = NonNullable<ApplicationPlan['images']>[number]
@@ -27,6 +33,9 @@ type Digests = ReadonlyMap<string, string | undefined>
 
 /** Bounds the work for a long chain of `MachineOf=`. */
 const peersMax = 16
+
+const noPlainPull =
+  'the unit is confined or may get it in a way of its own; machines may differ, unless you write a digest'
 
 /** The content with digests, and its tags. Those that have yet to be resolved name the machines that may do so. */
 export function pinImages(
@@ -47,7 +56,10 @@ export function pinImages(
   const pin = (group: string, text: string): string => {
     const options = mayRunContainers(text) ? readOptionsOrEmpty(text) : []
     const pins = new Map<string, string>()
-    for (const { client, image, written } of tagsOf(group, options)) {
+    const tags = tagsOf(group, options)
+    for (const image of findRunTags(options).filter((each) => !tags.some(({ written }) => written === each)))
+      images.set(`${group} ${image} as written`, { group, image, problem: noPlainPull })
+    for (const { client, image, written } of tags) {
       const source = [known.get(group), ofAnyGroup].find((each) => each?.has(image))
       const [key, before, isWanted] = [`${group} ${image}`, source?.get(image), isPull || source === undefined]
       const digest = (isWanted ? given.get(image) : undefined) ?? before
@@ -117,13 +129,14 @@ function findKnownDigests(
   return known
 }
 
-/** Like `findImageTags`, but a `.image` unit of the revision that only pulls does not count as a source of its own. */
+/** Like `findImageTags`, but a container of the revision, or a `.image` unit that only pulls, is no source of images. */
 function createTagFinder({ groups }: Revision) {
   const isPlainPull = ({ text }: RevisionGroup): boolean =>
     /^ExecStart=\S+ image pull [^\s-]\S*$/m.test(text) &&
     !/^(?:ImageTag|EnvironmentFile)=/m.test(text) &&
     !providesOwnImages(readOptionsOrEmpty(text))
-  const plain = new Set(groups.filter(isPlainPull).map(({ name }) => name))
+  const isContainer = ({ text }: RevisionGroup): boolean => /^\[X-Container\]$/m.test(text)
+  const plain = new Set(groups.filter((group) => isContainer(group) || isPlainPull(group)).map(({ name }) => name))
   return (group: string, options: readonly UnitOption[]) =>
     options.some(({ name }) => name === 'X-Build')
       ? []

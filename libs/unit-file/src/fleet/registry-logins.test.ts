@@ -15,6 +15,8 @@ it.each([
   ['ExecStart=podman build --tag localhost/app /srv', registries],
   ['ExecStart=podman kube play app.yaml', registries],
   [`ExecStart=docker run \${IMAGE}`, registries],
+  [`ExecStart=docker run registry.\${DOMAIN}/app`, registries],
+  [`ExecStart=docker run a.io/app:\${TAG}`, ['a.io']],
   ['Environment=DOCKER_CONFIG=/etc/own\nExecStart=docker run nginx', []],
   ['User=app\nExecStart=docker run nginx', []],
 ])('%j needs the logins of %j', (lines, needed) => {

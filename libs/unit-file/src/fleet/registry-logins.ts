@@ -42,6 +42,7 @@ export function findNeededLogins(options: readonly UnitOption[], logins: readonl
   )
   const find = (...verbs: string[]) => commands.flatMap((command) => findContainerRunCommands(command, verbs))
   const images = find('run', 'create', 'pull').map(({ image }) => image)
-  if (find('build', 'kube', 'compose').length > 0 || images.some((image) => /^[$%]/.test(image))) return logins
+  if (find('build', 'kube', 'compose').length > 0 || images.some((image) => /^[$%]|^[^/]*[$%][^/]*\//.test(image)))
+    return logins
   return logins.filter((login) => images.some((image) => loginSecretOf(registryOfImage(image)) === login))
 }

@@ -5,6 +5,8 @@ import { relaxedEscapeWordSyntax, wordsUntilError } from '../syntax/words.ts'
 export type ContainerRunCommand = {
   /** The client program as written: `/usr/bin/docker`. */
   readonly client: string
+  /** The client has options of its own, as in `docker --host X run`. */
+  readonly hasGlobalOptions: boolean
   /** The options ahead of the image, with their values. */
   readonly options: readonly string[]
   /** The image as written; empty if it is missing. */
@@ -55,7 +57,8 @@ export function findContainerRunCommands(
     if (run === -1 || !isRun) return []
     const rest = more.slice(run + 1)
     const count = countArgsBeforeImage(rest)
-    return [{ client, options: rest.slice(0, count), image: rest[count] ?? '' }]
+    const hasGlobalOptions = more[0]?.startsWith('-') === true
+    return [{ client, hasGlobalOptions, options: rest.slice(0, count), image: rest[count] ?? '' }]
   })
 }
 
