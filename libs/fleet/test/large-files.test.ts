@@ -412,6 +412,16 @@ describe('an agent', () => {
     expect(downloads).toEqual([2 * quarter, 2 * quarter + 1])
   })
 
+  it('waits for a member that does not answer once, and not for each file', async () => {
+    await using cluster = await openCluster()
+    const downloads = disturbFirst(cluster, async function* () {
+      yield await cluster.clock.sleep(5000).then(() => Promise.reject(new Error('timed out')))
+    })
+    const parts = Array.from({ length: 12 }, (_, at) => [`parts/${at}`, program(at + 2)])
+    await cluster.apply({ ...shop(1, 'File=parts'), ...Object.fromEntries(parts) })
+    expect(downloads.filter((bytes) => bytes === 0)).toHaveLength(1)
+  })
+
   it('fetches a file again that arrives damaged', async () => {
     await using cluster = await openCluster()
     const downloads = disturbFirst(cluster, async function* (body) {

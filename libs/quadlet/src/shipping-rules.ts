@@ -3,8 +3,9 @@ import type { UnitOption } from '@cluster/unit-file'
 import { containerRunOptionValue, findContainerRunCommands } from '@cluster/unit-file/internal'
 import { valuesOfKey } from './folder-unit.ts'
 
+/** A body that ends in `...` within its first line is an example, as in the README of the npm package dotenv. */
 const privateKey =
-  /-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[nr])+[\w+/:-]{4}|AGE-SECRET-KEY-1[A-Z0-9]{50}|PuTTY-User-Key-File-\d: /
+  /-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[nr])+(?![\w+/]{0,64}\.{3})[\w+/:-]{4}|AGE-SECRET-KEY-1[A-Z0-9]{50}|PuTTY-User-Key-File-\d: /
 
 export const holdsPrivateKey = (bytes: Uint8Array): boolean => privateKey.test(new TextDecoder().decode(bytes))
 

@@ -12,6 +12,8 @@ const downloadsAtOnce = 2
 const slowest = { bytes: 4 * 1024 * 1024, perMs: 30_000 } as const
 /** The mean wait before the members are asked again. */
 const retryMs = 1000
+/** A member that was down or slow is asked last for this long. Otherwise each of a hundred files could wait for its timeout. */
+const avoidMs = 60_000
 
 /**
  * Returns a function that resolves when this machine has an intact copy. It throws FleetError `fleet/no-space`, or
@@ -19,24 +21,32 @@ const retryMs = 1000
  */
 export function createDownloader(context: LargeFileContext) {
   const [enqueue, permits] = [createKeyedSerialQueue(), createSemaphore(downloadsAtOnce)]
+  const avoidedUntilMs = new Map<string, number>()
   return (file: LargeFileId, signal: AbortSignal): Promise<void> =>
     enqueue(file.sha256, async () => {
       if ((await context.storage.verify(file.sha256)) !== undefined) return
-      await withPermit(permits, signal, () => download(context, file, signal))
+      await withPermit(permits, signal, () => download(context, file, avoidedUntilMs, signal))
     })
 }
 
 /** Asks the members in random order, each for the rest, until a round gains nothing. */
-async function download(context: LargeFileContext, file: LargeFileId, signal: AbortSignal): Promise<void> {
+async function download(
+  context: LargeFileContext,
+  file: LargeFileId,
+  avoidedUntilMs: Map<string, number>,
+  signal: AbortSignal,
+): Promise<void> {
   const { peers, clock, random } = context
+  const rankOf = (url: string) => random.next() + (clock.monotonicMs() < (avoidedUntilMs.get(url) ?? -Infinity) ? 1 : 0)
   let copy = await openPartialCopy(context, file)
   try {
     for (let mostBytes = 0; ; mostBytes = Math.max(mostBytes, copy.receivedBytes())) {
-      const members = ((await peers?.list()) ?? []).map((url) => ({ url, rank: random.next() }))
+      const members = ((await peers?.list()) ?? []).map((url) => ({ url, rank: rankOf(url) }))
       const reasons = new Map<string, Interruption>()
       for (const { url } of members.sort((one, other) => one.rank - other.rank)) {
         const interruption = await receive(context, `${url}${largeFilesPath}/${file.sha256}`, copy, signal)
         if (interruption !== undefined) reasons.set(url, interruption)
+        if (interruption?.hasStalled) avoidedUntilMs.set(url, clock.monotonicMs() + avoidMs)
         if (copy.receivedBytes() < file.sizeBytes) continue
         if (await copy.commit()) return
         reasons.set(url, { text: 'the content has another SHA-256' })
@@ -56,7 +66,7 @@ async function download(context: LargeFileContext, file: LargeFileId, signal: Ab
   }
 }
 
-type Interruption = { readonly text: string; readonly isBusy?: true }
+type Interruption = { readonly text: string; readonly isBusy?: true; readonly hasStalled?: true }
 
 /** Appends what one member sends. */
 async function receive(
@@ -73,14 +83,14 @@ async function receive(
       if (status !== 206) break
       await copy.append(chunk)
       if (clock.monotonicMs() - window.startMs < slowest.perMs) continue
-      if (copy.receivedBytes() - window.offset < slowest.bytes) return { text: 'it is too slow' }
+      if (copy.receivedBytes() - window.offset < slowest.bytes) return { text: 'it is too slow', hasStalled: true }
       window = { startMs: clock.monotonicMs(), offset: copy.receivedBytes() }
     }
     if (status === 429) return { text: 'it is busy', isBusy: true }
     return status === 206 ? undefined : { text: status === 404 ? 'it has no copy' : `it answers with HTTP ${status}` }
   } catch (error) {
     if (signal.aborted || isClusterError(error, 'fleet/no-space')) throw error
-    return { text: describeError(error)[0] ?? '' }
+    return { text: describeError(error)[0] ?? '', hasStalled: true }
   } finally {
     events.largeFileBytes('downloaded', copy.receivedBytes() - offset)
   }

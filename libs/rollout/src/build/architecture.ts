@@ -82,6 +82,8 @@ const foreignSystems = [
 export function findProgramNeeds(draft: Draft, root: string, context: ArchitectureContext): readonly PlatformNeed[] {
   const program = new RegExp(`^[@:+!]*"?${root}/([^\\s"]+)`)
   const commands = draft.options.filter(({ name }) => name.startsWith('Exec'))
+  const isEmulated = () =>
+    unitFromText(draft.name, renderOptions(draft.options)).requirements.metadata.has(architectureKey)
   return [...new Set(commands.flatMap(({ value }) => program.exec(value)?.[1] ?? []))].flatMap((path) => {
     const entry = context.tree.get(path)
     const head = new Uint8Array(20)
@@ -92,7 +94,7 @@ export function findProgramNeeds(draft: Draft, root: string, context: Architectu
     const startsWith = (bytes: readonly number[]): boolean => bytes.every((byte, at) => head[at] === byte)
     const at = context.lineOf(draft, `/${path}`)
     const [system] = foreignSystems.find(([, magic]) => startsWith(magic)) ?? []
-    if (system !== undefined)
+    if (system !== undefined && !isEmulated())
       context.problems.push(errorAt(at, `${path} is a program for ${system}`, 'build it for Linux, as with GOOS=linux'))
     const architecture = elfMachines[new DataView(head.buffer).getUint16(18, head[5] === 1)]
     if (!startsWith([0x7f, 0x45, 0x4c, 0x46]) || architecture === undefined) return []

@@ -108,6 +108,24 @@ it('any damage to any file of an image is refused', () => {
   )
 })
 
+it('of a directory that podman has saved to twice, only the image with the name is shipped', () => {
+  const next = createOciImage('image', { layers: ['base', 'next'] })
+  const [old, now] = [image, next].map((files) => JSON.parse(files['image/index.json'] ?? '').manifests[0])
+  const named = (each: object, name: string) => ({
+    ...each,
+    annotations: { 'org.opencontainers.image.ref.name': name },
+  })
+  const saved = (...manifests: object[]) =>
+    build({ ...container(), ...image, ...next, 'image/index.json': JSON.stringify({ manifests }) })
+  for (const { shipped, jsonOf } of [saved(old, named(now, 'a')), saved(named(now, 'a'), named(now, 'b'))]) {
+    expect(shipped.map(({ path }) => path)).toEqual(Object.keys(next).sort())
+    const index = jsonOf(shipped.find(({ path }) => path === 'image/index.json')?.sha256)
+    expect(index.manifests).toEqual([{ digest: now.digest, size: now.size }])
+  }
+  for (const { errors } of [saved(old, now), saved(named(old, 'a'), now), saved(named(old, 'a'), named(now, 'b'))])
+    expect(errors).toEqual([expect.stringContaining('lists 2 images')])
+})
+
 it('an image is one change of the sources, with the blobs that are new', () => {
   const next = createOciImage('image', { layers: ['base', 'next'] })
   const changes = changedSources(
@@ -159,5 +177,11 @@ describe('the architecture', () => {
     ['an index under docker', { ...docker, ...imageFor('linux/arm64', 'linux/amd64') }, [], /several platforms/],
   ])('of %s is refused if none of its machines can run it', (_, files, machines, error) => {
     expect(build(files, machines).errors).toEqual([expect.stringMatching(error)])
+  })
+
+  it('is not checked for a program of another system if the unit chooses its machines', () => {
+    const shop = elf(0).with(0, 0x4d).with(1, 0x5a).with(2, 0x90).with(3, 0)
+    const emulated = service('${FLEET_FILES}/shop', 'File=shop\nMachineMetadata=fleet.arch=amd64')
+    expect([program, emulated].map((unit) => build({ ...unit, shop }, ['amd64']).errors.length)).toEqual([1, 0])
   })
 })

@@ -44,6 +44,12 @@ it('a large text with a private key is refused, but not a program that holds one
   expect([isAccepted('text'), isAccepted('\x7fELF\0')]).toEqual([false, true])
 })
 
+it('the abbreviated key in the README of a package is no private key', () => {
+  const unit = '[Service]\nExecStart=/bin/a\n[X-Fleet]\nFile=node_modules\n'
+  const isAccepted = (end: string) => build({ 'a.service': unit, 'node_modules/a/README.md': key + end }).ok
+  expect([isAccepted('...'), isAccepted(`${'A'.repeat(58)}\n...`)]).toEqual([true, false])
+})
+
 it('a private key is found wherever the chunks are cut', () => {
   const bytes = new TextEncoder().encode(`${' '.repeat(300)}${key}${' '.repeat(300)}`)
   const expected = { sha256: createHash('sha256').update(bytes).digest('hex'), holdsPrivateKey: true }

@@ -11,6 +11,9 @@ const descriptorSchema = v.object({
   platform: v.optional(v.object({ os: v.string() })),
 })
 const indexSchema = v.object({ manifests: v.array(descriptorSchema) })
+const nameKey = 'org.opencontainers.image.ref.name'
+const annotations = v.nullish(v.object({ [nameKey]: v.optional(v.string()) }))
+const layoutIndexSchema = v.object({ manifests: v.array(v.object({ ...descriptorSchema.entries, annotations })) })
 const manifestSchema = v.object({ config: descriptorSchema, layers: v.array(descriptorSchema) })
 /** The fields of an image's configuration that are used here. */
 export const ociConfigSchema = v.object({
@@ -42,6 +45,12 @@ export const blobPathOf = ({ digest }: Pick<OciDescriptor, 'digest'>): string =>
 /** The directory of the layout that a path is a blob of, with a slash at its end; `undefined` for another path. */
 export const imageDirectoryOf = (path: string): string | undefined =>
   /^(.+\/)blobs\/sha256\/[0-9a-f]{64}$/.exec(path)?.[1]
+
+/** An `index.json` with one image: podman runs no other without a tag. */
+function indexOf({ mediaType, digest, size }: OciDescriptor): SourceEntry {
+  const bytes = new TextEncoder().encode(JSON.stringify({ schemaVersion: 2, manifests: [{ mediaType, digest, size }] }))
+  return { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes) }
+}
 
 /** Registries refuse larger manifests. */
 const jsonBytesMax = 4 * 1024 * 1024
@@ -87,11 +96,16 @@ export function readOciLayout(tree: SourceTree, prefix: string): Result<OciLayou
   }
 
   const marker = take('oci-layout')
-  const index = marker.ok ? parse(indexSchema, 'index.json') : marker
+  const index = marker.ok ? parse(layoutIndexSchema, 'index.json') : marker
   if (!index.ok) return index
-  const [top, ...others] = index.value.manifests
-  if (top === undefined || others.length > 0)
-    return err(`index.json lists ${index.value.manifests.length} images instead of one`)
+  // podman and skopeo add to an index, and only take the name from the old image. buildx lists an image for each tag.
+  const listed = index.value.manifests
+  const named = listed.filter((each) => each.annotations?.[nameKey])
+  // An image without a name after the named one may be the newer of them.
+  const top = listed.at(-1)
+  if (top === undefined || (named.length > 0 ? named : listed).some(({ digest }) => digest !== top.digest))
+    return err(`index.json lists ${listed.length} images instead of one`)
+  if (listed.length > 1) files.set(`${prefix}index.json`, { entry: indexOf(top) })
   const root = parse(v.union([indexSchema, manifestSchema]), top)
   if (!root.ok) return root
   // `docker save` keeps the index of all platforms, but only the blobs that were pulled. Attestations are "unknown".
