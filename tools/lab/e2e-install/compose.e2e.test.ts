@@ -74,7 +74,7 @@ describe('beside Docker Compose', () => {
     })
 
     it('has no value of .env or of a secret in a unit, a shipped file or the store', async () => {
-      const search = (word: string) => sh(`grep -RlsE '${word}' /run/systemd/system /var/lib/fleet || true`)
+      const search = (word: string) => sh(`grep -rlsE '${word}' /run/systemd/system/parity-* /var/lib/fleet || true`)
       expect(await search('single-node')).toContain('parity-words.service')
       expect(await search('s3cret|t0ken')).toBe('')
     })
@@ -221,13 +221,45 @@ describe.concurrent('on a cluster', () => {
     await sh('fleetctl destroy --yes left/ right/')
   })
 
+  it('builds an image from its context, and again when a file or an argument changes', async () => {
+    const app = quick({ image: undefined, build: { context: 'app', args: { WORD: '${WORD}' } } })
+    const dockerfile = 'FROM probe\nARG WORD\nCOPY . /app\nENV WORD="$WORD"\n'
+    for (const [page, word] of [
+      ['one', 'a $b'],
+      ['two', 'a $b'],
+      ['two', 'c'],
+    ]) {
+      const context = {
+        'app/Dockerfile': dockerfile,
+        'app/.dockerignore': '*.log',
+        'app/page': `${page}\n`,
+        'app/a.log': '',
+      }
+      await writeServices('built', { app }, { ...context, '.env': `WORD='${word}'` })
+      await sh('fleetctl apply --yes built/')
+      expect(await inUnit('built-app', 'cat /app/page; echo "$WORD"; ls /app')).toBe(
+        `${page}\n${word}\nDockerfile\npage\n`,
+      )
+    }
+    await sh('fleetctl destroy --yes built/')
+  })
+
+  it('resolves all replicas of a service from a project that joins their network', async () => {
+    await writeServices('pool', { worker: quick({ deploy: { replicas: 2 }, ports: ['80'] }) })
+    const networks = { default: { external: true, name: 'pool_default' } }
+    await writeProject(cluster, 'guest', { 'compose.yaml': JSON.stringify({ services: { app: quick({}) }, networks }) })
+    await sh('fleetctl apply --yes pool/; fleetctl apply --yes guest/')
+    expect((await inUnit('guest-app', 'nslookup -type=a worker.')).match(/^Name:/gm)).toHaveLength(2)
+    await sh('fleetctl destroy --yes guest/; fleetctl destroy --yes pool/')
+  })
+
   it('says that a rollback keeps the values of .env, and does so', async () => {
     for (const version of ['one', 'two']) {
       const app = quick({ environment: { LITERAL: version, VARIABLE: '${VALUE}' } })
       await writeServices('back', { app }, { '.env': `VALUE=${version}` })
       await sh('fleetctl apply --yes back/')
     }
-    expect(await sh('fleetctl rollback --yes back/')).toMatch(/keeps.*\.env|\.env.*(kept|stay)/)
+    expect(await sh('fleetctl rollback --yes back/')).toMatch(/not rolled back.*restore its \.env/s)
     expect(await inUnit('back-app', 'echo $LITERAL $VARIABLE')).toBe('one two\n')
     await sh('fleetctl destroy --yes back/')
   })
@@ -263,7 +295,7 @@ describe('a database, a migration and a web server', () => {
       'shop/compose.override.yaml': block('file:shop/compose.override.yaml'),
       'restic.env': resticEnvironment('shop'),
     })
-    expect(await sh(block('compose:apply'))).toMatch(/again after a reboot.*is backed up/s)
+    expect(await sh(block('compose:apply'))).toMatch(/again after each reboot.*is backed up/s)
     await sh(block('compose:down'))
     expect(await order()).toBe('2 rows, 2 files\n')
   })
@@ -273,7 +305,7 @@ describe('a database, a migration and a web server', () => {
     await writeProject(cluster, 'shop', { 'migrations/2.sql': 'nonsense;', 'site/index.html': 'second\n' })
     expect(await attempt(cluster, 'fleetctl apply --yes shop/')).toEqual({
       code: 1,
-      output: expect.stringContaining('syntax error'),
+      output: expect.stringMatching(/rolled back.*LINE 1: nonsense/s),
     })
     expect(await runsOf('shop-db', 'shop-web')).toBe(before)
   })

@@ -89,7 +89,9 @@ export async function renderDirectoryPlan(
     )
   })
   const advice =
-    empty.length > 0 ? ["  Docker's volumes are not used. Data stays only if this cluster has had it before."] : []
+    empty.length > 0
+      ? ["  Docker's volumes are not used. A podman volume that the machine has already keeps its data."]
+      : []
   const isSettled = isPull && plan.images?.every(({ before, digest, problem }) => before === digest && !problem)
   return (
     renderPlan(plan, style) +
