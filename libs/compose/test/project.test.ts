@@ -314,6 +314,11 @@ describe('files', () => {
     expect([[...(conversion?.secrets.keys() ?? [])], conversion?.shipped]).toEqual([['env.file', 'key.file'], []])
   })
 
+  it('a container names the secret of its build arguments, so that a new value restarts it', () => {
+    const { lines } = convert('services: {a: {build: {args: [A]}}}', { Dockerfile: 'FROM a', '.env': 'A=1' })
+    expect(lines('shop-a.container')).toContain('Secret=a.build.env')
+  })
+
   it('a build gets its context without ignored files, env files and secrets, and the registry of its base images', () => {
     const files = {
       Dockerfile: 'ARG V=20\nFROM node:${V} AS deps\nFROM ghcr.io/a/b\nCOPY --from=deps /a /a\n',

@@ -160,7 +160,7 @@ describe.concurrent('on a cluster', () => {
       return writeProject(cluster, folder, { 'compose.yaml': JSON.stringify({ services, ...top }) })
     }
     const nameInRemedy = async (folder: string) =>
-      /"name: (\w+)"/.exec((await attempt(cluster, `fleetctl apply --yes --prune ${folder}/`)).output)?.[1]
+      /.*"name: (\w+)"/.exec((await attempt(cluster, `fleetctl apply --yes --prune ${folder}/`)).output)?.[1]
     await write('wiki', 'old', '/store', {})
     await sh('fleetctl apply --yes wiki/')
     await inUnit('wiki-old', 'touch /data/a /store/b')

@@ -3,7 +3,7 @@ import { filesPlaceholder } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath, textBytesMax } from '../directory.ts'
 import { interpolate } from '../load/interpolate.ts'
 import type { Service } from '../load/schema.ts'
-import { createProblems } from '../problem.ts'
+import { createProblems, type Place } from '../problem.ts'
 import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, type Context } from './context.ts'
 import { parseDockerignore } from './dockerignore.ts'
@@ -28,7 +28,7 @@ export function writeImage(context: Context, target: Target): undefined {
   const { service, unit } = target
   const { build, image, pull_policy: policy } = service
   if (build !== undefined && (!image?.text || policy?.text === 'build')) {
-    unit.set('Image', literal(writeBuild(context, target, build), build.at))
+    useBuild(context, target, build, build.at)
     return
   }
   if (!image?.text) return problems.error(service.at, `${target.name} has no image`, 'add image or build')
@@ -37,8 +37,8 @@ export function writeImage(context: Context, target: Target): undefined {
   const [builder] = [...context.project.services].filter(
     ([, other]) => other.build && other.pull_policy?.text === 'build' && other.image?.text === image.text,
   )
-  if (builder !== undefined) {
-    unit.set('Image', literal(buildFileOf(context, builder[0]), image.at))
+  if (builder?.[1].build !== undefined) {
+    useBuild(context, { name: builder[0], service: builder[1], unit }, builder[1].build, image.at)
     return
   }
   if (build !== undefined)
@@ -53,11 +53,17 @@ export function writeImage(context: Context, target: Target): undefined {
     problems.warn(policy.at, 'pull_policy is ignored', 'to get a newer image, run "fleetctl apply --pull"')
 }
 
-const buildFileOf = ({ project }: Context, service: string): string => `${project.name}-${service}.build`
+/** Lets `unit` run the image that the service `name` builds. */
+function useBuild(context: Context, target: Target, build: Build, at: Place): void {
+  target.unit.set('Image', literal(writeBuild(context, target, build), at))
+  // A new value of an argument changes only this secret. The container names it too, so that it gets the new image.
+  const secret = `${target.name}.build.env`
+  if (context.secrets.has(secret)) target.unit.add('X-Fleet', 'Secret', secret, at)
+}
 
 /** Returns the name of the `.build` file. */
 function writeBuild(context: Context, { name, service }: Target, build: Build): string {
-  const file = buildFileOf(context, name)
+  const file = `${context.project.name}-${name}.build`
   const unit = createQuadletWriter(context, file, `${name}.build`, build.at)
   unit.set('ImageTag', literal(`localhost/${context.project.name}-${name}`.toLowerCase(), build.at))
   for (const tag of [service.image ?? [], build.tags ?? []].flat())

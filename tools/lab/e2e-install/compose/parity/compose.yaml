@@ -72,7 +72,8 @@ services:
     cap_drop: [ALL]
     cap_add: [CHOWN]
     security_opt: ["no-new-privileges:true"]
-    ulimits: { nofile: { soft: 1000, hard: 2000 } }
+    # Without nproc, podman 4.3 asks for more processes than a machine of the lab may grant.
+    ulimits: { nproc: 4096, nofile: { soft: 1000, hard: 2000 } }
     sysctls: { net.core.somaxconn: 512 }
     extra_hosts: ["elsewhere:192.0.2.1"]
     labels: { rule: "Host(`${NAME}.example`) && 100%" }
