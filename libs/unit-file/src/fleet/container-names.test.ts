@@ -6,6 +6,7 @@ it.each([
   ['ExecStart=/usr/bin/podman run --name db --replace redis', ['db']],
   ['ExecStart=/usr/bin/docker run --name=db-%i redis --name other', ['db-1']],
   ['ExecStart=/usr/bin/podman run --name systemd-%N redis', []],
+  ['ExecStart=/usr/bin/podman run --name %N redis', ['web@1']],
   ['ExecStart=/usr/bin/podman run --name systemd-%p_%i redis', []],
   ['ExecStart=/usr/bin/docker run --name $NAME redis', []],
   ['Type=oneshot\nExecStart=/usr/bin/docker run --name job redis', []],

@@ -6,7 +6,7 @@ import { joinContinuationLines, serviceValues } from './read-options.ts'
 
 type NamedContainer = ContainerRunCommand & {
   readonly name: string
-  /** The name has the unit's whole name in it, as Quadlet's default does. */
+  /** The name has the unit's whole name in it, as Quadlet's default does. `%N` alone is too common. */
   readonly isUnique: boolean
 }
 
@@ -17,7 +17,8 @@ export const findNamedContainers = (unitName: string, options: readonly UnitOpti
     .flatMap((run) => {
       const written = containerRunOptionValue(run, 'name') ?? ''
       const name = expandFleetSpecifiers(unitName, written)
-      return /^\w[\w.@-]*$/.test(name) ? { ...run, name, isUnique: /%[nN]|%p.*%i/.test(written) } : []
+      const isUnique = written !== '%N' && /%[nN]|%p.*%i/.test(written)
+      return /^\w[\w.@-]*$/.test(name) ? { ...run, name, isUnique } : []
     })
 
 /** The container names that another unit could have too. Oneshots may take turns with a name, unless they replace. */
