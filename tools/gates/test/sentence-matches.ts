@@ -15,7 +15,7 @@ const sentenceName =
 const sentenceField = /^(text|next|lines|stack)$/
 /** This code parses files and commands, so `text`, `lines` and several words in a pattern mean no sentence there. */
 const parsers = [
-  /^(apps\/cloudinit|libs\/(unit-file|quadlet|cloud-config|http|linux-net|subnet|rollout\/src\/build|testing))\//,
+  /^(apps\/cloudinit|libs\/(unit-file|quadlet|compose|cloud-config|http|linux-net|subnet|rollout\/src\/build|testing))\//,
   /\/(config-file|text-diff|directory-lint|authority-plan|mvcc-checker)\.ts$/,
 ]
 /** These hold codes and commands, which may have several words. */

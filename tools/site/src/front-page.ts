@@ -27,7 +27,7 @@ const features = [
   ],
 ] as const
 
-const origins = { fleet: 'fleet', nomad: 'Nomad', swarm: 'Docker Swarm', quadlet: 'Quadlet' }
+const origins = { fleet: 'fleet', nomad: 'Nomad', swarm: 'Docker Swarm', quadlet: 'Quadlet', compose: 'Compose' }
 
 const section = (className: string, ...content: readonly string[]): string =>
   blocks(`<div class="${className}">`, ...content, '</div>')
