@@ -22,6 +22,7 @@ export {
 export { impliedSettingLines, needsApply } from './implied-settings.ts'
 export { findLoadOnlyUnits } from './load-only.ts'
 export { isError } from './problem.ts'
+export { isHostVariable } from './secrets.ts'
 export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
 export { checkGeneratedUnits, createSourceLineFinder, type SourceLineFinder } from './source-lines.ts'
 export {

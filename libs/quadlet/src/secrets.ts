@@ -68,6 +68,12 @@ export function secretLauncherOf(unit: Quadlet): string {
   return renderSecretLauncher(new Map(secrets.map(({ name, target }) => [target, `${secretsPlaceholder}/${name}`])))
 }
 
+/** Whether a variable in a unit's own environment would configure podman or systemd, and not only the container. */
+export const isHostVariable = (name: string): boolean =>
+  /^(?:PATH|HOME|USER|TMPDIR|PORT_.*|NOTIFY_SOCKET|GO(?:DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK)|(?:HTTPS?|FTP|NO|ALL)_PROXY|STORAGE_(?:DRIVER|OPTS)|REGISTRY_AUTH_FILE|(?:LD|XDG|LISTEN|DBUS|DOCKER|CONTAINERS?|PODMAN|BUILDAH|SSL_CERT|FLEET)_.*)$/i.test(
+    name,
+  )
+
 function clusterSecretWords(unit: Quadlet, { line, name, type, target, otherKeys }: Secret): readonly string[] {
   if (otherKeys.length > 0) {
     const message = `${otherKeys.join('=, ')}= is ignored: a secret of the cluster belongs to root and has the mode 0444`
@@ -76,6 +82,10 @@ function clusterSecretWords(unit: Quadlet, { line, name, type, target, otherKeys
   if (type === 'env') {
     const remedy = 'name the variable with letters, digits and "_", such as target=DB_PASSWORD'
     if (!/^[A-Za-z_]\w*$/.test(target)) addError(unit, 'bad-value', line, `${target} cannot be a variable`, remedy)
+    if (isHostVariable(target)) {
+      const remedy = `put ${target}=VALUE into the secret, and write EnvironmentFile=${secretsPlaceholder}/${name}`
+      addError(unit, 'bad-value', line, `${target} would configure podman itself`, remedy)
+    }
     return ['--env', target]
   }
   if (type !== 'mount') addError(unit, 'bad-value', line, `a secret cannot have type=${type}`, 'write mount or env')

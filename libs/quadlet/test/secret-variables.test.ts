@@ -41,3 +41,8 @@ it('podman does not run without a secret', () => {
   writeFileSync(join(root, 'db'), 'sesame')
   expect(start()).toMatchObject({ status: 1, stdout: '' })
 })
+
+it('a variable that would configure podman itself is refused', () => {
+  const text = '[Container]\nImage=a.org/db\nSecret=proxy,type=env,target=HTTPS_PROXY\n[X-Fleet]\nSecret=proxy'
+  expect(translateQuadlet([{ path: 'db.container', text }]).problems).toMatchObject([{ severity: 'error', line: 3 }])
+})

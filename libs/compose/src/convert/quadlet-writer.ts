@@ -3,6 +3,7 @@
  * that must not be in the text go into secrets of the file's own, from which systemd or podman reads them.
  */
 import { getOrCreate } from '@cluster/prelude/internal'
+import { isHostVariable } from '@cluster/quadlet/internal'
 import { fileSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
@@ -24,10 +25,6 @@ const quote = (word: string): string =>
 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)
-
-/** In the unit's environment, these names would configure podman and systemd, and not only the container. */
-const hostVariable =
-  /^(?:PATH|HOME|USER|TMPDIR|PORT_.*|NOTIFY_SOCKET|GO(?:DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK)|(?:HTTPS?|FTP|NO|ALL)_PROXY|STORAGE_(?:DRIVER|OPTS)|REGISTRY_AUTH_FILE|(?:LD|XDG|LISTEN|DBUS|DOCKER|CONTAINERS?|PODMAN|BUILDAH|SSL_CERT|FLEET|COMPOSE_WORD)_.*)$/i
 
 /**
  * @param file its name, such as `shop-db.container`
@@ -138,7 +135,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
           problems.error(at, 'this cannot be the name of a variable', 'write NAME=value, without spaces in the name')
         else if (substitutions.length === 0 && !isPassword(name, value) && !isReserved(text))
           add(main, key, quote(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
-        else if (/^[A-Za-z_]\w*$/.test(name) && !hostVariable.test(name)) {
+        else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !name.startsWith('COMPOSE_WORD_')) {
           forSystemd.set(name, checkText(text, at))
           add(main, key, name, at)
         } else if (key === 'BuildArg')

@@ -773,3 +773,10 @@ describe('specifiers in the path of a file', () => {
     expect(Object.values(built.revision.sources).map(({ path }) => path)).toContain('web/seed')
   })
 })
+
+it('warns of a shipped program that is not executable', () => {
+  const run = { kind: 'file', sizeBytes: 1, read: () => ok(Uint8Array.of(1)), isExecutable: false } as const
+  const unit = `[Service]\nExecStart=\${FLEET_FILES}/run\n[X-Fleet]\nFile=run\n`
+  const built = buildRevision({ name: 'shop', files: createSourceTree({ 'a.service': unit, run }) })
+  expect(built).toMatchObject({ value: { warnings: [{ path: 'a.service', line: 2, remedy: 'run: chmod +x run' }] } })
+})

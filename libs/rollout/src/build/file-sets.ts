@@ -87,6 +87,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const files = new Map(collected.map((file) => [file.path, file]))
   const paths = [...found.flatMap(({ entries }) => entries.map(({ path }) => path)), ...images.directories]
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
+  problems.push(...checkPrograms(draft, text, context))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
@@ -214,6 +215,20 @@ function checkReferences(
     if (path.includes('./') || paths.some((each) => isPathWithin(each, path) || each.startsWith(`${path} `))) return []
     const message = `${filesPlaceholder}/${path} is not among the files of the unit`
     return [errorAt(lineOf(draft, `/${path}`), message, `correct the path, or add File=${path} to [X-Fleet]`)]
+  })
+}
+
+/** Warns of a program without its execute bit, which archives and the artifacts of CI systems often lose. */
+function checkPrograms(draft: Draft, text: string, { tree, lineOf }: FileContext): readonly SourceProblem[] {
+  const programs = new RegExp(`^Exec\\w+=[-@:+!]*${pendingFileSetDirectory}/(\\S+)`, 'gm')
+  return [...text.matchAll(programs)].flatMap(([, path = '']) => {
+    const entry = tree.get(path)
+    if (entry?.kind !== 'file' || entry.isExecutable !== false) return []
+    return warningAt(
+      lineOf(draft, `/${path}`),
+      `${path} is not executable, so it cannot start`,
+      `run: chmod +x ${path}`,
+    )
   })
 }
 
