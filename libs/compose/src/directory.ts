@@ -10,6 +10,7 @@ export type DirectoryEntry =
   | {
       readonly kind: 'file'
       readonly sizeBytes: number
+      /** Reads the whole file. */
       readonly read: () => Result<Uint8Array, Refusal>
       /** The path of the file, or of a directory above it, that other users may not read. */
       readonly privateAt?: string | undefined
@@ -20,7 +21,10 @@ export type DirectoryEntry =
   | ({ readonly kind: 'unusable' } & Refusal)
 
 /** A directory. Paths are relative, and `''` is the directory itself. A `SourceTree` of `@cluster/rollout` is one. */
-export type ProjectDirectory = { readonly get: (path: string) => DirectoryEntry | undefined }
+export type ProjectDirectory = {
+  /** Returns `undefined` if nothing has this path. */
+  readonly get: (path: string) => DirectoryEntry | undefined
+}
 
 /** A directory in memory, from the texts of its files by path. */
 export function createProjectDirectory(files: Readonly<Record<string, string>>): ProjectDirectory {

@@ -23,6 +23,8 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/fleet-api/src/route-caller.ts': 1,
   'libs/unit-manager/src/diagnose/container-errors.ts': 10,
   'libs/unit-manager/src/diagnose/diagnose.ts': 8,
+  'libs/unit-manager/src/resolve-tag.ts': 3,
+  'libs/unit-manager/src/unit-images.ts': 2,
   // The lines of units' logs.
   'libs/cluster-view/src/log-row.ts': 2,
   'libs/fleet-ops/src/logs/journal-formats.ts': 1,
@@ -32,10 +34,11 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/systemd/src/backup/places.ts': 1,
   'libs/systemd/src/backup/restic.ts': 1,
   'libs/systemd/src/backup/restore.ts': 1,
-  // Node, OpenSSL, valibot and age.
+  // Node, OpenSSL, valibot, yaml and age.
   'apps/fleetctl/src/print/messages.ts': 1,
   'apps/fleetd/src/machine-key.ts': 1,
   'libs/cli/src/io.ts': 1,
+  'libs/compose/src/load/yaml-nodes.ts': 4,
   'libs/fleet-api/src/failover.ts': 1,
   'libs/fleet-api/src/wire.ts': 1,
   'libs/http/src/errors.ts': 1,
@@ -45,8 +48,10 @@ const exceptions: Readonly<Record<string, number>> = {
   // Texts that are part of a protocol, and lines of files.
   'libs/cluster-view/src/views/unit.ts': 1,
   'libs/flannel/src/leases/acquire-lease.ts': 1,
+  'libs/fleet/src/api/image-plan.ts': 1,
   'libs/kv-client/src/auto-sync.ts': 1,
   'libs/replica/src/transport/handshake.ts': 2,
+  'libs/rollout/src/commit.ts': 1,
   'libs/unit-manager/src/container-cleanup.ts': 3,
   'libs/unit-manager/src/unit-ports.ts': 1,
   'tools/simulate/src/oracle/restores.ts': 1,
