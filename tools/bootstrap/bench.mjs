@@ -46,15 +46,25 @@ await runMain(async () => {
     '@cluster/kvctl',
   ])
   if (args.includes('kv3')) return benchKv3(args)
+  if (args.includes('artifacts')) {
+    await unpackPackageNode()
+    // The programs take the Node in PATH.
+    process.env.PATH = pathWith(['package-node'])
+    return handOver('tools/bench/dist/bench.js', args, 'node')
+  }
   return handOver('tools/bench/dist/bench.js', args)
 })
 
-/** Runs on the Node of the package, which is the one that users get. */
-async function benchKv3(args) {
-  const { command, bin } = needs['package-node']
+/** The Node of the package is the one that users get. */
+async function unpackPackageNode() {
   await requireNeed('package-node')
   await build(['@cluster/lab', '@cluster/package', 'tag:layer:app'])
-  await step("Unpacking the package's Node", 'sh', ['-ec', command])
+  await step("Unpacking the package's Node", 'sh', ['-ec', needs['package-node'].command])
+}
+
+async function benchKv3(args) {
+  const { bin } = needs['package-node']
+  await unpackPackageNode()
   // Without its programs, the report says that Kubernetes was left out.
   await provide(['kubernetes'])
   process.env.PATH = pathWith(['kubernetes'])

@@ -3,12 +3,16 @@ import { createHash } from 'node:crypto'
 import { open } from 'node:fs/promises'
 import { createSerialQueue } from '@cluster/prelude/internal'
 
-const chunkBytes = 256 * 1024
 /** Readers take turns, so that a hundred of them occupy one thread of Node's pool, and little of each turn of the event loop. */
 const enqueueRead = createSerialQueue()
 
 /** Reads up to `lengthBytes` from `offset` on. The chunks share one buffer: each is valid until the next is asked for. */
-export async function* readChunks(path: string, offset: number, lengthBytes: number): AsyncGenerator<Uint8Array> {
+export async function* readChunks(
+  path: string,
+  offset: number,
+  lengthBytes: number,
+  chunkBytes = 1024 * 1024,
+): AsyncGenerator<Uint8Array> {
   const file = await open(path)
   try {
     const buffer = new Uint8Array(Math.min(chunkBytes, lengthBytes))

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,8 +28,18 @@ it('a file gets its name only if it has that hash, and any range of it can be re
   expect([await store(content.subarray(1)), await readdir(root)]).toEqual([false, []])
   expect([await store(content), await files.list(), await files.verify(sha256)]).toEqual([true, [sha256], 700_000])
   const chunks: Buffer[] = []
-  for await (const chunk of files.read(sha256, 5, 600_000)) chunks.push(Buffer.from(chunk))
+  for await (const chunk of files.read(sha256, 5, 600_000, 256_000)) chunks.push(Buffer.from(chunk))
   expect(Buffer.concat(chunks).equals(content.subarray(5, 600_005))).toBe(true)
+})
+
+it('a file that is appended faster than it is written keeps its content', async () => {
+  const { root, files } = await openDirectory()
+  const bytes = randomBytes(4_000_000)
+  const name = createHash('sha256').update(bytes).digest('hex')
+  const writer = await files.create()
+  await writer.append(bytes)
+  await writer.commit(name).finally(writer.discard)
+  expect((await readFile(join(root, name))).equals(bytes)).toBe(true)
 })
 
 it('a damaged file counts as missing, and is deleted', async () => {

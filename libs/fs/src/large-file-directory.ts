@@ -55,21 +55,28 @@ export function createLargeFileDirectory(root: string) {
         verified.set(sha256, { modifiedMs: stats.ctimeMs, atMs: performance.now() })
         return stats.size
       }),
-    /** Reads a range. The chunks share one buffer: each is valid until the next is asked for. */
-    read: (sha256: string, offset: number, lengthBytes: number): AsyncIterable<Uint8Array> =>
-      readChunks(pathOf(sha256), offset, lengthBytes),
+    /** Reads a range. The chunks share one buffer of `chunkBytes`, by default 1 MiB: each is valid until the next is asked for. */
+    read: (sha256: string, offset: number, lengthBytes: number, chunkBytes?: number): AsyncIterable<Uint8Array> =>
+      readChunks(pathOf(sha256), offset, lengthBytes, chunkBytes),
     remove,
     /** Begins a file. Await each call of the writer before the next, and call `discard` in the end, whatever happens. */
     async create() {
       await ensureDirectoryAsync(root, 0o700)
       const partial = join(root, `${ownPrefix}${created++}${partialSuffix}`)
       const file = await open(partial, 'wx', 0o600)
-      const [writer, hash, buffer] = [createPacedWriter(file), createHash('sha256'), new Uint8Array(bufferBytes)]
+      const [writer, hash] = [createPacedWriter(file), createHash('sha256')]
+      // The thread pool writes one buffer while this thread fills the other.
+      let [buffer, spare] = [new Uint8Array(bufferBytes), new Uint8Array(bufferBytes)]
       let buffered = 0
+      let writing = Promise.resolve()
       const drain = async (): Promise<void> => {
-        hash.update(buffer.subarray(0, buffered))
-        await writer.write(buffer.subarray(0, buffered))
-        buffered = 0
+        const full = buffer.subarray(0, buffered)
+        await writing
+        writing = writer.write(full)
+        // The next call reports the error.
+        writing.catch(() => undefined)
+        hash.update(full)
+        ;[buffer, spare, buffered] = [spare, buffer, 0]
       }
       return {
         async append(bytes: Uint8Array): Promise<void> {
@@ -84,6 +91,7 @@ export function createLargeFileDirectory(root: string) {
         /** Stores the file durably if it has this hash, and returns whether it has. */
         async commit(sha256: string): Promise<boolean> {
           await drain()
+          await writing
           if (hash.digest('hex') !== sha256) return false
           await writer.flush()
           await enqueue(sha256, async () => {

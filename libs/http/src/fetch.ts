@@ -3,11 +3,12 @@
  * whether the request may have reached the server.
  */
 
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Agent as HttpsAgent } from 'node:https'
 import { isIP, type Socket } from 'node:net'
 import type { Logger } from '@cluster/prelude'
 import { urlHostname } from './address.ts'
+import { collectBodyGarbage } from './body-garbage.ts'
 import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
 import { type HttpHeaders, rawHeadersToPairs } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
@@ -248,11 +249,11 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
     })
     const { serverOwners } = transport
     const { onNewConnection } = request
-    const write = (): void => void outgoing.end(body)
+    const write = (): void => writeBody(outgoing, body)
     const writeOnNew = onNewConnection === undefined ? write : (): void => void onNewConnection().then(write, abandon)
     const checksOwner = serverOwners !== undefined && socketPath === undefined
     if (!checksOwner && onNewConnection === undefined) return write()
-    // Node sends nothing before `end`, not even the headers.
+    // Node sends nothing before the body, not even the headers.
     outgoing.once('socket', (socket) => {
       if (outgoing.reusedSocket) write()
       else if (checksOwner)
@@ -260,6 +261,14 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       else writeOnNew()
     })
   })
+}
+
+/** Node encrypts all of a write before it sends any. In pieces, the server works on one while this thread encrypts the next. */
+const pieceBytes = 256 * 1024
+
+function writeBody(outgoing: ClientRequest, body: FetchRequest['body']): void {
+  if (typeof body !== 'object' || body.length <= pieceBytes) outgoing.end(body)
+  else outgoing.write(body.subarray(0, pieceBytes), (error) => error || writeBody(outgoing, body.subarray(pieceBytes)))
 }
 
 /**
@@ -314,6 +323,7 @@ async function* readBody(incoming: IncomingMessage, place: string, idleTimeoutMs
     for await (const chunk of incoming) {
       cancel?.()
       if (chunk instanceof Uint8Array) yield chunk
+      collectBodyGarbage(chunk.length)
       cancel = afterReading(idleTimeoutMs, onSilence)
     }
     if (!incoming.complete) throw cutOff(place)

@@ -54,7 +54,13 @@ export type HttpRequest = {
 }
 
 /** A complete body is sent with Content-Length. An async iterable is streamed. */
-export type HttpBody = string | Uint8Array | AsyncIterable<string | Uint8Array>
+export type HttpBody = string | Uint8Array | StreamedBody
+
+/** A body that is sent while it is produced. */
+export type StreamedBody = AsyncIterable<string | Uint8Array> & {
+  /** The same bytes without copies, which `serve` prefers. A chunk is valid only until the next is asked for. */
+  readonly borrow?: () => AsyncIterable<Uint8Array>
+}
 
 /** What a handler returns. `jsonResponse`, `textResponse` and `emptyResponse` build the common ones. */
 export type HttpResponse = {

@@ -38,6 +38,7 @@ export {
   readBytes,
   readJson,
   readText,
+  type StreamedBody,
   textResponse,
 } from './handler.ts'
 export type { Http2Acceptor, Http2Connection, Http2Handover } from './http2-handover.ts'

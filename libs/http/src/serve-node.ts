@@ -6,6 +6,7 @@ import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { isClusterError, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
+import { collectBodyGarbage } from './body-garbage.ts'
 import { createHostOriginCheck, type HostOriginCheck } from './browser-guard.ts'
 import { processConnectionLimiter } from './capacity.ts'
 import { systemErrorCode } from './errors.ts'
@@ -18,6 +19,7 @@ import {
   type HttpRequest,
   type HttpResponse,
   rawHeadersToPairs,
+  type StreamedBody,
   textResponse,
 } from './handler.ts'
 import { defaultServeLimits } from './limits.ts'
@@ -276,7 +278,7 @@ async function answer(
       outgoing.detachSocket(incoming.socket)
       return acceptWebSocket(incoming, head, onWebSocket)
     }
-    await respond(response, incoming, outgoing, (source) => {
+    await respond(response, incoming, outgoing, (chunks) => {
       // A stream whose client stops reading would keep its producer and its unsent chunk for ever.
       let stall: NodeJS.Timeout | undefined
       const onDrain = (): void => {
@@ -284,12 +286,15 @@ async function answer(
         capacity.outgoing.leave(unread)
       }
       outgoing.on('drain', onDrain).on('close', onDrain)
-      source.on('pause', () => {
-        if (!outgoing.writableNeedDrain) return
+      const onPause = (): void => {
         clearTimeout(stall)
         stall = setTimeout(unread.evict, limits.stallTimeoutMs)
         capacity.outgoing.hold(unread, outgoing.writableLength)
-      })
+      }
+      if (chunks.borrow) return sendOneByOne(chunks.borrow(), outgoing, { onPause, onDrain }, gone.signal)
+      const source = Readable.from(chunks, { objectMode: true, highWaterMark: 1 })
+      source.on('pause', () => outgoing.writableNeedDrain && onPause())
+      return pipeline(source, outgoing)
     })
     // A response that is written but unsent stays in memory, so it counts against the process's memory limit, and
     // times out if the client stops reading.
@@ -307,12 +312,12 @@ async function answer(
 
 const webSocketOfPage = createErrorResponse(403, 'Forbidden: request of a web page', 'a page may not open a WebSocket')
 
-/** @param onStream is called with the source of a streamed body, before it is piped */
+/** @param stream sends a streamed body, and ends the response */
 async function respond(
   response: HttpResponse,
   incoming: IncomingMessage,
   outgoing: ServerResponse,
-  onStream: (source: Readable) => void,
+  stream: (chunks: StreamedBody) => Promise<void>,
 ): Promise<void> {
   const { status, headers = [], body } = response
   // Node's flat header list preserves duplicates and the case of names.
@@ -333,10 +338,30 @@ async function respond(
     outgoing.end(body)
   } else {
     outgoing.flushHeaders()
-    const source = Readable.from(body, { objectMode: true, highWaterMark: 1 })
-    onStream(source)
-    await pipeline(source, outgoing)
+    await stream(body)
   }
+}
+
+/** Asks for a chunk only when the connection has taken the one before. */
+async function sendOneByOne(
+  chunks: AsyncIterable<Uint8Array>,
+  outgoing: ServerResponse,
+  { onPause, onDrain }: Readonly<Record<'onPause' | 'onDrain', () => void>>,
+  gone: AbortSignal,
+): Promise<void> {
+  let wake = (): void => undefined
+  // Node drops the callback of a write to a connection that has closed.
+  gone.addEventListener('abort', () => wake())
+  for await (const chunk of chunks) {
+    if (gone.aborted || outgoing.destroyed || outgoing.socket?.destroyed) return
+    await new Promise<void>((resolve) => {
+      wake = resolve
+      outgoing.write(chunk, () => resolve())
+      onPause()
+    })
+    onDrain()
+  }
+  outgoing.end()
 }
 
 /** The most bytes of an unread request body that are drained. */
@@ -411,6 +436,7 @@ async function* limited(
     if (sizeBytes > sizeBytesMax) throw bodyTooLarge(sizeBytesMax)
     held(sizeBytes)
     yield chunk
+    collectBodyGarbage(chunk.length)
   }
 }
 

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { pbkdf2 } from 'node:crypto'
+import { pbkdf2, randomBytes } from 'node:crypto'
 import { EventEmitter, once } from 'node:events'
 import { mkdtemp, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -20,6 +20,7 @@ import {
   isRequestNotSentError,
   jsonResponse,
   type ListenAddress,
+  readBytes,
   readJson,
   readText,
   type ServeOptions,
@@ -583,4 +584,53 @@ it('ends a streamed response whose client has stopped reading, but not one that 
   }
   if (ended.length === 0) await once(events, 'end')
   expect(ended).toEqual(['/busy'])
+})
+
+describe('a large body', () => {
+  const content = randomBytes(12 * 2 ** 20)
+
+  it('arrives whole in a request, and in a response that reuses its buffer', async () => {
+    const { url } = await listen(
+      async (request) => {
+        const received = Buffer.from(await readBytes(request.body))
+        async function* borrow(): AsyncGenerator<Uint8Array> {
+          const buffer = Buffer.alloc(2 ** 20)
+          for (let at = 0; at < received.length; at += buffer.length)
+            yield buffer.subarray(0, received.copy(buffer, 0, at))
+        }
+        return { status: 200, body: { borrow, [Symbol.asyncIterator]: () => expect.unreachable() } }
+      },
+      { limits: { bodySizeBytesMax: content.length } },
+    )
+    await using client = createHttpClient()
+    const { body } = await client.fetch({ url, method: 'PUT', body: content })
+    expect(content.equals(await readBytes(body))).toBe(true)
+  })
+
+  it('is no longer borrowed when its client has stopped reading', async () => {
+    const events = new EventEmitter()
+    async function* borrow(): AsyncGenerator<Uint8Array> {
+      try {
+        for (;;) yield content.subarray(0, 8192)
+      } finally {
+        events.emit('end')
+      }
+    }
+    const { url } = await listen(() => ({ status: 200, body: { borrow, [Symbol.asyncIterator]: borrow } }), {
+      limits: { stallTimeoutMs: 20 },
+    })
+    await using client = createHttpClient()
+    const [{ body }] = await Promise.all([client.fetch({ url }), once(events, 'end')])
+    await expect(readBytes(body, { sizeBytesMax: 2 ** 30 })).rejects.toMatchObject({ code: 'http/connection-reset' })
+  })
+
+  it('causes a minor collection for every 2 MiB that are received', async () => {
+    const gc = vi.fn()
+    vi.stubGlobal('gc', gc)
+    toStop.push(() => vi.unstubAllGlobals())
+    const { url } = await listen(async ({ body }) => ({ status: 200, body: await readBytes(body) }))
+    await using client = createHttpClient()
+    await readBytes((await client.fetch({ url, method: 'PUT', body: content.subarray(0, 2.2 * 2 ** 20) })).body)
+    expect(gc.mock.calls.slice(0, 2)).toEqual([[{ type: 'minor' }], [{ type: 'minor' }]])
+  })
 })

@@ -13,8 +13,8 @@ export type LargeFileStorage = {
   readonly freeBytes: () => Promise<number>
   /** The size of a copy that has its hash; `undefined` if there is none. A damaged copy is deleted. */
   readonly verify: (sha256: string) => Promise<number | undefined>
-  /** Reads a range. A chunk is valid only until the next is asked for. */
-  readonly read: (sha256: string, offset: number, lengthBytes: number) => AsyncIterable<Uint8Array>
+  /** Reads a range, in chunks of at most `chunkBytes`. A chunk is valid only until the next is asked for. */
+  readonly read: (sha256: string, offset: number, lengthBytes: number, chunkBytes?: number) => AsyncIterable<Uint8Array>
   /** Begins a copy. Calls of the writer do not overlap, and `discard` is the last. */
   readonly create: () => Promise<{
     /** The caller may reuse `bytes` afterwards. */

@@ -7,10 +7,11 @@ import type { LargeFileContext } from './ports.ts'
 export const largeFilesPath = `${linkPath}/files`
 
 /**
- * The open downloads of one caller, and of all together: each holds up to 1 MiB. Members do not count towards the total, so
+ * The open downloads of one caller, and of all together: each holds a chunk and its ciphertext. Members do not count towards the total, so
  * that agents cannot delay an upload.
  */
 const streamLimits = { callerMax: 4, totalMax: 32 } as const
+const chunkBytes = 256 * 1024
 
 type Caller = { readonly name: string; readonly isMember: boolean }
 
@@ -51,12 +52,11 @@ export function createLargeFileServer({ storage, events }: LargeFileContext, onM
     if (range === undefined)
       return textResponse(416, `the file has ${sizeBytes} bytes`, [['Content-Range', `bytes */${sizeBytes}`]])
     const { offset, end, isPartial } = range
-    async function* body(): AsyncGenerator<Uint8Array> {
+    async function* borrow(): AsyncGenerator<Uint8Array> {
       try {
-        for await (const chunk of storage.read(sha256, offset, end - offset)) {
+        for await (const chunk of storage.read(sha256, offset, end - offset, chunkBytes)) {
           events.largeFileBytes('sent', chunk.length)
-          // The listener asks for the next chunk before it has sent this one.
-          yield chunk.slice()
+          yield chunk
         }
       } finally {
         release?.()
@@ -66,7 +66,12 @@ export function createLargeFileServer({ storage, events }: LargeFileContext, onM
     return {
       status: isPartial ? 206 : 200,
       headers: [['Content-Length', `${end - offset}`], ['Accept-Ranges', 'bytes'], ...place],
-      body: body(),
+      body: {
+        borrow,
+        async *[Symbol.asyncIterator]() {
+          for await (const chunk of borrow()) yield chunk.slice()
+        },
+      },
     }
   }
 
