@@ -45,6 +45,7 @@ describe('the client', () => {
       const route: Route = name === 'getState' ? routes.listStates : routes[name]
       const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
         backup: () => client.backup()[Symbol.asyncIterator]().next(),
+        getLargeFile: () => client.getLargeFile('n')[Symbol.asyncIterator]().next(),
         getState: () => client.getState('n'),
         findMissingBlobs: () => client.findMissingBlobs([]),
         putUnit: () => client.putUnit('n', {}),

@@ -78,7 +78,7 @@ it('refuses a link that leaves the directory, also if no unit names it', async (
 it('accepts a private file after the remedy', async () => {
   write('conf/x', 'a', 0o600)
   const refused = await read(at(''))
-  execFileSync('sh', ['-c', /"(.*?)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
+  execFileSync('sh', ['-c', /"(chmod .*?)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
     cwd: at(''),
   })
   expect((await read(at(''))).ok).toBe(true)
