@@ -360,6 +360,7 @@ async function sendOneByOne(
       onPause()
     })
     onDrain()
+    collectBodyGarbage(chunk.length)
   }
   outgoing.end()
 }

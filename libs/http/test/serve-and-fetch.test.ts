@@ -624,7 +624,7 @@ describe('a large body', () => {
     await expect(readBytes(body, { sizeBytesMax: 2 ** 30 })).rejects.toMatchObject({ code: 'http/connection-reset' })
   })
 
-  it('causes a minor collection for every 2 MiB that are received', async () => {
+  it('causes a minor collection for every 2 MiB', async () => {
     const gc = vi.fn()
     vi.stubGlobal('gc', gc)
     toStop.push(() => vi.unstubAllGlobals())

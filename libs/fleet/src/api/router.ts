@@ -220,9 +220,9 @@ async function admitAndRun(context: RouterContext, request: HttpRequest, entry: 
   }
   // A stream stays open until it ends, or its client has gone.
   signal.addEventListener('abort', admitted.close, { once: true })
-  const stream = async function* () {
+  const stream = async function* <Chunk>(chunks: AsyncIterable<Chunk>) {
     try {
-      yield* body
+      yield* chunks
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
@@ -230,7 +230,9 @@ async function admitAndRun(context: RouterContext, request: HttpRequest, entry: 
       admitted.close()
     }
   }
-  return { ...result, response: { ...result.response, body: stream() } }
+  const { borrow } = body
+  const guarded = Object.assign(stream(body), borrow && { borrow: () => stream(borrow()) })
+  return { ...result, response: { ...result.response, body: guarded } }
 }
 
 /** The most JSON values and `\u` escapes in the body of a route that has no worker thread. They take longest to parse. */

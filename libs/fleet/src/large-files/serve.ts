@@ -11,7 +11,7 @@ export const largeFilesPath = `${linkPath}/files`
  * that agents cannot delay an upload.
  */
 const streamLimits = { callerMax: 4, totalMax: 32 } as const
-const chunkBytes = 256 * 1024
+const chunkBytes = { member: 256 * 1024, other: 128 * 1024 } as const
 
 type Caller = { readonly name: string; readonly isMember: boolean }
 
@@ -54,7 +54,7 @@ export function createLargeFileServer({ storage, events }: LargeFileContext, onM
     const { offset, end, isPartial } = range
     async function* borrow(): AsyncGenerator<Uint8Array> {
       try {
-        for await (const chunk of storage.read(sha256, offset, end - offset, chunkBytes)) {
+        for await (const chunk of storage.read(sha256, offset, end - offset, chunkBytes[caller.isMember ? 'member' : 'other'])) {
           events.largeFileBytes('sent', chunk.length)
           yield chunk
         }
