@@ -54,7 +54,12 @@ export function createLargeFileServer({ storage, events }: LargeFileContext, onM
     const { offset, end, isPartial } = range
     async function* borrow(): AsyncGenerator<Uint8Array> {
       try {
-        for await (const chunk of storage.read(sha256, offset, end - offset, chunkBytes[caller.isMember ? 'member' : 'other'])) {
+        for await (const chunk of storage.read(
+          sha256,
+          offset,
+          end - offset,
+          chunkBytes[caller.isMember ? 'member' : 'other'],
+        )) {
           events.largeFileBytes('sent', chunk.length)
           yield chunk
         }
