@@ -62,7 +62,7 @@ export async function benchArtifacts({ rounds }: { readonly rounds: number }, co
     const pids = [...members.daemons.values()].map(({ pid = 0 }) => pid)
     const [rssBefore, termBefore] = [pids.map(resetPeak), await readTerms(folder, pids.length)]
     const fleetdGrowth = () => Math.max(...pids.map((pid, at) => readMemory(pid, 'VmHWM') - (rssBefore[at] ?? 0)))
-    const samples = []
+    const samples: (Awaited<ReturnType<typeof deploy>> & { readonly curlMs: number })[] = []
     for (let round = 0; round < rounds; round++) {
       writeRandom(file, 1024)
       const curlMs = await timeCurl(file, folder, pids.length)
