@@ -3,8 +3,8 @@
  * text, because only text can carry a setting that this code does not know. Pure.
  */
 import { valueOr } from '@cluster/prelude/internal'
-import { placeholderSpecifierContext, type UnitOption } from '@cluster/unit-file'
-import { expandSpecifiers, knownOptions, unitNameParts } from '@cluster/unit-file/internal'
+import { expandSpecifiers, type UnitOption } from '@cluster/unit-file'
+import { knownOptions, unitNameParts } from '@cluster/unit-file/internal'
 import { SystemdError } from '@cluster/unit-manager'
 import { isLifecycleKey } from '@cluster/unit-manager/internal'
 import { dbusArrayItems } from './systemd-bus.ts'
@@ -72,14 +72,14 @@ export const escapePercent = (text: string): string => text.replaceAll('%', '%%'
 
 /** Expands the specifiers that would have another value in the companion. `%d` stays: it has its own credentials. */
 function expandNameSpecifiers({ name, properties }: LoadedService, value: string): string {
-  const context = { ...placeholderSpecifierContext, fragmentPath: String(properties['FragmentPath']) }
+  const values = { unitName: name, fragmentPath: String(properties['FragmentPath']) }
   const ofInstance: Readonly<Record<string, string>> = { '%n': '%p@%i.service', '%N': '%p@%i' }
   const isInstance = name.includes('@')
   return value
     .replace(/%./g, (specifier) => (isInstance ? (ofInstance[specifier] ?? specifier) : specifier))
     .replace(/%./g, (specifier) =>
       /[nNpPjJyY]/.test(specifier) || (specifier === '%f' && !isInstance)
-        ? escapePercent(valueOr(expandSpecifiers(name, specifier, context), ''))
+        ? escapePercent(valueOr(expandSpecifiers(specifier, values), ''))
         : specifier,
     )
 }

@@ -1,5 +1,5 @@
 /**
- * Parse, edit, evaluate and lint systemd unit files.
+ * Parse, edit, evaluate and lint systemd unit files, and expand their specifiers.
  *
  * `evaluateUnit(text)` returns the unit as systemd would load it, `lintUnit({ path, text })` lists its problems, and
  * `setValue(parseUnitFile(text), 'Service', 'Restart', 'always')` changes one line and preserves the rest.
@@ -29,7 +29,13 @@ export type { LintFile, LintFinding, LintTargetFacts } from './lint/finding.ts'
 export { fixUnit, fixUnits, type LintLimits, type LintReport, lintReport, lintUnit, lintUnits } from './lint/lint.ts'
 export { sarifLog } from './lint/sarif.ts'
 export { escapeName, escapePath, unescapeName, unescapePath } from './names/escape.ts'
-export { placeholderSpecifierContext, type SpecifierContext } from './names/specifiers.ts'
+export {
+  expandSpecifiers,
+  placeholderSpecifierContext,
+  type SpecifierContext,
+  type SpecifierError,
+  type SpecifierValues,
+} from './names/specifiers.ts'
 export { mangleUnitName, parseUnitName, type UnitName, type UnitNameParts } from './names/unit-name.ts'
 export { encodeText } from './syntax/byte-text.ts'
 export { addValue, escapeLiteralValue, removeValue, setValue } from './syntax/edit.ts'

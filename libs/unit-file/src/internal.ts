@@ -92,7 +92,7 @@ export {
   goUnescapePath,
   pathEscapeProblem,
 } from './names/escape.ts'
-export { expandSpecifiers } from './names/specifiers.ts'
+export { createSpecifierExpander } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'

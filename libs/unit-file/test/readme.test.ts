@@ -22,5 +22,8 @@ it('the example in the README corrects the unit in the README, and prints what t
   }
 })
 
-it('the second example prints what the README says', () =>
+it('the example of evaluation prints what the README says', () =>
   expectReadmeExample(import.meta.url, 'readme-effective-example.ts'))
+
+it('the example of specifiers prints what the README says', () =>
+  expectReadmeExample(import.meta.url, 'readme-specifiers-example.ts'))

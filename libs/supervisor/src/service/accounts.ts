@@ -1,8 +1,7 @@
 /** Users and groups of this machine by name or number, from /etc/passwd and /etc/group (passwd(5), group(5)). */
 
 import { userInfo } from 'node:os'
-import type { SpecifierContext } from '@cluster/unit-file'
-import { expandSpecifiers } from '@cluster/unit-file/internal'
+import { expandSpecifiers, type SpecifierContext } from '@cluster/unit-file'
 import { readTextOrEmpty } from '../best-effort.ts'
 
 type Database = 'passwd' | 'group'
@@ -51,6 +50,6 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
 export const createUserGroupValidator =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {
-    const expanded = expandSpecifiers(unitName, value, context)
+    const expanded = expandSpecifiers(value, { ...context, unitName })
     return accountProblem(key, expanded.ok ? expanded.value : value)
   }

@@ -114,7 +114,7 @@ function withSpecifiers(unitName: string, text: string): string {
   const isTemplate = unitName.includes('@.')
   return text.replace(/%./g, (specifier) => {
     if (!(isTemplate ? /[jJnNpPCEhLStTVgGuU]/ : /[fiIjJnNpPCEhLStTVgGuU]/).test(specifier)) return specifier
-    const value = expandSpecifiers(unitName, specifier, placeholderSpecifierContext)
+    const value = expandSpecifiers(specifier, { ...placeholderSpecifierContext, unitName })
     if (!value.ok) return specifier
     return isTemplate ? value.value.replace('@', '@%i') : value.value
   })

@@ -12,7 +12,9 @@ const writtenPaths = (options: readonly UnitOption[]): readonly string[] => [
 
 /** The paths of a unit, with their specifiers expanded. */
 export const findHostPaths = (unitName: string, options: readonly UnitOption[]): readonly string[] =>
-  writtenPaths(options).map((path) => valueOr(expandSpecifiers(unitName, path, placeholderSpecifierContext), path))
+  writtenPaths(options).map((path) =>
+    valueOr(expandSpecifiers(path, { ...placeholderSpecifierContext, unitName }), path),
+  )
 
 /** Has the file `PATH/.mount` for each path, with its mount point at the last start. */
 export const hostPathRecordDirectory = '/var/lib/fleet/host-paths'

@@ -19,4 +19,4 @@ export const unitsListedInInstallKey = (
   installOptions(text)
     .filter(({ name }) => name === key)
     .flatMap(({ value }) => valueOr(splitWords(value, unquotedWordSyntax), []))
-    .flatMap((word) => valueOr(expandInstallSpecifiers(unitName, word, machine), []))
+    .flatMap((word) => valueOr(expandInstallSpecifiers(word, { ...machine, unitName }), []))

@@ -3,7 +3,7 @@
 import { groupBy } from '@cluster/prelude/internal'
 import { fileSetsDirectory, filesPlaceholder, secretSetsDirectory, secretsPlaceholder } from '../fleet/settings.ts'
 import { baseName } from '../names/path-text.ts'
-import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
+import { createSpecifierExpander, placeholderSpecifierContext, type SpecifierExpander } from '../names/specifiers.ts'
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
@@ -12,7 +12,7 @@ import { unquotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
 import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
-import type { ParsedValue, SpecifierExpander } from '../values/value-parser.ts'
+import type { ParsedValue } from '../values/value-parser.ts'
 import { versionIntroducingValue } from '../values/values-since.ts'
 import type { LintFile, LintRange } from './finding.ts'
 import { blockTextRange, startOfFile } from './ranges.ts'
@@ -102,13 +102,12 @@ export function assembleLintedUnit(
   const loadedName = parts?.kind === 'template' ? `${parts.prefix}@i.${parts.type}` : parts?.name
   const assignments = mainFileAndDropIns({ main, dropIns }).flatMap((file) => file.assignments)
   const byKey = groupBy(assignments, ({ section, key }) => `${section}.${key}`)
+  const expandWord = createSpecifierExpander(loadedName ?? 'a.service', placeholderSpecifierContext)
   const expand: SpecifierExpander = (word) =>
-    expandSpecifiers(
-      loadedName ?? 'a.service',
+    expandWord(
       word
         .replaceAll(filesPlaceholder, placeholderFilesDirectory)
         .replaceAll(secretsPlaceholder, `${secretSetsDirectory}/HASH`),
-      placeholderSpecifierContext,
     )
   return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }
 }

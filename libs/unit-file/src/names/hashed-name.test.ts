@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { machine } from '../../test/machine.ts'
 import { hashLongUnitName, isHashedName } from './hashed-name.ts'
-import { expandSpecifiers } from './specifiers.ts'
+import { createSpecifierExpander } from './specifiers.ts'
 import { mangleUnitName, parseUnitName } from './unit-name.ts'
 
 describe('names of too long paths', () => {
@@ -28,7 +28,7 @@ describe('names of too long paths', () => {
   ])('%s is of that form: %s', (name, is) => expect(isHashedName(name)).toBe(is))
 
   test('a hashed name cannot be converted back to a path', () => {
-    expect(expandSpecifiers('a_0123456789abcdef.service', '%f', machine)).toMatchObject({
+    expect(createSpecifierExpander('a_0123456789abcdef.service', machine)('%f')).toMatchObject({
       ok: false,
       error: { message: 'File name too long' },
     })

@@ -14,21 +14,43 @@ describe('expandSpecifiers', () => {
     ['foo-.service', '<%J%j>', '<>'],
     ['a@%i.service', 'no specifier, so the name does not matter', 'no specifier, so the name does not matter'],
   ])('in %s: %j gives %j', (unit, text, value) => {
-    expect(expandSpecifiers(unit, text, context)).toEqual({ ok: true, value })
+    expect(expandSpecifiers(text, { ...context, unitName: unit })).toEqual({ ok: true, value })
   })
 
   it.each([
-    ['a.service', '%n%D', { kind: 'unknown-specifier', specifier: 'D', message: 'Invalid slot' }],
-    ['a@b\\q.service', '%I', { kind: 'no-value', specifier: 'I', message: 'Invalid argument' }],
+    ['a.service', '%n%D', { kind: 'unknown-specifier', specifier: 'D' }],
+    ['a@b\\q.service', '%I', { kind: 'cannot-unescape', specifier: 'I' }],
     ['a b', '%n', { kind: 'invalid-unit-name' }],
   ])('in %s: %j is refused', (unit, text, error) => {
-    expect(expandSpecifiers(unit, text, context)).toMatchObject({ ok: false, error })
+    expect(expandSpecifiers(text, { ...context, unitName: unit })).toMatchObject({ ok: false, error })
+  })
+
+  it.each([
+    ['%H %l %q', { hostName: 'm1.example.org' }, 'm1.example.org m1 m1'],
+    ['%q', { prettyHostName: 'Rack 1' }, 'Rack 1'],
+    ['%U:%G', { uid: 0, gid: 0 }, '0:0'],
+    ['100%%', {}, '100%'],
+  ])('expands %j with only %j', (text, values, value) => {
+    expect(expandSpecifiers(text, values)).toEqual({ ok: true, value })
+  })
+
+  it.each([...'nNpPiIjJfcyYaAbBgGhHlmMoqsuUvwWCdELStTV'])('names each field that %%%s lacks', (specifier) => {
+    const all = { ...context, unitName: 'a@b.service', fragmentPath: '/etc/a@.service' }
+    let given = {}
+    let result = expandSpecifiers(`%${specifier}`, given)
+    expect(result).toMatchObject({ error: { kind: 'missing-field', specifier } })
+    for (let round = 0; round < 2 && !result.ok && result.error.kind === 'missing-field'; round++) {
+      expect(result.error.message).toContain(result.error.field)
+      given = { ...given, [result.error.field]: all[result.error.field] }
+      result = expandSpecifiers(`%${specifier}`, given)
+    }
+    expect(result).toEqual(expandSpecifiers(`%${specifier}`, all))
   })
 
   it('leaves text without percent signs alone, and never throws', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
-        const result = expandSpecifiers('a@b.service', text, context)
+        const result = expandSpecifiers(text, { unitName: 'a@b.service' })
         if (!text.includes('%')) expect(result).toEqual({ ok: true, value: text })
       }),
     )
@@ -37,8 +59,8 @@ describe('expandSpecifiers', () => {
 
 describe('expandInstallSpecifiers', () => {
   it('expands name and machine specifiers, but not path specifiers', () => {
-    expect(expandInstallSpecifiers('a@b.service', '%p-%i-%m-%u', context).ok).toBe(true)
-    expect(expandInstallSpecifiers('a@b.service', '%t', context)).toMatchObject({
+    expect(expandInstallSpecifiers('%p-%i-%m-%u', { ...context, unitName: 'a@b.service' }).ok).toBe(true)
+    expect(expandInstallSpecifiers('%t', context)).toMatchObject({
       error: { kind: 'unknown-specifier' },
     })
   })

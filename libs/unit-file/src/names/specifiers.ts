@@ -64,120 +64,152 @@ export const placeholderSpecifierContext: SpecifierContext = {
   fragmentPath: '/etc/systemd/system/unit',
 }
 
-/** A specifier that cannot be expanded. */
-export type SpecifierError = {
-  readonly kind: 'unknown-specifier' | 'no-value' | 'invalid-unit-name'
-  /** The specifier without its `%`. */
-  readonly specifier: string
-  /** systemd's error text: `Invalid slot` for an unknown specifier, `Invalid argument` for one without a value. */
-  readonly message: string
+/** What a text needs for its specifiers. Every field is optional. */
+export type SpecifierValues = { readonly [Field in keyof SpecifierContext]?: SpecifierContext[Field] | undefined } & {
+  /** The name of the unit, such as `web@1.service`; for an alias, that of its target. */
+  readonly unitName?: string | undefined
 }
 
+/** A specifier that cannot be expanded. `specifier` is its letter, without the `%`. */
+export type SpecifierError = { readonly specifier: string; readonly message: string } & (
+  | { readonly kind: 'missing-field'; readonly field: keyof SpecifierValues }
+  | { readonly kind: 'unknown-specifier' | 'invalid-unit-name' }
+  /** The name has an invalid escape sequence or is no path, or it was shortened with a hash. */
+  | { readonly kind: 'cannot-unescape'; readonly isHashed: boolean }
+)
+
 /**
- * Expands specifiers in one pass from left to right; the inserted text is not expanded again. `%%` is `%`. A `%` at the
- * end, or before a character that is neither letter nor digit, stays.
+ * Expands systemd's specifiers in one pass from left to right; the inserted text is not expanded again. `%%` is `%`. A
+ * `%` at the end, or before a character that is neither letter nor digit, stays.
  *
- * @param unitName the name of the loaded unit; for an alias, that of its target
+ * @example expandSpecifiers('/backup/%H/%i', { unitName: 'db@shop.service', hostName: 'm1' })
+ * @param values only the fields that the text needs. None has a default: a missing one is the error `missing-field`
+ * @see systemd.unit(5), "Specifiers"
  */
-export const expandSpecifiers = (unitName: string, text: string, context: SpecifierContext): Expansion =>
-  expand(unitName, text, (specifier, unit) => lookUp(specifier, unit, context))
+export const expandSpecifiers = (text: string, values: SpecifierValues): Expansion => expand(text, values, lookUps)
 
-/** The specifiers that `systemctl enable` expands in `[Install]`: unit name, host and user, but no paths. */
-const installSpecifiers = /[ijnNpaAbBHlqmMovwWgGuU]/
+/** `expandSpecifiers` as `systemctl enable` does it in `[Install]`: unit name, host and user, but no paths. */
+export const expandInstallSpecifiers = (text: string, values: SpecifierValues): Expansion =>
+  expand(text, values, Object.fromEntries([...'ijnNpaAbBHlqmMovwWgGuU'].map((letter) => [letter, lookUps[letter]])))
 
-/** `expandSpecifiers` as `systemctl enable` does it in `[Install]`, where only some of them are known. */
-export const expandInstallSpecifiers = (unitName: string, text: string, context: SpecifierContext): Expansion =>
-  expand(unitName, text, (specifier, unit) =>
-    installSpecifiers.test(specifier) ? lookUp(specifier, unit, context) : unknown,
-  )
+/** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
+export type SpecifierExpander = (word: string) => Result<string, { readonly message: string }>
+
+/** `expandSpecifiers` for the values of one unit, with the errors that systemd logs while it loads the unit. */
+export function createSpecifierExpander(unitName: string, context: SpecifierContext): SpecifierExpander {
+  const values = { ...context, unitName }
+  return (word) => {
+    const expanded = expandSpecifiers(word, values)
+    return expanded.ok ? expanded : err({ message: errnoText(expanded.error) })
+  }
+}
+
+function errnoText(error: SpecifierError): string {
+  if (error.kind === 'unknown-specifier') return 'Invalid slot'
+  // A whole context can lack only the unit's file.
+  if (error.kind === 'missing-field') return 'No such file or directory'
+  return error.kind === 'cannot-unescape' && error.isHashed ? 'File name too long' : 'Invalid argument'
+}
 
 type Expansion = Result<string, SpecifierError>
-type Value = Result<string, { readonly kind: EscapeError['kind'] | 'no-file' }> | typeof unknown
-const unknown = 'unknown-specifier'
+type LookUp = (values: SpecifierValues, specifier: string) => Expansion
+type LookUps = Readonly<Record<string, LookUp | undefined>>
 
-/** The errno text for a specifier without a value. */
-const noValueMessage = (kind: string): string =>
-  ({ hashed: 'File name too long', 'no-file': 'No such file or directory' })[kind] ?? 'Invalid argument'
-
-function expand(
-  unitName: string,
-  text: string,
-  valueFor: (specifier: string, unit: UnitNameParts) => Value,
-): Expansion {
-  if (!text.includes('%')) return ok(text)
-  const unit = parseUnitName(unitName)
-  if (!unit.ok) return err({ kind: 'invalid-unit-name', specifier: '', message: unit.error.message })
+function expand(text: string, values: SpecifierValues, known: LookUps): Expansion {
   let expanded = ''
   let rest = 0
   for (let at = text.indexOf('%'); at !== -1 && at + 1 < text.length; at = text.indexOf('%', rest)) {
-    expanded += text.slice(rest, at)
     const specifier = text.charAt(at + 1)
+    const value = known[specifier]?.(values, specifier) ?? keepLiteral(specifier)
+    if (!value.ok) return value
+    expanded += text.slice(rest, at) + value.value
     rest = at + 2
-    const value = specifier === '%' ? ok('%') : valueFor(specifier, unit.value)
-    if (value !== unknown) {
-      if (!value.ok) return err({ kind: 'no-value', specifier, message: noValueMessage(value.error.kind) })
-      expanded += value.value
-    } else if (/[A-Za-z0-9]/.test(specifier)) {
-      return err({ kind: unknown, specifier, message: 'Invalid slot' })
-    } else expanded += `%${specifier}`
   }
   return ok(expanded + text.slice(rest))
 }
 
-function lookUp(specifier: string, unit: UnitNameParts, context: SpecifierContext): Value {
-  const value = values[specifier]?.(context, unit)
-  return typeof value === 'string' ? ok(value) : (value ?? unknown)
+function keepLiteral(specifier: string): Expansion {
+  if (!/[A-Za-z0-9]/.test(specifier)) return ok(specifier === '%' ? '%' : `%${specifier}`)
+  const message = `%${specifier} is not a specifier; write %% for a percent sign`
+  return err({ kind: 'unknown-specifier', specifier, message })
 }
 
-const shortHostName = ({ hostName }: SpecifierContext): string => hostName.replace(/\..*/s, '')
+/** A specifier that is made from one field. */
+const from =
+  <Field extends keyof SpecifierValues>(
+    field: Field,
+    read: (value: NonNullable<SpecifierValues[Field]>, ...rest: Parameters<LookUp>) => string | Expansion = String,
+  ): LookUp =>
+  (values, specifier) => {
+    const given = values[field]
+    if (given === undefined || given === null)
+      return err({ kind: 'missing-field', specifier, field, message: `%${specifier} needs a value for ${field}` })
+    const value = read(given, values, specifier)
+    return typeof value === 'string' ? ok(value) : value
+  }
+
+const fromName = (read: (unit: UnitNameParts) => string | Result<string, EscapeError>): LookUp =>
+  from('unitName', (name, _values, specifier) => {
+    const unit = parseUnitName(name)
+    if (!unit.ok) return err({ kind: 'invalid-unit-name', specifier, message: unit.error.message })
+    const value = read(unit.value)
+    if (typeof value === 'string' || value.ok) return value
+    const message = `%${specifier} has no value: the name ${name} cannot be unescaped`
+    return err({ kind: 'cannot-unescape', specifier, isHashed: value.error.kind === 'hashed', message })
+  })
+
+const fromOsRelease = (key: string): LookUp => from('osRelease', (fields) => fields[key] ?? '')
+const shortHostName = /* @__PURE__ */ from('hostName', (name) => name.replace(/\..*/s, ''))
 
 /** The value of each specifier. `%c`, `%r` and `%R` are deprecated and useless, but systemd still accepts them. */
-const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitNameParts) => string | Value>> = {
-  I: (_machine, unit) => unescapeName(unit.instance),
-  P: (_machine, unit) => unescapeName(unit.prefix),
-  J: (_machine, unit) => unescapeName(lastComponent(unit)),
-  f: (_machine, unit) => (unit.kind === 'instance' ? unescapePath(unit.instance) : pathOfUnitName(unit)),
-  y: ({ fragmentPath }) => fragmentPath ?? err({ kind: 'no-file' }),
-  Y: ({ fragmentPath }) => (fragmentPath === undefined ? err({ kind: 'no-file' }) : parentPath(fragmentPath)),
-  n: (_machine, unit) => unit.name,
-  N: (_machine, unit) => unit.stem,
-  p: (_machine, unit) => unit.prefix,
-  i: (_machine, unit) => unit.instance,
-  j: (_machine, unit) => lastComponent(unit),
-  c: (_machine, unit) => `/${unit.name}`,
-  r: () => '',
-  R: () => '',
-  a: (machine) => machine.architecture,
-  A: (machine) => machine.osRelease['IMAGE_VERSION'] ?? '',
-  b: (machine) => machine.bootId,
-  B: (machine) => machine.osRelease['BUILD_ID'] ?? '',
-  g: (machine) => machine.group,
-  G: (machine) => String(machine.gid),
-  h: (machine) => machine.home,
-  H: (machine) => machine.hostName,
-  l: (machine) => shortHostName(machine),
-  m: (machine) => machine.machineId,
-  M: (machine) => machine.osRelease['IMAGE_ID'] ?? '',
-  o: (machine) => machine.osRelease['ID'] ?? '',
-  q: (machine) => machine.prettyHostName || shortHostName(machine),
-  s: (machine) => machine.shell,
-  u: (machine) => machine.user,
-  U: (machine) => String(machine.uid),
-  v: (machine) => machine.kernelRelease,
-  w: (machine) => machine.osRelease['VERSION_ID'] ?? '',
-  W: (machine) => machine.osRelease['VARIANT_ID'] ?? '',
-  C: (machine) => machine.cacheDir,
-  d: (machine, unit) => `${machine.credentialsDir}/${unit.name}`,
-  E: (machine) => machine.configDir,
-  L: (machine) => machine.logsDir,
-  S: (machine) => machine.stateDir,
-  t: (machine) => machine.runtimeDir,
-  T: (machine) => machine.tmpDir,
-  V: (machine) => machine.varTmpDir,
-}
+const lookUps = /* @__PURE__ */ ((): LookUps => ({
+  n: fromName(({ name }) => name),
+  N: fromName(({ stem }) => stem),
+  p: fromName(({ prefix }) => prefix),
+  P: fromName(({ prefix }) => unescapeName(prefix)),
+  i: fromName(({ instance }) => instance),
+  I: fromName(({ instance }) => unescapeName(instance)),
+  j: fromName(lastComponent),
+  J: fromName((unit) => unescapeName(lastComponent(unit))),
+  f: fromName((unit) => (unit.kind === 'instance' ? unescapePath(unit.instance) : pathOfUnitName(unit))),
+  c: fromName(({ name }) => `/${name}`),
+  r: () => ok(''),
+  R: () => ok(''),
+  y: from('fragmentPath'),
+  Y: from('fragmentPath', (path) => parentPath(path)),
+  a: from('architecture'),
+  A: fromOsRelease('IMAGE_VERSION'),
+  b: from('bootId'),
+  B: fromOsRelease('BUILD_ID'),
+  g: from('group'),
+  G: from('gid'),
+  h: from('home'),
+  H: from('hostName'),
+  l: shortHostName,
+  m: from('machineId'),
+  M: fromOsRelease('IMAGE_ID'),
+  o: fromOsRelease('ID'),
+  q: (values, specifier) => (values.prettyHostName ? ok(values.prettyHostName) : shortHostName(values, specifier)),
+  s: from('shell'),
+  u: from('user'),
+  U: from('uid'),
+  v: from('kernelRelease'),
+  w: fromOsRelease('VERSION_ID'),
+  W: fromOsRelease('VARIANT_ID'),
+  C: from('cacheDir'),
+  d: from('credentialsDir', (directory, ...rest) => fromName(({ name }) => `${directory}/${name}`)(...rest)),
+  E: from('configDir'),
+  L: from('logsDir'),
+  S: from('stateDir'),
+  t: from('runtimeDir'),
+  T: from('tmpDir'),
+  V: from('varTmpDir'),
+}))()
 
 /**
  * The value of `%j`: the unit name's prefix after its last dash. Empty if the prefix ends in a dash. systemd 252
  * crashes on `%J` in that case (docs/rules/unit-files.md trap 26); here it is empty too.
  */
-const lastComponent = ({ prefix }: UnitNameParts): string => prefix.slice(prefix.lastIndexOf('-') + 1)
+function lastComponent({ prefix }: UnitNameParts): string {
+  return prefix.slice(prefix.lastIndexOf('-') + 1)
+}

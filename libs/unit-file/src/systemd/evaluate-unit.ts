@@ -4,7 +4,12 @@
  */
 import { assert, getOrCreate } from '@cluster/prelude/internal'
 import { UnitFileError } from '../errors.ts'
-import { expandSpecifiers, placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
+import {
+  createSpecifierExpander,
+  placeholderSpecifierContext,
+  type SpecifierContext,
+  type SpecifierExpander,
+} from '../names/specifiers.ts'
 import { parseUnitName, type UnitNameParts, type UnitType, unitTypes } from '../names/unit-name.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
 import { parseUnitFile } from '../syntax/source.ts'
@@ -13,7 +18,7 @@ import { quotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
 import { obsoleteKeyWarnings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
-import type { ExecCommand, SpecifierExpander } from '../values/value-parser.ts'
+import type { ExecCommand } from '../values/value-parser.ts'
 import {
   type ParseAbortErrno,
   readSections,
@@ -136,11 +141,11 @@ export function evaluateUnitSources(sources: UnitSources): UnitEvaluation {
   const { unitName, aliases = [], main, mainName = unitName, linkMessages = [], dropIns = [], specifiers } = sources
   const parts = parseUnitName(unitName)
   assert(parts.ok, 'the name of a unit to evaluate is valid')
-  const expand: SpecifierExpander = (word) => expandSpecifiers(unitName, word, specifiers)
+  const expand = createSpecifierExpander(unitName, specifiers)
   const state = new EvaluationState(mainName, expand, sources.systemdVersion)
   const isMasked = main?.text.length === 0
 
-  const stop = main && state.read(main, parts.value, (word: string) => expandSpecifiers(mainName, word, specifiers))
+  const stop = main && state.read(main, parts.value, createSpecifierExpander(mainName, specifiers))
   // Even if parsing was aborted, a mount or swap unit gets its path as the default description, as in systemd.
   if (stop !== undefined && parts.value.type !== 'slice')
     state.describe(defaultDescription(parts.value, state.settings))

@@ -1,6 +1,7 @@
 /** Command lines (`ExecStart=` and relatives) as systemd 252 reads them. Rules: docs/rules/unit-files.md §4.1. */
 
 import { isPathLengthValid, simplifyPath } from '../names/path-text.ts'
+import type { SpecifierExpander } from '../names/specifiers.ts'
 import {
   cEscapedWordSyntax,
   type ExtractedWord,
@@ -9,13 +10,7 @@ import {
   skipSeparators,
 } from '../syntax/words.ts'
 import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
-import {
-  type ExecCommand,
-  type ExecFlag,
-  errorFinding,
-  type SpecifierExpander,
-  warningFinding,
-} from './value-parser.ts'
+import { type ExecCommand, type ExecFlag, errorFinding, warningFinding } from './value-parser.ts'
 
 /** The commands of one `Exec…=` value, and systemd's messages about it. */
 export type ExecLine = {

@@ -1,6 +1,7 @@
 /** Parsers for dependencies, unit references and conditions, as in systemd 252 and with its messages. */
 
 import { err } from '@cluster/prelude'
+import type { SpecifierExpander } from '../names/specifiers.ts'
 import { instantiate, parseUnitName, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
 import {
@@ -11,7 +12,6 @@ import {
   expandPath,
   ignoredValue,
   type ParsedValue,
-  type SpecifierExpander,
   specifierErrorFinding,
   type TextOrFinding,
   type ValueInput,

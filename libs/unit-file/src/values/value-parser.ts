@@ -1,6 +1,7 @@
 /** Types and combinators shared by the value parsers, which correspond to systemd's `config_parse_*` functions. */
 import { ok, type Result } from '@cluster/prelude'
 import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
+import type { SpecifierExpander } from '../names/specifiers.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
 import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
 import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
@@ -16,9 +17,6 @@ export type ExecCommand = {
   readonly argv: readonly string[]
   readonly flags: readonly ExecFlag[]
 }
-
-/** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
-export type SpecifierExpander = (word: string) => Result<string, { readonly message: string }>
 
 /** The result of parsing a value. */
 export type ParsedValue = {

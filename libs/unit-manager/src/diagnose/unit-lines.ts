@@ -1,14 +1,13 @@
 /** Finds lines of a unit file, so that error messages can quote them. */
 
 import { ok } from '@cluster/prelude'
-import { placeholderSpecifierContext, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   expandSpecifiers,
-  parseExecLine,
-  readSections,
-  type SystemdAssignment,
-  unitNameParts,
-} from '@cluster/unit-file/internal'
+  placeholderSpecifierContext,
+  readFleetSettings,
+  readOptionsOrEmpty,
+} from '@cluster/unit-file'
+import { parseExecLine, readSections, type SystemdAssignment, unitNameParts } from '@cluster/unit-file/internal'
 
 /** Functions that find `Key=value` lines in one unit file. */
 export type UnitLineLookup = ReturnType<typeof readUnitLines>
@@ -78,7 +77,7 @@ export function readUnitLines(unitName: string, text: string) {
 const expandName = (unitName: string, text: string): string =>
   text.replace(/%(.)/gs, (written, specifier: string) => {
     const expanded = /[nNpPiIjJf%]/.test(specifier)
-      ? expandSpecifiers(unitName, written, placeholderSpecifierContext)
+      ? expandSpecifiers(written, { ...placeholderSpecifierContext, unitName })
       : undefined
     return expanded?.ok === true ? expanded.value : written
   })

@@ -1,8 +1,8 @@
 /** Recorded from systemd 252: a command line → commands or the verdict, and what the started process gets. */
 import { type ExecCommand, evaluateUnit } from '@cluster/unit-file'
 import {
+  createSpecifierExpander,
   expandCommandArguments,
-  expandSpecifiers,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,
@@ -56,7 +56,7 @@ const managerEnvironment = parseEnvAssignments(['PATH=/usr/local/sbin:/usr/local
 
 function compareStart(recorded: RecordedCase): readonly Difference[] {
   const unitName = textIn(recorded, 'unit')
-  const line = parseExecLine(textIn(recorded, 'value'), (word) => expandSpecifiers(unitName, word, recordedMachine))
+  const line = parseExecLine(textIn(recorded, 'value'), createSpecifierExpander(unitName, recordedMachine))
   const given = Object.entries(objectIn(recorded, 'environment')).map(([name, value]) => `${name}=${String(value)}`)
   const file = parseEnvironmentFile(
     recorded['environmentFile'] === undefined ? '' : textIn(recorded, 'environmentFile'),

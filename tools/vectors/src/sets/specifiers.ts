@@ -1,6 +1,6 @@
 /** Recorded from systemd 252: unit, text and machine → the text with specifiers expanded. */
 import type { SpecifierContext } from '@cluster/unit-file'
-import { expandSpecifiers } from '@cluster/unit-file/internal'
+import { createSpecifierExpander } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
@@ -19,7 +19,10 @@ export const specifiers: VectorSet = {
 
 function compare(recorded: RecordedCase): readonly Difference[] {
   const text = textIn(recorded, 'text')
-  const result = expandSpecifiers(textIn(recorded, 'unit'), text, toSpecifierContext(objectIn(recorded, 'context')))
+  const result = createSpecifierExpander(
+    textIn(recorded, 'unit'),
+    toSpecifierContext(objectIn(recorded, 'context')),
+  )(text)
   if (result.ok) return differences(recorded['expanded'], result.value, 'expanded')
   const message = `Failed to resolve unit specifiers in '${text}', ignoring: ${result.error.message}`
   return [

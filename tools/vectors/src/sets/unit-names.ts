@@ -10,7 +10,7 @@ import {
   unescapePath,
 } from '@cluster/unit-file'
 import {
-  expandSpecifiers,
+  createSpecifierExpander,
   goEscapeName,
   goEscapePath,
   goUnescapeName,
@@ -66,7 +66,7 @@ function namesCase(name: string): RecordedCase {
   const fleet = { info: fleetInfo(name), knownType: hasFleetUnitType(name) }
   const parsed = parseUnitName(name)
   if (!parsed.ok) return { valid: false, fleet }
-  const specifier = (text: string): string | null => nullIfRefused(expandSpecifiers(name, text, noMachine))
+  const specifier = (text: string): string | null => nullIfRefused(createSpecifierExpander(name, noMachine)(text))
   return {
     valid: true,
     loadable: parsed.value.kind === 'template' ? undefined : isLoadableName(parsed.value),
