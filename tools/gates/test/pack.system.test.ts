@@ -325,6 +325,11 @@ describe('the example programs, from the installed packages', () => {
     expect(await runExample('capacity-report')).toEqual({ code: 0, stdout: wanted, output: wanted })
   })
 
+  it('expand-specifiers prints a path for each instance and host', async () => {
+    const wanted = printed('expand-specifiers')
+    expect(await runExample('expand-specifiers')).toEqual({ code: 0, stdout: wanted, output: wanted })
+  })
+
   it('placement-svg draws the picture that its README shows', async () => {
     const drawn = readFileSync(join(examples, 'placement-svg/placement.svg'), 'utf8')
     expect(await runExample('placement-svg')).toEqual({ code: 0, stdout: drawn, output: drawn })

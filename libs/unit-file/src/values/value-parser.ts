@@ -1,5 +1,5 @@
 /** Types and combinators shared by the value parsers, which correspond to systemd's `config_parse_*` functions. */
-import { ok, type Result } from '@cluster/prelude'
+import { ok } from '@cluster/prelude'
 import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
 import type { SpecifierExpander } from '../names/specifiers.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
