@@ -54,7 +54,7 @@ export function beginDryRun(
 
   machines.trackLoads(loadsBefore)
   const back = changes.map((change) => {
-    const inverse = inverseOf(model, change)
+    const inverse = { change: inverseOf(model, change), sequence: units.byName(unitOf(change) ?? '')?.sequence }
     model.apply(change)
     return inverse
   })
@@ -72,7 +72,7 @@ export function beginDryRun(
   machines.trackLoads(undefined)
 
   const rollBack = (): void => {
-    for (const change of back.toReversed()) model.apply(change)
+    for (const { change, sequence } of back.toReversed()) model.apply(change, sequence)
     for (const [entry, machine] of storedBefore) if (!named.has(entry.unit.name)) restore(model, entry, machine)
     for (const [name, machine] of named) {
       const entry = units.byName(name)

@@ -50,7 +50,7 @@ export type {
 } from './model.ts'
 export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
-export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
+export { defaultPolicy, fleetPolicy, fleetRankOnly, type Policy } from './policy.ts'
 export {
   type MachineLoad,
   planRebalance,
@@ -75,6 +75,7 @@ export {
 } from './rules/check-plan.ts'
 export { type PlacementFacts, withConstraints } from './rules/constraints.ts'
 export type { DataCopy, DataFacts } from './rules/data-homes.ts'
+export type { ReachedLimit } from './rules/max-per.ts'
 export type { MissingMetadata } from './rules/metadata.ts'
 export { planMachine } from './rules/plan-machine.ts'
 export { describeTaskReason, type EngineTask, type TaskReason } from './rules/reason.ts'

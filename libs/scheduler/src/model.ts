@@ -21,7 +21,7 @@ export type WithData<Data> = { readonly data?: Data } & ([Data] extends [NonNull
   ? { readonly data: Data }
   : unknown)
 
-/** A machine that is alive. */
+/** A machine that is alive. Unknown keys are refused. */
 export type Machine<Data = unknown> = WithData<Data> & {
   readonly id: string
   readonly metadata: Readonly<Record<string, string>>
@@ -52,6 +52,10 @@ export type PlacementSettings = {
   readonly isOneshot?: true | undefined
   /** `machine`, or a key of the machines' metadata. */
   readonly spread?: string | undefined
+  /** `MaxPer=`: the most instances of the group on the machines with one value of a metadata key, or on one `machine`. */
+  readonly maxPer?: Readonly<Record<string, number>> | undefined
+  /** `Priority=`. The planner reads it from `Unit.priority`. */
+  readonly priority?: number | undefined
   /** The fixed ports of `Port=`: `80/tcp`. */
   readonly ports: readonly string[]
   /** The host ports that its containers publish: `80/tcp`, `127.0.0.1:80/tcp`. */
@@ -92,6 +96,8 @@ export type UnitConstraints = {
   readonly requiresNewLabels?: true | undefined
   /** A temporary instance, which `Spread=` does not count. */
   readonly isSpare?: true | undefined
+  /** The unit's machine, with its values for the keys of `MaxPer=`. They count while that machine is drained or down. */
+  readonly host?: Pick<Machine, 'id' | 'metadata'> | undefined
 }
 
 /** A unit as the registry has it. */
@@ -104,9 +110,16 @@ export type Unit<Data = unknown> = WithData<Data> & {
   /** fleet's hash of the text (`hashOptions` of @cluster/unit-file). Agents load a unit again when it changes. */
   readonly hash: string
   readonly requirements: FleetRequirements
-  /** What it takes of a machine's `capacity`. Every amount must fit, except `cpu`, which only ranks machines. */
+  /** What it takes of a machine's `capacity`. Every amount must fit, except those of `ClusterState.rankOnly`. */
   readonly needs?: Amounts | undefined
-  /** The units that `Spread=` keeps apart. Default: the instances of its template. */
+  /** Of the waiting units, those with the highest priority are placed first. It preempts no unit. Default 0. */
+  readonly priority?: number | undefined
+  /**
+   * Within its priority, the unit is placed in the order in which the planner was given it; `unitFromData` sets this.
+   * Units without it come first, by name.
+   */
+  readonly keepsOrder?: true | undefined
+  /** The units that `Spread=` and `MaxPer=` keep apart. Default: the instances of its template. */
   readonly group?: string | undefined
   readonly settings?: PlacementSettings | undefined
   readonly constraints?: UnitConstraints | undefined
@@ -114,11 +127,13 @@ export type Unit<Data = unknown> = WithData<Data> & {
   readonly machine?: string | undefined
 }
 
-/** A cluster at one moment. Order of units and machines does not matter to any planner. */
+/** A cluster at one moment. The order of its lists matters only for units with `keepsOrder`. */
 export type ClusterState<UnitData = unknown, MachineData = unknown> = {
   /** The machines that are alive. */
   readonly machines: readonly Machine<MachineData>[]
   readonly units: readonly Unit<UnitData>[]
+  /** The resources that only rank machines, and need not fit. fleetd's states have `['cpu']`. Default: none. */
+  readonly rankOnly?: readonly string[] | undefined
   /** Placements left in the registry (`target` keys) for units that do not exist. */
   readonly orphanTargets?: readonly Placement[] | undefined
   /**
@@ -160,6 +175,7 @@ export type ClusterChange<UnitData = unknown, MachineData = unknown> =
   /**
    * Adds a unit, or replaces its text, target state or machine. A unit given without `machine` becomes unplaced;
    * `Planner.unitByName` returns it with its current one. A new unit takes over an orphaned target of the same name.
+   * A replaced unit keeps its position in the queue, and a new one is the last of its priority.
    */
   | { readonly kind: 'put-unit'; readonly unit: Unit<UnitData> }
   /** Removes the unit and its placement. */

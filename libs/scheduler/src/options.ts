@@ -1,7 +1,9 @@
-/** Checks the options of the entry points, and guards the planner against failures of the caller's rules. */
+/** Checks the arguments of the entry points, and guards the planner against failures of the caller's rules. */
 import { nearestWord } from '@cluster/prelude/internal'
 import { SchedulerError } from './errors.ts'
+import type { ClusterState, Machine, Unit } from './model.ts'
 import { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
+import { checkAmounts } from './rules/resources.ts'
 import type { Candidate, Filter, PlannerOptions, Score } from './rules/rule.ts'
 
 /** Valid options, with defaults. */
@@ -28,7 +30,7 @@ export function checkOptions<UnitData, MachineData>(
 ): CheckedOptions {
   // The planner hands units and machines back to the rules unchanged, so it need not know the types of their data.
   const given = (isPolicy(options) ? { policy: options } : options) as PlannerOptions
-  refuseUnknownKeys(given, plannerOptionKeys, 'the options')
+  refuseUnknownKeys(given, plannerOptionKeys, 'the options', '; rankOnly goes into the state')
   const { policy = defaultPolicy, filters = [], scores = [] } = given
   checkPolicy(policy)
   checkRules(filters, 'filters', 'passes', ['reason', 'evicts'])
@@ -82,6 +84,9 @@ export function checkOptions<UnitData, MachineData>(
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
+/** Whether a value is a plain object, as opposed to an array, a map or a primitive. */
+export const isRecord = (value: unknown): boolean => isObject(value) && !(Symbol.iterator in value)
+
 const isPolicy = (options: object): options is Policy => isObject(options) && policyKeys.some((key) => key in options)
 
 /** The planner reuses its own candidate, so a rule gets a copy that it may keep. */
@@ -127,6 +132,38 @@ export function checkPolicy(policy: Policy): void {
     const hint = `use “${allowed.join('” or “')}”; to change single fields, begin with ...defaultPolicy`
     throw invalid(`${key} of the policy is ${valueText(policy[key])}`, hint)
   }
+}
+
+const machineKeys = ['id', 'metadata', 'capacity', 'data', 'isCordoned', 'isDrained', 'apiMetadata', 'unsupportedKeys']
+
+/** @throws SchedulerError scheduler/invalid-option, scheduler/invalid-amount */
+export function checkMachine(machine: Machine): void {
+  if (typeof machine?.id !== 'string') throw invalid('a machine has no id', "write { id: 'm1', metadata: {} }")
+  const { id, metadata = {}, capacity } = machine
+  refuseUnknownKeys(machine, machineKeys, `the machine ${id}`, '; labels go in metadata, and your own fields in data')
+  if (!isRecord(metadata) || Object.values(metadata).some((value) => typeof value !== 'string')) {
+    throw invalid(
+      `metadata of ${id} is not an object of strings`,
+      "write metadata: { rack: '1' }; amounts go in capacity",
+    )
+  }
+  checkAmounts(capacity, 'capacity', id)
+}
+
+/** @throws SchedulerError scheduler/invalid-option, scheduler/invalid-amount */
+export function checkUnitData({ name, needs, priority }: Pick<Unit, 'name' | 'needs' | 'priority'>): void {
+  checkAmounts(needs, 'needs', name)
+  if (priority === undefined || Number.isFinite(priority)) return
+  throw invalid(`priority of ${name} is ${valueText(priority)}`, 'give a finite number; the highest is placed first')
+}
+
+/**
+ * The resources of a state that need not fit.
+ * @throws SchedulerError scheduler/invalid-option
+ */
+export function rankOnlyOf({ rankOnly = [] }: Pick<ClusterState, 'rankOnly'>): readonly string[] {
+  if (Array.isArray(rankOnly) && rankOnly.every((resource) => typeof resource === 'string')) return rankOnly
+  throw invalid(`rankOnly of the state is ${valueText(rankOnly)}`, "give the names of resources: rankOnly: ['cpu']")
 }
 
 function checkRules(rules: readonly (Filter | Score)[], list: string, method: string, optional: readonly string[]) {

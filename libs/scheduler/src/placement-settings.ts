@@ -43,6 +43,8 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     hasBudget: maxUnavailable !== undefined,
     ...(isOneshot && { isOneshot }),
     spread,
+    maxPer: Object.keys(settings.maxPer).length === 0 ? undefined : settings.maxPer,
+    priority: settings.priority,
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,
     containerNames: containerNames.length === 0 ? undefined : containerNames,

@@ -15,7 +15,8 @@ export type ClusterPlan = {
   /** The machine of every scheduled unit after the tasks, in name order. */
   readonly placement: ReadonlyMap<string, string>
   /**
-   * Units that should run and will have no live machine, in name order; `explain` says why. Global units need none.
+   * Units that should run and will have no live machine, in the order in which they would be placed; `explain` says why.
+   * Global units need none.
    */
   readonly unplaced: readonly string[]
 }
@@ -34,10 +35,10 @@ export function planCluster<UnitData = unknown, MachineData = unknown>(
   const model = createClusterModel(state, allRules(checkOptions(options)))
   const tasks = planTasks(model)
   model.options.throwIfRuleFailed()
-  const { newly: unplaced } = model.stored.updateUnplaced()
+  model.stored.updateUnplaced()
   const placement = new Map<string, string>()
   for (const { unit, storedMachine } of model.units) {
     if (storedMachine !== undefined) placement.set(unit.name, storedMachine)
   }
-  return { tasks, placement, unplaced }
+  return { tasks, placement, unplaced: model.stored.queue() }
 }

@@ -7,16 +7,15 @@ import { compareUtf8 } from '@cluster/prelude/internal'
 import { beginDryRun, type DryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { SchedulerError } from './errors.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
-import { compareByName } from './indexes/entries.ts'
 import { buildUnitEntriesYielding, largeClusterUnits } from './indexes/prepare-units.ts'
 import type { Amounts, ClusterChange, ClusterState, Machine, Unit } from './model.ts'
-import { checkOptions } from './options.ts'
+import { checkMachine, checkOptions, checkUnitData } from './options.ts'
 import type { Policy } from './policy.ts'
 import { allRules } from './rules/all-rules.ts'
 import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'
+import type { ReachedLimit } from './rules/max-per.ts'
 import { failedRules, verdictsPerMachine } from './rules/placement-rules.ts'
 import type { EngineTask } from './rules/reason.ts'
-import { checkAmounts } from './rules/resources.ts'
 import type { PlannerOptions } from './rules/rule.ts'
 import type { MachineVerdict, PlacementVerdict } from './rules/verdict.ts'
 
@@ -60,13 +59,17 @@ export type Planner<UnitData = unknown, MachineData = unknown> = {
   readonly policy: Policy
   /** The policy and the caller's rules, for another planner that is to decide as this one does. */
   readonly options: PlannerOptions
+  /** The `rankOnly` of the state. */
+  readonly rankOnly: readonly string[]
+  /** The limits of `MaxPer=` that a running unit exceeds on its machine. Empty if there are none. */
+  readonly exceededLimits: (name: string) => readonly ReachedLimit[]
   /** The live machines, in ID order. */
   readonly machines: () => readonly Machine<MachineData>[]
   /** Whether a unit should run and has no live machine. */
   readonly isUnplaced: (name: string) => boolean
-  /** Units that should run and have no live machine, in name order. */
+  /** Units that should run and have no live machine, in the order in which they would be placed. */
   readonly unplaced: () => readonly string[]
-  /** A copy of the whole state, sorted by name and ID. Takes O(n). */
+  /** A copy of the whole state, sorted by name and ID; units with `keepsOrder` come last, in their order. Takes O(n). */
   readonly state: () => ClusterState<UnitData, MachineData>
 }
 
@@ -94,7 +97,7 @@ export function* createPlannerYielding<UnitData = unknown, MachineData = unknown
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): Generator<undefined, Planner, undefined> {
   const rules = allRules(checkOptions(options))
-  const prepared = yield* buildUnitEntriesYielding(state.units, rules.options)
+  const prepared = yield* buildUnitEntriesYielding(state, rules.options)
   const isLarge = prepared.entries.length >= largeClusterUnits
   if (isLarge) yield
   const model = createClusterModel(state, rules, prepared)
@@ -103,7 +106,7 @@ export function* createPlannerYielding<UnitData = unknown, MachineData = unknown
 }
 
 function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Planner {
-  const { machines, units, stored, policy, options } = model
+  const { machines, units, stored, policy, options, rankOnly } = model
   const checked = <Answer>(answer: Answer): Answer => {
     options.throwIfRuleFailed()
     return answer
@@ -171,15 +174,21 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     failedRules: (name, machine) => checked(failedRules(model, name, machine)),
     policy,
     options: options.given,
+    rankOnly,
+    exceededLimits(name) {
+      const entry = units.byName(name)
+      return entry?.liveMachine === undefined ? [] : model.domains.reachedLimits(entry, entry.liveMachine.machine)
+    },
     machines: () => machines.inOrder.map(({ machine }) => machine),
     isUnplaced(name) {
       const entry = units.byName(name)
       return entry !== undefined && stored.unplaced.has(entry)
     },
-    unplaced: () => [...stored.unplaced].sort(compareByName).map(({ unit: { name } }) => name),
+    unplaced: () => [...stored.queue()],
     state: () => ({
       machines: machines.inOrder.map(({ machine }) => machine),
-      units: Array.from(units, unitWithPlannedMachine),
+      units: [...units].sort((one, other) => one.sequence - other.sequence).map(unitWithPlannedMachine),
+      ...(rankOnly.length > 0 && { rankOnly }),
       orphanTargets: Array.from(stored.orphans, ([unit, machine]) => ({ unit, machine })).sort((one, other) =>
         compareUtf8(one.unit, other.unit),
       ),
@@ -191,8 +200,8 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
 /** @throws SchedulerError scheduler/invalid-amount, scheduler/invalid-option */
 function checkChange(change: ClusterChange): void {
   const { kind } = change
-  if (kind === 'put-unit') checkAmounts(change.unit.needs, 'needs', change.unit.name)
-  else if (kind === 'put-machine') checkAmounts(change.machine.capacity, 'capacity', change.machine.id)
+  if (kind === 'put-unit') checkUnitData(change.unit)
+  else if (kind === 'put-machine') checkMachine(change.machine)
   else if (kind !== 'remove-unit' && kind !== 'remove-machine') {
     throw new SchedulerError('scheduler/invalid-option', `“${kind}” is no kind of change`, {
       hint: 'use put-unit, remove-unit, put-machine or remove-machine',

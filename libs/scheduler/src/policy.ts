@@ -1,6 +1,6 @@
 /**
  * Chooses between fleet 1.0's behaviour and our fix, with one field for each trap in docs/rules/fleet.md §12 that
- * concerns engine or agent decisions. Every policy visits units in name order (trap 38) and measures load as the number
+ * concerns engine or agent decisions. Every policy visits unit files of one priority in name order (trap 38) and measures load as the number
  * of units (trap 39).
  */
 
@@ -79,6 +79,9 @@ export const fleetPolicy: Policy = {
   rounds: 'one',
   staleTargets: 'kept',
 }
+
+/** The `ClusterState.rankOnly` of fleetd: a unit that is short of CPU is slow, but it runs. */
+export const fleetRankOnly: readonly string[] = ['cpu']
 
 /** The policy that fleetd uses, with all these fleet 1.0 bugs fixed. Replanning a plan's result gives no tasks. */
 export const defaultPolicy: Policy = {

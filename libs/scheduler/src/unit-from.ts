@@ -3,9 +3,8 @@ import { readUnit, type UnitParserDialect } from '@cluster/unit-file'
 import { checkUnitName, parseFleetName } from '@cluster/unit-file/internal'
 import { SchedulerError } from './errors.ts'
 import { type Amounts, isTargetState, type TargetState, targetStates, type Unit } from './model.ts'
-import { refuseUnknownKeys } from './options.ts'
+import { checkUnitData, isRecord, refuseUnknownKeys } from './options.ts'
 import { readPlacementSettings } from './placement-settings.ts'
-import { checkAmounts } from './rules/resources.ts'
 import { groupNameOf } from './rules/spread.ts'
 
 /** The properties of a unit that are not in its file. */
@@ -43,7 +42,11 @@ export function unitFromText(
   }
   const { hash, requirements } = read.value
   const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, read.value.options)
-  return unitOf(name, { hash, requirements, ...(settings && { settings, needs: settings.needs }) }, options)
+  return unitOf(
+    name,
+    { hash, requirements, ...(settings && { settings, needs: settings.needs, priority: settings.priority }) },
+    options,
+  )
 }
 
 /** A unit's placement requirements as data. Names and globs include the suffix, if any: `web@*.service`. */
@@ -66,6 +69,13 @@ export type UnitRequirementsSpec<Data = unknown> = {
   readonly ports?: readonly (number | string)[] | undefined
   /** Keeps the instances of its group apart, as far as possible: by `machine`, or by this key of the metadata. */
   readonly spread?: string | undefined
+  /**
+   * At most so many instances of its group for each value of a metadata key, or on each `machine`: `{ rack: 1 }`. A
+   * machine without the key gets none.
+   */
+  readonly maxPer?: Readonly<Record<string, number>> | undefined
+  /** Of the waiting units, those with the highest priority are placed first; equal ones in the order given. Default 0. */
+  readonly priority?: number | undefined
   /** Default: all units with the same name up to `@`, and the same suffix. */
   readonly group?: string | undefined
   /** For your own filters and scores. */
@@ -78,10 +88,11 @@ const noMetadata: Unit['requirements']['metadata'] = new Map()
 
 const registryKeys = ['targetState', 'machine']
 const requirementKeys = ['machineId', 'machineOf', 'metadata', 'conflicts', 'replaces', 'global']
-const specKeys = [...requirementKeys, 'needs', 'ports', 'spread', 'group', 'data']
+const specKeys = [...requirementKeys, 'needs', 'ports', 'spread', 'maxPer', 'priority', 'group', 'data']
 
 /**
- * A unit without a text, and of any name: `unitFromData('job-17', { needs: { gpu: 1 } })`. Its hash is empty.
+ * A unit without a text, and of any name: `unitFromData('job-17', { needs: { gpu: 1 } })`. Its hash is empty, and it
+ * has `keepsOrder`.
  *
  * @throws SchedulerError scheduler/invalid-unit-name, scheduler/invalid-option, scheduler/invalid-amount
  */
@@ -104,7 +115,7 @@ export function unitFromData<Data = unknown>(
     global = false,
     ...rest
   } = spec
-  const { ports = none, spread, ...own } = rest
+  const { ports = none, spread, maxPer: limits = {}, ...own } = rest
   const refuse = (key: string, expected: string, example: string): never => {
     throw new SchedulerError('scheduler/invalid-option', `${key} of ${name} is not ${expected}`, {
       hint: `write ${key}: ${example}`,
@@ -118,9 +129,18 @@ export function unitFromData<Data = unknown>(
   if (metadata instanceof Map || allowed.some(([, values]) => values.some((value) => typeof value !== 'string'))) {
     refuse('metadata', 'an object of strings', "{ disk: 'ssd' }; amounts go in needs")
   }
-  checkAmounts(own.needs, 'needs', name)
-  if (spread !== undefined && groupNameOf({ name, group: own.group }) === undefined) {
-    throw new SchedulerError('scheduler/invalid-option', `${name} has spread, but belongs to no group`, {
+  const isLimit = (limit: number): boolean => Number.isSafeInteger(limit) && limit > 0
+  if (!isRecord(limits) || !Object.values(limits).every(isLimit)) {
+    refuse('maxPer', 'an object of whole numbers above 0', '{ rack: 1 }')
+  }
+  const maxPer = Object.keys(limits).length === 0 ? undefined : limits
+  if (maxPer !== undefined && global) refuse('maxPer', 'possible for a global unit', 'undefined, or global: false')
+  if (typeof (own.group ?? '') !== 'string') refuse('group', 'a string', "'web'")
+  checkUnitData({ name, ...own })
+  const isKeptApart = spread !== undefined || maxPer !== undefined
+  if (isKeptApart && groupNameOf({ name, group: own.group }) === undefined) {
+    const message = `${name} has ${spread === undefined ? 'maxPer' : 'spread'}, but belongs to no group`
+    throw new SchedulerError('scheduler/invalid-option', message, {
       hint: "name the units that are to be kept apart like web@1, or give each the same group: { group: 'web' }",
     })
   }
@@ -138,11 +158,18 @@ export function unitFromData<Data = unknown>(
     keepsData: false,
     hasBudget: false,
     spread,
+    maxPer,
     ports: ports.length === 0 ? none : ports.map((port) => portOf(name, port)),
     publishedPorts: none,
     agentKeys: none,
   }
-  const content = { hash: '', requirements, ...((spread !== undefined || ports.length > 0) && { settings }), ...own }
+  const content = {
+    hash: '',
+    requirements,
+    keepsOrder: true as const,
+    ...((isKeptApart || ports.length > 0) && { settings }),
+    ...own,
+  }
   // `Data` is inferred from `spec.data`, so the unit has data if its type says so.
   return unitOf(name, content, options) as Unit<Data>
 }

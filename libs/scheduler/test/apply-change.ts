@@ -10,7 +10,10 @@ export function applyChange(state: ClusterState, change: ClusterChange): Cluster
       const unit =
         orphan === undefined ? change.unit : { ...change.unit, machine: change.unit.machine ?? orphan.machine }
       const orphanTargets = (state.orphanTargets ?? []).filter((each) => each !== orphan)
-      return { ...state, units: [...state.units.filter((each) => each.name !== name), unit], orphanTargets }
+      // A unit keeps its position in the queue.
+      const at = state.units.findIndex((each) => each.name === name && each.keepsOrder)
+      const others = state.units.filter((each) => each.name !== name)
+      return { ...state, units: at < 0 ? [...others, unit] : state.units.with(at, unit), orphanTargets }
     }
     case 'remove-unit':
       return { ...state, units: state.units.filter(({ name }) => name !== change.unit) }

@@ -8,6 +8,7 @@ import {
   type PlanViolation,
   planCluster,
   type Unit,
+  unitFromData,
   unitFromText,
 } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
@@ -58,6 +59,20 @@ const injections: Readonly<Record<BuiltInRule, Injection>> = {
     state: put(state, { ...bare, needs: { gpu: 1 }, machine: undefined }),
     tasks: [task('schedule', 'bare.service', 'spare')],
     found: { unit: 'bare.service', machine: 'spare', other: 'gpu' },
+  }),
+  'max-per': (state) => ({
+    state: put(
+      state,
+      unitFromData('shard@1', {}, { machine: 'spare' }),
+      unitFromData('shard@2', { maxPer: { machine: 1 } }),
+    ),
+    tasks: [task('schedule', 'shard@2', 'spare')],
+    found: { unit: 'shard@2', machine: 'spare', other: 'machine' },
+  }),
+  priority: (state) => ({
+    state: put(state, unitFromData('urgent', { priority: 9 }), unitFromData('idle')),
+    tasks: [task('schedule', 'idle', 'spare')],
+    found: { unit: 'idle', machine: 'spare', other: 'urgent' },
   }),
   'unknown-unit': (state) => ({
     state,

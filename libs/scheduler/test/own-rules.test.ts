@@ -12,6 +12,7 @@ import {
   findOvercommitted,
   findRemedies,
   fleetPolicy,
+  fleetRankOnly,
   type Machine,
   machineLossChanges,
   type Planner,
@@ -87,11 +88,13 @@ describe('amounts', () => {
     expect(checkPlacement(planner.state()).map(({ rule }) => rule)).toEqual(['resource', 'resource'])
   })
 
-  it('only ranks by CPU', () => {
+  it('only ranks by CPU in the states of fleetd', () => {
     const units = [unit('a', 'CPU=300%', 'm1'), unit('b', '', 'm2'), unit('c', '', 'm2'), unit('d', 'CPU=900%')]
-    expect(placementOf({ machines: ['m1', 'm2'].map((id) => machine(id, { cpu: 400 })), units })['d.service']).toBe(
-      'm2',
-    )
+    expect(
+      placementOf({ machines: ['m1', 'm2'].map((id) => machine(id, { cpu: 400 })), units, rankOnly: fleetRankOnly })[
+        'd.service'
+      ],
+    ).toBe('m2')
   })
 
   it('places a unit where its follower has room too, and moves the two only together', () => {
@@ -142,14 +145,15 @@ describe('random clusters with amounts and spread', () => {
   const states = fc.record({
     machines: fc.uniqueArray(anyMachine, { selector: ({ id }) => id, minLength: 2, maxLength: 12, size: 'max' }),
     units: fc.uniqueArray(anyUnit, { selector: ({ name }) => name, minLength: 5, maxLength: 25, size: 'max' }),
+    rankOnly: fc.subarray(['cpu']),
   })
   const sum = (units: readonly Unit[], name: string) => units.reduce((all, { needs }) => all + (needs?.[name] ?? 0), 0)
 
   /** The ranking of the README, without an index. */
-  function placeNaively({ machines, units }: ClusterState) {
+  function placeNaively({ machines, units, rankOnly }: ClusterState) {
     const placed = units.filter((each) => machines.some(({ id }) => id === each.machine))
     const waiting = units.filter((each) => !placed.includes(each))
-    for (const next of waiting.sort((one, other) => (one.name < other.name ? -1 : 1))) {
+    for (const next of waiting) {
       const on = ({ id }: Machine) => placed.filter((each) => each.machine === id)
       const instances = (host: Machine) => on(host).filter(({ name }) => name[1] === next.name[1]).length
       const shares = (host: Machine) =>
@@ -173,7 +177,7 @@ describe('random clusters with amounts and spread', () => {
       const [best] = machines
         .filter((host) => !host.isCordoned && (next.requirements.metadata.size === 0 || host.metadata['zone'] !== 'c'))
         .filter((host) =>
-          ['memory', 'gpu'].every(
+          ['memory', 'gpu', ...(rankOnly?.includes('cpu') ? [] : ['cpu'])].every(
             (name) => !next.needs?.[name] || sum([...on(host), next], name) <= (host.capacity?.[name] ?? 0),
           ),
         )

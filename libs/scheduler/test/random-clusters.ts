@@ -82,6 +82,9 @@ const constrainedUnit = fc
         keepsData: fc.constant(false),
         hasBudget: fc.boolean(),
         spread: seldom(fc.constantFrom('machine', 'az')),
+        maxPer: seldom(
+          fc.constantFrom<Record<string, number>>({ az: 1 }, { az: 1 }, { az: 2, machine: 1 }, { disk: 1 }),
+        ),
         ports: rarely(fc.constantFrom('80/tcp', '80/udp')),
         publishedPorts: fc.subarray(['80/tcp', '127.0.0.1:80/tcp', '10.0.0.1:80/tcp'], { maxLength: 1 }),
         containerNames: seldom(fc.constant(['db'])),
@@ -95,15 +98,20 @@ const constrainedUnit = fc
         home: seldom(fc.record({ machine: anyMachineId, unit: fc.constant('a.service') })),
         isHeld: seldom(fc.constant(true as const)),
         isSpare: seldom(fc.constant(true as const)),
+        host: seldom(fc.record({ id: anyMachineId, metadata })),
         move: seldom(fc.record({ from: anyMachineId, to: seldom(anyMachineId), avoid: rarely(anyMachineId) })),
       }),
     ),
     amounts(fc.constantFrom(0, 0.1, 0.2, 1, 1, 2, 3)),
+    seldom(fc.constantFrom(-1, 1, 2)),
+    seldom(fc.constant(true as const)),
   )
   .map(
-    ([plain, settings, constraints, needs]): Unit => ({
+    ([plain, settings, constraints, needs, priority, keepsOrder]): Unit => ({
       ...plain,
       needs,
+      priority,
+      keepsOrder,
       settings,
       constraints: plain.requirements.global ? undefined : constraints,
     }),
@@ -123,10 +131,14 @@ export const clusters: fc.Arbitrary<ClusterState> = fc.record({
   unconfirmedMachines: fc.subarray(['gone', 'd4']),
 })
 
-/** Like `clusters`, with needs, ports, spread, homes, holds and moves, none of which fleet 1.0 has. */
+/** Like `clusters`, with needs, ports, spread, limits, priorities, homes, holds and moves, none of which fleet 1.0 has. */
 export const constrainedClusters: fc.Arbitrary<ClusterState> = fc
-  .tuple(clusters, fc.uniqueArray(constrainedUnit, { selector: ({ name }: Unit) => name, maxLength: 11 }))
-  .map(([cluster, units]) => ({ ...cluster, units }))
+  .tuple(
+    clusters,
+    fc.uniqueArray(constrainedUnit, { selector: ({ name }: Unit) => name, maxLength: 11 }),
+    fc.subarray(['cpu', 'gpu']),
+  )
+  .map(([cluster, units, rankOnly]) => ({ ...cluster, units, rankOnly }))
 
 /** Every combination of fields. */
 export const policies: fc.Arbitrary<Policy> = fc.record({

@@ -6,7 +6,12 @@ import { expect, it, vi } from 'vitest'
 
 const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
 const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8')
-const examples = ['./readme-example.ts', './readme-held-example.ts', './readme-gpu-example.ts'].map((file) => ({
+const examples = [
+  './readme-example.ts',
+  './readme-held-example.ts',
+  './readme-gpu-example.ts',
+  './readme-queue-example.ts',
+].map((file) => ({
   file,
   text: read(file),
 }))

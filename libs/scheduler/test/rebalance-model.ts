@@ -28,7 +28,7 @@ const machineSpec = fc.record({
   isCordoned: seldom,
 })
 const unitSpec = fc.record({
-  group: fc.constantFrom('web', 'api', 'lone', 'plain', 'plain', 'plain'),
+  group: fc.constantFrom('web', 'api', 'lone', 'shard', 'plain', 'plain', 'plain'),
   memory: fc.nat(8),
   cpu: fc.constantFrom(0, 0, 50, 150),
   needsGpu: seldom,
@@ -64,7 +64,8 @@ export const crowdedClusters = (unitsMax: number, machinesMax = 4): fc.Arbitrary
         const peer = units.findLast(({ machine }) => machine !== undefined)
         const unit = unitFromData<Data>(`${group}@${index}${spec.isPinned ? 'pinned' : ''}`, {
           needs: { memory, cpu, gpu: Number(spec.needsGpu) },
-          spread: { web: 'zone', api: 'machine', lone: undefined, plain: undefined }[group],
+          spread: { web: 'zone', api: 'machine', lone: undefined, shard: undefined, plain: undefined }[group],
+          maxPer: group === 'shard' ? { zone: 2 } : {},
           conflicts: group === 'lone' ? ['lone@*'] : [],
           metadata: spec.needsZone ? { zone: 'a' } : {},
           ports: spec.hasPort ? [80] : [],
@@ -76,7 +77,7 @@ export const crowdedClusters = (unitsMax: number, machinesMax = 4): fc.Arbitrary
           .find((each) => brokenRules({ machines, units: [...units, each] }).length === 0)
         if (placed !== undefined) units.push(placed)
       }
-      return { machines, units }
+      return { machines, units, rankOnly: ['cpu'] }
     })
     .filter((state) => planCluster(state).tasks.length === 0)
 
@@ -95,6 +96,11 @@ export function brokenRules(state: State): readonly string[] {
         (name) => sum(here.map(({ needs }) => needs?.[name] ?? 0)) <= (machine.capacity?.[name] ?? 0),
       ),
       conflicts: here.filter(({ name }) => name.startsWith('lone@')).length <= 1,
+      maxPer:
+        state.machines
+          .filter(({ metadata }) => metadata['zone'] === machine.metadata['zone'])
+          .flatMap((each) => unitsOn(state, each))
+          .filter(({ name }) => name.startsWith('shard@')).length <= 2,
       ports: here.filter(({ settings }) => settings?.ports.length).length <= 1,
       metadata: here.every(({ requirements }) => requirements.metadata.size === 0 || machine.metadata['zone'] === 'a'),
       machineOf: here.every(({ requirements }) =>

@@ -37,8 +37,8 @@ function compare(start: ClusterState, steps: readonly RandomEvent[], policy: Pol
   const check = (replan: Planner['firstPlan']): void => {
     expect(replan.tasks).toEqual(plan.tasks)
     expect(planner.unplaced()).toEqual(plan.unplaced)
-    expect(replan.newlyUnplaced).toEqual(plan.unplaced.filter((name) => !unplaced.includes(name)))
-    expect(replan.noLongerUnplaced).toEqual(unplaced.filter((name) => !plan.unplaced.includes(name)))
+    expect(replan.newlyUnplaced).toEqual(plan.unplaced.filter((name) => !unplaced.includes(name)).sort())
+    expect(replan.noLongerUnplaced).toEqual(unplaced.filter((name) => !plan.unplaced.includes(name)).sort())
     state = applyTasks(state, plan.tasks)
     unplaced = plan.unplaced
     for (const { name, machine } of state.units) expect(planner.placeOf(name)).toBe(machine)
@@ -54,17 +54,13 @@ function compare(start: ClusterState, steps: readonly RandomEvent[], policy: Pol
   plan = planCluster(state, policy)
   check(planner.round())
   const held = planner.state()
-  expect(planCluster(held, policy)).toEqual(planCluster({ ...state, ...sorted(state) }, policy))
+  expect(planCluster(held, policy)).toEqual(planCluster(state, policy))
 }
 
 function edited(planner: Planner, { machine: _, ...unit }: ClusterState['units'][number]) {
   const machine = planner.placeOf(unit.name)
   return machine === undefined ? unit : { ...unit, machine }
 }
-
-const sorted = ({ units }: ClusterState): Pick<ClusterState, 'units'> => ({
-  units: units.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
-})
 
 const withOrWithoutRules = fc.oneof(fc.constant(defaultPolicy), ownRules)
 

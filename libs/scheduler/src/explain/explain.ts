@@ -1,6 +1,6 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
 import { createPlanner, createPlannerYielding, type Planner } from '../planner.ts'
@@ -78,11 +78,14 @@ export function* explainYielding<UnitData = unknown, MachineData = unknown>(
       ? unknown(planner, unitName)
       : situationOf(planner, unit, { from: before?.machine, verdicts, drained: drainedIds })
   const hosts = situation.kind === 'global' ? situation.machines : 'machine' in situation ? [situation.machine] : []
+  const exceededLimits = planner.exceededLimits(unitName)
   const facts = {
     unit: unitName,
     targetState: unit?.targetState,
     situation,
     ...(unit && hosts.length > 0 && { ...overcommitOf(planner, unit, hosts), ...spreadOf(planner, unit) }),
+    ...(unit && situation.kind === 'waiting' && queueOf(planner, unit)),
+    ...(exceededLimits.length > 0 && { exceededLimits }),
     machines: lineOf ? verdicts.map((each) => ({ ...each, line: lineOf(unitName, each.verdict) })) : verdicts,
     home: unit?.constraints?.home,
     peers: (unit?.requirements.machineOf ?? []).map((peer) => peerState(planner, peer, drainedIds)),
@@ -102,7 +105,7 @@ function withReboots(verdicts: readonly MachineExplanation[], rebooting: readonl
 }
 
 function overcommitOf(planner: Planner, unit: Unit, hosts: readonly string[]): Pick<Explanation, 'overcommitted'> {
-  const needs = hardNeeds(unit.needs)
+  const needs = hardNeeds(unit.needs, planner.rankOnly)
   if (needs.length === 0) return {}
   const ids = new Set(hosts)
   const overcommitted = planner.machines().flatMap(({ id, capacity }) =>
@@ -113,6 +116,18 @@ function overcommitOf(planner: Planner, unit: Unit, hosts: readonly string[]): P
     }),
   )
   return overcommitted.length === 0 ? {} : { overcommitted }
+}
+
+/** The order of names is no queue, so it is not reported. */
+function queueOf(
+  { unplaced, unitByName }: Planner,
+  { name, priority = 0, keepsOrder }: Unit,
+): Pick<Explanation, 'queue'> {
+  const queue = unplaced()
+  const isHigher = (other: string): boolean => (unitByName(other)?.priority ?? 0) > priority
+  const ahead = keepsOrder ? queue.indexOf(name) : partitionPoint(queue, isHigher)
+  const [first] = queue
+  return first === undefined || ahead <= 0 ? {} : { queue: { priority, ahead, first } }
 }
 
 function spreadOf(planner: Planner, unit: Unit): Pick<Explanation, 'spread'> {

@@ -1,5 +1,6 @@
 /** Renders verdicts and explanations as text. */
 
+import { reachedLimitText } from '../rules/max-per.ts'
 import type { MissingMetadata } from '../rules/metadata.ts'
 import { describeTaskReason, type TaskReason } from '../rules/reason.ts'
 import { shortageText, shortText } from '../rules/resources.ts'
@@ -24,6 +25,8 @@ export function verdictText(verdict: PlacementVerdict): string {
       return `its fleetd is too old for ${verdict.keys.map((key) => `${key}=`).join(', ')}; upgrade it`
     case 'resource':
       return shortageText(verdict)
+    case 'max-per':
+      return reachedLimitText(verdict)
     case 'filter':
       return `${verdict.filter}: ${verdict.reason}`
     case 'avoided':
@@ -77,8 +80,8 @@ export function explanationLines(facts: Facts, rebooting: readonly string[]): Pi
   const verdicts = facts.machines
     .filter(({ machine }) => machine !== here)
     .map(({ machine, verdict, line }) => `${machine}: ${verdictText(verdict)}${lineText(line)}`)
-  const waits = here === undefined ? [...facts.peers.map(peerLine), ...cycleLine(facts.cycle)] : []
-  const notes = [...homeLine(facts), ...spreadLine(facts), ...overcommitLine(facts), ...waits]
+  const waits = here === undefined ? [...facts.peers.map(peerLine), ...cycleLine(facts.cycle), ...queueLine(facts)] : []
+  const notes = [...homeLine(facts), ...spreadLine(facts), ...overcommitLine(facts), ...limitLines(facts), ...waits]
   return { summary: [head, ...notes], lines: [head, ...verdicts, ...notes] }
 }
 
@@ -103,6 +106,15 @@ function overcommitLine({ overcommitted }: Facts): readonly string[] {
   if (overcommitted === undefined) return []
   const each = overcommitted.map(({ machine, resource, missing }) => `${machine} is ${shortText(resource, missing)}`)
   return [`overcommitted: ${someOf(each)}; the unit runs anyway, so lower its needs or move other units away`]
+}
+
+const limitLines = ({ exceededLimits = [] }: Facts): readonly string[] =>
+  exceededLimits.map((each) => `over its limit: ${reachedLimitText(each)}; the unit runs anyway, until it is moved`)
+
+function queueLine({ queue }: Facts): readonly string[] {
+  if (queue === undefined) return []
+  const { priority, ahead, first } = queue
+  return [`priority ${priority}: it waits behind ${first}${ahead > 1 ? ` and ${ahead - 1} more` : ''}`]
 }
 
 const lineText = (line: DecidingUnitFileLine | undefined): string =>

@@ -1,5 +1,6 @@
 /** The types that `explain` returns. */
 import type { TargetState, UnitConstraints } from '../model.ts'
+import type { ReachedLimit } from '../rules/max-per.ts'
 import type { TaskReason } from '../rules/reason.ts'
 import type { PlannerOptions } from '../rules/rule.ts'
 import type { MachineVerdict, PlacementVerdict } from '../rules/verdict.ts'
@@ -76,6 +77,10 @@ export type Explanation = {
   readonly overcommitted?: readonly { readonly machine: string; readonly resource: string; readonly missing: number }[]
   /** For a placed unit that spreads by a key of the metadata: how many instances of its group each value has. */
   readonly spread?: { readonly key: string; readonly instances: readonly (readonly [value: string, count: number])[] }
+  /** The limits of `MaxPer=` that the unit exceeds where it runs, after a change of a label or a limit. Absent if none. */
+  readonly exceededLimits?: readonly ReachedLimit[]
+  /** For a waiting unit: the waiting units that come first, by priority or as they were given. Absent if there are none. */
+  readonly queue?: { readonly priority: number; readonly ahead: number; readonly first: string }
   readonly peers: readonly MachineOfPeerState[]
   /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined

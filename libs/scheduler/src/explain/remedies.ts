@@ -8,6 +8,7 @@ import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'
 import { refuseUnknownKeys } from '../options.ts'
 import type { Planner } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
+import { domainOf } from '../rules/max-per.ts'
 import { architectureKey } from '../rules/metadata.ts'
 import { amountTexts, freeAmount, isKnownCapacity, missingAmount, type Shortage } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
@@ -34,6 +35,8 @@ export type RemedyAction =
   | { readonly kind: 'change-port'; readonly unit: string; readonly port: string }
   /** Lowers some needs of `unit` to the largest amounts that fit. `lines` say so in `[X-Fleet]`. */
   | { readonly kind: 'lower-needs'; readonly unit: string; readonly needs: Amounts; readonly lines: readonly string[] }
+  /** Raises the limit of `MaxPer=` for `key` to `limit`. */
+  | { readonly kind: 'raise-limit'; readonly unit: string; readonly key: string; readonly limit: number }
   /** Raises some amounts of the machine by `added`, to `capacity`. */
   | { readonly kind: 'add-capacity'; readonly machine: string; readonly added: Amounts; readonly capacity: Amounts }
   /**
@@ -51,7 +54,7 @@ export type RemedyAction =
 
 /** A suggested action that a dry run has shown to place the unit. */
 export type Remedy = RemedyAction & {
-  /** The size of the change: the number of labels for `relabel`, otherwise 1. */
+  /** The size of the change: the number of labels for `relabel`, the increase for `raise-limit`, otherwise 1. */
   readonly size: number
   /** The action as a change for the planner. The ID of an added machine is a placeholder. */
   readonly change: ClusterChange
@@ -104,6 +107,7 @@ function takeOfEveryKind<Item extends RemedyAction>(items: readonly Item[], coun
 /** Equal for ideas that the user would see as one piece of advice. */
 function causeOf(idea: Idea): string {
   if (idea.kind === 'drop-conflict') return `${groupNameOf({ name: idea.unit }) ?? idea.unit} ${idea.globs.join(' ')}`
+  if (idea.kind === 'raise-limit') return `${idea.kind} ${idea.key}`
   return idea.kind === 'add-machine' || idea.kind === 'add-capacity' ? idea.kind : remedyText(idea)
 }
 
@@ -140,6 +144,8 @@ export function remedyText(repair: RemedyAction): string {
       return `give ${repair.unit} another port than ${repair.port}, such as Port=auto`
     case 'lower-needs':
       return `lower the needs of ${repair.unit} to ${repair.lines.join(' and ')}`
+    case 'raise-limit':
+      return `raise the limit of ${repair.unit} to MaxPer=${repair.key}=${repair.limit}`
     case 'add-capacity':
       return `add ${amountTexts(repair.added).join(' and ')} to ${repair.machine}`
     case 'add-machine': {
@@ -170,6 +176,7 @@ const order = [
   'lower-needs',
   'add-capacity',
   'add-machine',
+  'raise-limit',
 ] as const satisfies readonly Remedy['kind'][]
 
 function bySize(one: Remedy, other: Remedy): number {
@@ -306,6 +313,14 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const change = { kind: 'put-unit', unit: { ...unit, settings: { ...settings, ports } } } as const
       return { kind: 'change-port', unit: unit.name, port: verdict.port, size: 1, change }
     }
+    case 'max-per': {
+      const { settings } = unit
+      if (settings === undefined || verdict.value === undefined) return undefined
+      const { key, count } = verdict
+      const maxPer = { ...settings.maxPer, [key]: count + 1 }
+      const change = { kind: 'put-unit', unit: { ...unit, settings: { ...settings, maxPer } } } as const
+      return { kind: 'raise-limit', unit: unit.name, key, limit: count + 1, size: count + 1 - verdict.limit, change }
+    }
     case 'resource':
     case 'filter':
     case 'home':
@@ -332,7 +347,7 @@ const originalsMax = 10
 function ideasForNewMachine(unit: Unit, together: readonly Unit[], all: readonly Objections[], planner: Planner) {
   const { requirements, constraints } = unit
   const exists = (id: string): boolean => planner.loadOf(id) !== undefined
-  const metadata = firstAllowed([...requirements.metadata])
+  const metadata = { ...firstAllowed([...requirements.metadata]), ...openDomains(unit, all) }
   const home = constraints?.home?.machine
   const mayReturn = home !== undefined && !exists(home) && !home.endsWith(replacedMachineId(''))
   const machineId = mayReturn ? home : requirements.machineId
@@ -364,6 +379,23 @@ function ideasForNewMachine(unit: Unit, together: readonly Unit[], all: readonly
       }
     })
   })
+}
+
+/**
+ * For each key of `MaxPer=`, a value whose limit is not reached: one that the unit allows or a machine has, or else a
+ * new one such as `new-rack`.
+ */
+function openDomains({ settings, requirements }: Unit, all: readonly Objections[]): Machine['metadata'] {
+  const keys = Object.keys(settings?.maxPer ?? {}).filter((key) => key !== 'machine')
+  const openValueOf = (key: string): string => {
+    const isFull = ({ failed }: Objections) => failed.some((each) => each.kind === 'max-per' && each.key === key)
+    const full = new Set(all.filter(isFull).map(({ machine }) => domainOf(machine, key)))
+    const known = requirements.metadata.get(key) ?? all.flatMap(({ machine }) => domainOf(machine, key) ?? [])
+    let unused = `new-${key}`
+    while (full.has(unused)) unused += '-'
+    return known.find((value) => !full.has(value)) ?? unused
+  }
+  return Object.fromEntries(keys.map((key) => [key, openValueOf(key)]))
 }
 
 const metadataOfPairs = (pairs: readonly string[]): Machine['metadata'] =>

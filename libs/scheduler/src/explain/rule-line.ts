@@ -83,6 +83,8 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return { unit, isStatedBy: ({ agentKeys = [] }) => agentKeys.some((key) => verdict.keys.includes(key)) }
     case 'resource':
       return { unit, isStatedBy: ({ needs = {} }) => Object.hasOwn(needs, verdict.resource) }
+    case 'max-per':
+      return { unit, isStatedBy: ({ maxPer }) => maxPer?.[verdict.key] === verdict.limit }
     case 'filter':
     case 'avoided':
     case 'fits':

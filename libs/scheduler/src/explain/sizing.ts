@@ -24,7 +24,7 @@ export function findRequiredCapacities(
   together: readonly Unit[],
   machine: Machine,
 ): readonly Amounts[] {
-  const resources = hardNeeds(sumNeeds(together)).map(({ resource }) => resource)
+  const resources = hardNeeds(sumNeeds(together), planner.rankOnly).map(({ resource }) => resource)
   if (resources.length === 0) return [{}]
   const names = together.map(({ name }) => name)
   const unlimited = Object.fromEntries(resources.map((resource) => [resource, Number.MAX_SAFE_INTEGER]))

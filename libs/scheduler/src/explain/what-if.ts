@@ -21,7 +21,7 @@ export const whatIf = <UnitData = unknown, MachineData = unknown>(
 ): DryRun => createPlanner(state, options).attempt(changes)
 
 /**
- * Explains every unit that is unplaced after the changes, in name order, including those that were unplaced before. It
+ * Explains every unit that is unplaced after the changes, in queue order, including those that were unplaced before. It
  * works on a copy of the planner, which takes O(n).
  * @throws SchedulerError if a change or an option is invalid, or `scheduler/rule-failed`
  */

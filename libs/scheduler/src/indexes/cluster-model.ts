@@ -2,15 +2,16 @@
  * The planner's mutable model of the cluster: the units on each machine, and its load. It is updated incrementally and
  * never rebuilt. Rules: docs/rules/fleet.md §5.2.
  *
- * Its parts are separate modules: machines, units, global units, stored placements and dirty units.
+ * Its parts are separate modules: machines, units, global units, domains, stored placements and dirty units.
  */
 
 import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
-import type { CheckedOptions } from '../options.ts'
+import { type CheckedOptions, rankOnlyOf } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import type { Candidate, Filter } from '../rules/rule.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
 import { createDirtyUnitTracker, type DirtyUnits } from './dirty-units.ts'
+import { createDomainCounts, type DomainCounts } from './domain-counts.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnitIndex } from './global-units.ts'
 import type { MachineColumns } from './machine-columns.ts'
@@ -53,11 +54,13 @@ export type Rules = {
 
 export type ClusterModel = Rules & {
   readonly policy: Policy
+  readonly rankOnly: readonly string[]
   readonly machines: Pick<
     MachineTable,
     'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads' | 'columns' | 'flagsOf'
   >
   readonly units: Pick<UnitTable, 'byName' | 'moving' | 'groupOf' | typeof Symbol.iterator>
+  readonly domains: Pick<DomainCounts, 'groupNamed' | 'countIn' | 'admits' | 'reachedLimits'>
   readonly stored: StoredPlacements
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
@@ -66,8 +69,8 @@ export type ClusterModel = Rules & {
   readonly move: (entry: UnitEntry, machine: string | undefined) => void
   /** Sets the unit's machine as the registry has it. This does not change the plan under construction. */
   readonly store: (entry: UnitEntry, machine: string | undefined) => void
-  /** Applies a change of the cluster to the model. */
-  readonly apply: (change: ClusterChange) => void
+  /** Applies a change of the cluster to the model. With `sequence`, a unit gets its former position in the queue back. */
+  readonly apply: (change: ClusterChange, sequence?: number) => void
 }
 
 /**
@@ -78,13 +81,15 @@ export type ClusterModel = Rules & {
 export function createClusterModel(
   state: ClusterState,
   { options, filters, plainFilters, scores }: Rules,
-  prepared: BuiltUnitEntries = buildUnitEntries(state.units, options),
+  prepared: BuiltUnitEntries = buildUnitEntries(state, options),
 ): ClusterModel {
   const { policy } = options
-  const machines = createMachineTable(state.machines)
+  const rankOnly = rankOnlyOf(state)
+  const machines = createMachineTable(state.machines, rankOnly)
   const dirty = createDirtyUnitTracker(options.filters.length > 0)
   const units = createUnitTable(prepared, policy, reshape)
   const globals = createGlobalUnitIndex(prepared.entries, machines, dirty)
+  const domains = createDomainCounts(units, machines, policy, dirty.released)
   const stored = createStoredPlacements(state, prepared.entries, machines, policy)
   const { review, waiting } = dirty
 
@@ -92,18 +97,22 @@ export function createClusterModel(
     entry.liveMachine = machine
     machine.units.add(entry)
     machines.changeLoad(machine, 1, entry)
+    domains.enter(entry, machine.machine)
     dirty.entered(machine, entry)
   }
   function leave(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = undefined
     machine.units.remove(entry)
     machines.changeLoad(machine, -1, entry)
+    domains.leave(entry, machine.machine)
     dirty.left(machine, entry)
   }
+  const isLive = (id: string | undefined): boolean => id !== undefined && machines.byId(id) !== undefined
   function move(entry: UnitEntry, id: string | undefined): void {
     const from = entry.machine
     const before = entry.liveMachine
     if (before !== undefined) leave(before, entry)
+    else if (entry.countedIn !== undefined && (from !== undefined || !isLive(id))) domains.leave(entry)
     entry.machine = id
     if (entry.role !== 'scheduled') return
     dirty.moved(entry, from)
@@ -125,6 +134,7 @@ export function createClusterModel(
 
   function settleIn(entry: UnitEntry): void {
     const { machine: id, role } = entry
+    domains.add(entry)
     if (id !== undefined) review.add(entry)
     else if (role === 'scheduled') waiting.add(entry)
     const machine = role === 'scheduled' && id !== undefined ? machines.byId(id) : undefined
@@ -137,6 +147,7 @@ export function createClusterModel(
     if (machine !== undefined) leave(machine, entry)
     else if (entry.role === 'scheduled' && entry.machine === undefined) waiting.remove(entry)
     units.remove(entry)
+    domains.remove(entry)
     dirty.forget(entry)
     stored.remove(entry)
     if (entry.role === 'global') globals.remove(entry)
@@ -150,11 +161,11 @@ export function createClusterModel(
     if (hasGlobsLess) globals.reshaped()
   }
 
-  function putUnit(unit: Unit): void {
+  function putUnit(unit: Unit, sequence: number | undefined): void {
     const before = units.byName(unit.name)
     if (units.acquireGlobs(unit)) globals.reshaped()
     if (before !== undefined) takeOut(before)
-    const entry = units.add(unit)
+    const entry = units.add(unit, sequence ?? before?.sequence)
     settleIn(entry)
     if (entry.role === 'global') globals.add(entry)
     else if (entry.liveMachine !== undefined && globals.isNear(entry)) globals.fill(entry.liveMachine)
@@ -170,7 +181,11 @@ export function createClusterModel(
 
   function putMachine(machine: Machine): void {
     const known = machines.byId(machine.id)
-    if (known !== undefined) machines.relabel(known, machine)
+    if (known !== undefined) {
+      for (const member of known.units.scheduled) domains.leave(member, known.machine)
+      machines.relabel(known, machine)
+      for (const member of known.units.scheduled) domains.enter(member, machine)
+    }
     const entry = known ?? machines.join(machine)
     dirty.machinesChanged()
     entry.version++
@@ -193,7 +208,10 @@ export function createClusterModel(
     if (entry !== undefined) {
       machines.leave(entry)
       dirty.machinesChanged()
-      for (const member of members) member.liveMachine = undefined
+      for (const member of members) {
+        member.liveMachine = undefined
+        domains.leave(member, entry.machine)
+      }
       waiting.wakeByMachineId(id)
     }
     // Each unit that the registry assigns to the removed machine is modelled as being there, and is checked again.
@@ -213,15 +231,17 @@ export function createClusterModel(
     plainFilters,
     scores,
     policy,
+    rankOnly,
     machines,
     units,
+    domains,
     stored,
     dirty,
     hasMetadata: (entry, machine) => machines.meets(machine, entry.shape.metadata),
     move,
     store: stored.set,
-    apply(change) {
-      if (change.kind === 'put-unit') putUnit(stored.withOrphanTarget(change.unit))
+    apply(change, sequence) {
+      if (change.kind === 'put-unit') putUnit(stored.withOrphanTarget(change.unit), sequence)
       else if (change.kind === 'remove-unit') removeUnit(change.unit)
       else if (change.kind === 'put-machine') putMachine(change.machine)
       else removeMachine(change.machine, change.mayBeAlive === true)

@@ -78,6 +78,12 @@ export function createDirtyUnitTracker(hasOwnFilters: boolean) {
     },
     /** Makes this machine a candidate for pending units that name a unit on it in `MachineOf=`. */
     wakeFollowers,
+    /** A domain may have fewer instances of this group than before. */
+    released(group: string): void {
+      if (silence > 0) return
+      version++
+      waiting.wakeByGroup(group)
+    },
     /** A machine has joined or left. */
     machinesChanged: (): void => {
       version++

@@ -3,7 +3,7 @@
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8, type SetMultimap } from '@cluster/prelude/internal'
 import type { Amounts, Machine, Unit } from '../model.ts'
 import type { InternedRequirements } from './shape.ts'
 
@@ -11,6 +11,9 @@ export type UnitEntry = {
   readonly unit: Unit
   /** Sort key in name order. A unit added later shares its predecessor's rank; `compareByName` breaks the tie. */
   readonly rank: number
+  readonly priority: number
+  /** Increases in the order in which units with `keepsOrder` were given. It is -1 for the others. */
+  readonly sequence: number
   readonly isWanted: boolean
   readonly isGlobal: boolean
   /** How the unit counts for load, conflicts and `MachineOf=`. It is `none` if the unit should not run. */
@@ -28,6 +31,18 @@ export type UnitEntry = {
   followers: ReadonlySet<UnitEntry> | undefined
   /** The group in which `Spread=` counts this unit, once the groups are indexed; see `groupOf`. */
   group: ReadonlySet<UnitEntry> | undefined
+  /** The group in which `MaxPer=` counts this unit, once those groups are indexed. */
+  countedIn: CountedGroup | undefined
+}
+
+/** The instances of a group that should run, spares included, and where they are. */
+export type CountedGroup = {
+  readonly name: string
+  readonly members: Set<UnitEntry>
+  /** A superset of the members that are assigned to a machine which is drained or down. */
+  readonly absent: Set<UnitEntry>
+  /** By key and value, the members on live machines. A key is indexed from its first use on. */
+  readonly domains: Map<string, SetMultimap<string, UnitEntry>>
 }
 
 export type MachineEntry = {
@@ -74,6 +89,13 @@ export type UnitsOnMachine = {
 /** Compares units by name. It compares strings only if the ranks are equal. */
 export const compareByName = (one: UnitEntry, other: UnitEntry): number =>
   one.rank - other.rank || (one === other ? 0 : compareUtf8(one.unit.name, other.unit.name))
+
+/** The order in which waiting units are placed: by priority, then as they were given, then by name. */
+export const compareByQueueOrder = (one: UnitEntry, other: UnitEntry): number =>
+  other.priority - one.priority || one.sequence - other.sequence || compareByName(one, other)
+
+/** A total order of units. */
+export type UnitOrder = typeof compareByName
 
 /** Of the units that pass `test`, the first in name order. */
 export function findFirstUnitByName(

@@ -1,10 +1,10 @@
-/** A binary min-heap of items, ordered by the name of the unit that each item belongs to. */
-import { compareByName, type UnitEntry } from './entries.ts'
+/** A binary min-heap of items, ordered by the unit that each item belongs to. */
+import type { UnitEntry, UnitOrder } from './entries.ts'
 
 export type EntryHeap<T> = ReturnType<typeof createEntryHeap<T>>
 
 /** An empty heap; each call takes O(log n). */
-export function createEntryHeap<T>() {
+export function createEntryHeap<T>(compare: UnitOrder) {
   type Node = { readonly entry: UnitEntry; readonly item: T }
   const nodes: Node[] = []
   /** Replaces the root with the node and sifts it down. */
@@ -14,11 +14,11 @@ export function createEntryHeap<T>() {
       let below = 2 * at + 1
       let child = nodes[below]
       const right = nodes[below + 1]
-      if (child !== undefined && right !== undefined && compareByName(right.entry, child.entry) < 0) {
+      if (child !== undefined && right !== undefined && compare(right.entry, child.entry) < 0) {
         child = right
         below++
       }
-      if (child === undefined || compareByName(node.entry, child.entry) <= 0) break
+      if (child === undefined || compare(node.entry, child.entry) <= 0) break
       nodes[at] = child
       at = below
     }
@@ -31,12 +31,13 @@ export function createEntryHeap<T>() {
       while (at > 0) {
         const above = (at - 1) >>> 1
         const parent = nodes[above]
-        if (parent === undefined || compareByName(parent.entry, entry) <= 0) break
+        if (parent === undefined || compare(parent.entry, entry) <= 0) break
         nodes[at] = parent
         at = above
       }
       nodes[at] = node
     },
+    peek: (): UnitEntry | undefined => nodes[0]?.entry,
     pop() {
       const top = nodes[0]
       const last = nodes.pop()
@@ -47,7 +48,7 @@ export function createEntryHeap<T>() {
     pushAndPop(entry: UnitEntry, item: T): Node {
       const top = nodes[0]
       const node = { entry, item }
-      if (top === undefined || compareByName(entry, top.entry) <= 0) return node
+      if (top === undefined || compare(entry, top.entry) <= 0) return node
       sink(node)
       return top
     },

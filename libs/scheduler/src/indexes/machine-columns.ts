@@ -27,14 +27,15 @@ type Ranking = Omit<MachineOrder, 'group'> & {
 }
 
 /** @param machines in ID order. The columns are invalid once a machine joins, leaves or is replaced. */
-export function createMachineColumns(machines: readonly MachineEntry[]) {
+export function createMachineColumns(machines: readonly MachineEntry[], rankOnly: readonly string[]) {
+  const ranked = [...new Set(['memory', 'cpu', ...rankOnly])]
   const { length } = machines
   for (const [position, machine] of machines.entries()) machine.position = position
-  const shares = Float64Array.from(machines, dominantShare)
+  const shares = Float64Array.from(machines, (machine) => dominantShare(machine, ranked))
   const loads = Int32Array.from(machines, ({ load }) => load)
   const free: { readonly resource: string; readonly column: Float64Array }[] = []
   const rankings: Ranking[] = []
-  // Only one group is counted at a time: units are placed in name order, so the instances of a group come in a row.
+  // Only one group is counted at a time: the instances of a group are usually placed in a row.
   let group: MachineOrder['group']
   const [instancesInDomain, instancesOn] = [new Int32Array(length), new Int32Array(length)]
   let ranking = rankingBy('machine', false)
@@ -82,7 +83,7 @@ export function createMachineColumns(machines: readonly MachineEntry[]) {
     /** Takes over a change of the machine's units. `unit` is the scheduled unit that came (1) or went (-1). */
     update(machine: MachineEntry, by: number, unit: UnitEntry | undefined): void {
       const { position } = machine
-      shares[position] = dominantShare(machine)
+      shares[position] = dominantShare(machine, ranked)
       loads[position] = machine.load
       for (const { resource, column } of free) column[position] = freeOn(machine, resource)
       for (const { tree } of rankings) tree.invalidate(position)
@@ -137,9 +138,12 @@ function domainsBy(machines: readonly MachineEntry[], key: string): readonly (re
 const freeOn = ({ machine, units }: MachineEntry, resource: string): number =>
   freeAmount(amountOf(machine.capacity, resource), units.allocatedOf(resource))
 
-/** The larger of the allocated shares of memory and of CPU. A machine that declares neither counts as full. */
-function dominantShare({ machine: { capacity }, units }: MachineEntry): number {
-  const { memory, cpu } = capacity ?? {}
-  if (!memory && !cpu) return Number.POSITIVE_INFINITY
-  return Math.max(memory ? units.allocatedOf('memory') / memory : 0, cpu ? units.allocatedOf('cpu') / cpu : 0)
+/** The largest allocated share of these resources. A machine that declares none of them counts as full. */
+function dominantShare({ machine: { capacity }, units }: MachineEntry, resources: readonly string[]): number {
+  let largest = -1
+  for (const resource of resources) {
+    const size = amountOf(capacity, resource)
+    if (size) largest = Math.max(largest, units.allocatedOf(resource) / size)
+  }
+  return largest < 0 ? Number.POSITIVE_INFINITY : largest
 }

@@ -3,8 +3,8 @@
 import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
+import { checkMachine } from '../options.ts'
 import { hasMetadata } from '../rules/metadata.ts'
-import { checkAmounts } from '../rules/resources.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createLoadIndex, type LoadIndex } from './load-index.ts'
 import { createMachineColumns, type MachineColumns } from './machine-columns.ts'
@@ -22,9 +22,9 @@ type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
 /** Distance between machine ranks (integer sort keys in ID order), so that machines can join without renumbering. */
 const gap = 4
 
-/** @throws SchedulerError scheduler/duplicate-machine */
-export function createMachineTable(machines: readonly Machine[]) {
-  for (const { id, capacity } of machines) checkAmounts(capacity, 'capacity', id)
+/** @throws SchedulerError scheduler/duplicate-machine, and the errors of `checkMachine` */
+export function createMachineTable(machines: readonly Machine[], rankOnly: readonly string[] = []) {
+  for (const machine of machines) checkMachine(machine)
   const inOrder = [...machines].sort((one, other) => compareUtf8(one.id, other.id)).map(createMachineEntry)
   const byId = new Map<string, MachineEntry>()
   for (const entry of inOrder) byId.set(entry.machine.id, entry)
@@ -120,7 +120,7 @@ export function createMachineTable(machines: readonly Machine[]) {
       columns?.update(entry, by, unit)
     },
     columns(): MachineColumns {
-      columns ??= createMachineColumns(inOrder)
+      columns ??= createMachineColumns(inOrder, rankOnly)
       return columns
     },
     /** By machine rank, 1 for the machines that meet the requirement. */

@@ -5,7 +5,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude/internal'
-import type { MachineEntry, UnitEntry } from './entries.ts'
+import { compareByQueueOrder, type MachineEntry, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 import type { InternedRequirements, MetadataRequirement } from './shape.ts'
 import { SortedUnitSet } from './sorted-entries.ts'
@@ -17,6 +17,17 @@ type Queue = {
   /** Whether the queue is registered for retries on machine changes. It is, once its units have fitted no machine. */
   isIndexed: boolean
 }
+
+/** One visit of the pending units, in queue order. */
+type Pass = {
+  readonly heap: EntryHeap<Queue>
+  cursor: UnitEntry | undefined
+  /** The queues that woke after the cursor had passed their first unit, and the highest priority among those units. */
+  passed: Queue[]
+  passedPriority: number
+}
+
+const lowest = Number.NEGATIVE_INFINITY
 
 /** With more candidates than this, a search of all machines is as fast, and needs no record of further changes. */
 const candidatesMax = 32
@@ -33,10 +44,17 @@ export function createPendingQueue(hasOwnFilters: boolean) {
   const byMachineId = new SetMultimap<string, Queue>()
   /** The queues that wait for room, or for a filter of the caller. */
   const watchers = new Set<Queue>()
-  let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
+  /** By the group that their `MaxPer=` counts. */
+  const limited = new SetMultimap<string, Queue>()
+  let pass: Pass | undefined
 
   const open = (shape: InternedRequirements): Queue => {
-    const queue: Queue = { shape, entries: new SortedUnitSet(), candidates: 'unknown', isIndexed: false }
+    const queue: Queue = {
+      shape,
+      entries: new SortedUnitSet([], compareByQueueOrder),
+      candidates: 'unknown',
+      isIndexed: false,
+    }
     queues.set(shape, queue)
     return queue
   }
@@ -49,6 +67,7 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     for (const glob of shape.matchedBy) matched.add(glob, queue)
     if (shape.machineOf.length === 0) alone.add(queue)
     if (shape.machineId !== undefined) byMachineId.add(shape.machineId, queue)
+    if (shape.maxPer !== undefined) limited.add(shape.maxPer.group, queue)
   }
   const close = (queue: Queue): void => {
     const { shape } = queue
@@ -60,6 +79,7 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     alone.delete(queue)
     watchers.delete(queue)
     if (shape.machineId !== undefined) byMachineId.delete(shape.machineId, queue)
+    if (shape.maxPer !== undefined) limited.delete(shape.maxPer.group, queue)
   }
   const rouse = (queue: Queue): void => {
     if (awake.has(queue)) return
@@ -67,6 +87,25 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     if (pass === undefined) return
     const next = queue.entries.after(pass.cursor)
     if (next !== undefined) pass.heap.push(next, queue)
+    const first = queue.entries.after(undefined)
+    if (first === undefined || first === next) return
+    pass.passed.push(queue)
+    pass.passedPriority = Math.max(pass.passedPriority, first.priority)
+  }
+  /** Takes the pass back to the woken units with a priority above this one. */
+  const rewind = (current: Pass, priority: number): void => {
+    const { passed } = current
+    current.passed = []
+    current.passedPriority = lowest
+    for (const queue of passed) {
+      const first = queue.entries.after(undefined)
+      if (first === undefined) continue
+      if (first.priority > priority) current.heap.push(first, queue)
+      else {
+        current.passed.push(queue)
+        current.passedPriority = Math.max(current.passedPriority, first.priority)
+      }
+    }
   }
   const wakeQueue = (queue: Queue, machine: MachineEntry): void => {
     if (queue.candidates !== 'unknown') queue.candidates.add(machine)
@@ -122,6 +161,18 @@ export function createPendingQueue(hasOwnFilters: boolean) {
       for (const glob of left.conflicts) for (const queue of matched.get(glob)) wakeQueue(queue, machine)
       for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
     },
+    /** Marks for a retry the pending units whose `MaxPer=` counts this group. */
+    wakeByGroup(group: string): void {
+      for (const queue of limited.get(group)) wakeQueueForAll(queue)
+    },
+    /** Whether any pending unit is marked for a retry. */
+    isAwake: (): boolean => awake.size > 0,
+    /** Whether a pending unit with a higher priority is marked for a retry. */
+    isAwakeAbove(priority: number): boolean {
+      if (pass !== undefined) return pass.passedPriority > priority || (pass.heap.peek()?.priority ?? lowest) > priority
+      for (const queue of awake) if ((queue.entries.after(undefined)?.priority ?? lowest) > priority) return true
+      return false
+    },
     /** Marks for a retry the pending units that wait for room, or for a filter of the caller. */
     wakeWatchers(machine: MachineEntry): void {
       for (const queue of watchers) {
@@ -150,18 +201,24 @@ export function createPendingQueue(hasOwnFilters: boolean) {
       if (queue.candidates === 'unknown' || queue.candidates.size > 0) rouse(queue)
     },
     /**
-     * Yields, in name order, the pending units that may fit a machine. Units with equal requirements are
-     * skipped together once no machine fits them, until a machine becomes a candidate again.
+     * Yields, in queue order, the pending units that may fit a machine. Units with equal requirements are
+     * skipped together once no machine fits them, until a machine becomes a candidate again. If that happens after their
+     * turn, they get another one before any unit of a lower priority.
      */
     *inOrder(): Generator<UnitEntry, void, undefined> {
-      const heap = createEntryHeap<Queue>()
+      const heap = createEntryHeap<Queue>(compareByQueueOrder)
       for (const queue of awake) {
         const first = queue.entries.after(undefined)
         if (first !== undefined) heap.push(first, queue)
       }
-      pass = { heap, cursor: undefined }
+      pass = { heap, cursor: undefined, passed: [], passedPriority: lowest }
       for (let next = heap.pop(); next !== undefined; ) {
         const { entry, item: queue } = next
+        if (pass.passedPriority > entry.priority) {
+          rewind(pass, entry.priority)
+          next = heap.pushAndPop(entry, queue)
+          continue
+        }
         if (awake.has(queue)) {
           pass.cursor = entry
           // The unit may already have been scheduled in this pass, right after its `MachineOf=` peer.

@@ -3,9 +3,9 @@
 import { compareUtf8 } from '@cluster/prelude/internal'
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
+import { checkUnitData, rankOnlyOf } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
-import { checkAmounts } from '../rules/resources.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import { runSync } from '../run-sync.ts'
 import type { UnitEntry } from './entries.ts'
@@ -13,6 +13,8 @@ import { type GlobIndex, indexGlobs } from './glob-index.ts'
 import { createRequirementsInterner, type InternedRequirements, type RequirementsInterner } from './shape.ts'
 
 type EntryOptions = { readonly policy: Policy; readonly filters?: readonly unknown[] }
+
+type StateOfUnits = Pick<ClusterState, 'units' | 'rankOnly'>
 
 export type BuiltUnitEntries = {
   /** In name order. */
@@ -25,8 +27,8 @@ export type BuiltUnitEntries = {
  * Returns the entries in name order, each on the machine that its unit names.
  * @throws SchedulerError scheduler/duplicate-unit
  */
-export function buildUnitEntries(units: ClusterState['units'], options: EntryOptions): BuiltUnitEntries {
-  return runSync(buildUnitEntriesYielding(units, options))
+export function buildUnitEntries(state: StateOfUnits, options: EntryOptions): BuiltUnitEntries {
+  return runSync(buildUnitEntriesYielding(state, options))
 }
 
 /** A cluster with fewer units is planned without a yield. */
@@ -36,21 +38,24 @@ const unitsPerBatch = 100
 
 /** Like `buildUnitEntries`, but yields after each batch of units. */
 export function* buildUnitEntriesYielding(
-  units: ClusterState['units'],
+  state: StateOfUnits,
   { policy, filters = [] }: EntryOptions,
 ): Generator<undefined, BuiltUnitEntries, undefined> {
-  const sorted = sortByName(units)
+  const sorted = sortByName(state.units)
+  const sequences = sequencesOf(state.units)
   const isLarge = sorted.length >= largeClusterUnits
   if (isLarge) yield
   const globs = globsOf(sorted)
-  const shapes = createRequirementsInterner(filters.length > 0)
+  const shapes = createRequirementsInterner(filters.length > 0, rankOnlyOf(state))
   const entries: UnitEntry[] = []
   // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
   const prepareSome = (some: readonly Unit[]): void => {
     for (const unit of some) {
-      checkAmounts(unit.needs, 'needs', unit.name)
+      checkUnitData(unit)
       const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
-      entries.push(createUnitEntry(unit, entries.length, shape, policy))
+      entries.push(
+        createUnitEntry(unit, entries.length, unit.keepsOrder ? (sequences.get(unit) ?? -1) : -1, shape, policy),
+      )
     }
   }
   for (let from = 0; from < sorted.length; from += unitsPerBatch) {
@@ -58,6 +63,13 @@ export function* buildUnitEntriesYielding(
     if (isLarge) yield
   }
   return { entries, globs, shapes }
+}
+
+/** The positions of the units with `keepsOrder`. */
+function sequencesOf(units: readonly Unit[]): ReadonlyMap<Unit, number> {
+  const sequences = new Map<Unit, number>()
+  for (const unit of units) if (unit.keepsOrder) sequences.set(unit, sequences.size)
+  return sequences
 }
 
 function globsOf(units: readonly Unit[]): GlobIndex {
@@ -77,7 +89,13 @@ export function globsMatching(unit: Unit, globs: GlobIndex): readonly number[] {
   return keys.length === 0 ? byName : [...byName, ...keys.flatMap((key) => globs.idOf(key) ?? [])]
 }
 
-export function createUnitEntry(unit: Unit, rank: number, shape: InternedRequirements, policy: Policy): UnitEntry {
+export function createUnitEntry(
+  unit: Unit,
+  rank: number,
+  sequence: number,
+  shape: InternedRequirements,
+  policy: Policy,
+): UnitEntry {
   const { machine, requirements } = unit
   const isGlobal = requirements.global
   const wanted = shouldBeScheduled(unit, policy)
@@ -85,6 +103,8 @@ export function createUnitEntry(unit: Unit, rank: number, shape: InternedRequire
   return {
     unit,
     rank,
+    priority: unit.priority ?? 0,
+    sequence,
     isWanted: wanted,
     isGlobal,
     role: !counts ? 'none' : isGlobal ? 'global' : 'scheduled',
@@ -95,6 +115,7 @@ export function createUnitEntry(unit: Unit, rank: number, shape: InternedRequire
     storedMachine: machine,
     followers: undefined,
     group: undefined,
+    countedIn: undefined,
   }
 }
 

@@ -5,6 +5,7 @@
 import type { Unit } from '../model.ts'
 import { portKeysDeclared } from '../rules/ports.ts'
 import { hardNeeds, type Need } from '../rules/resources.ts'
+import { groupNameOf } from '../rules/spread.ts'
 
 export type InternedRequirements = {
   readonly machineId: string | undefined
@@ -17,6 +18,8 @@ export type InternedRequirements = {
   /** IDs of all globs, from any unit, that match this unit's name, and of the port keys that match it. */
   readonly matchedBy: readonly number[]
   readonly needs: readonly Need[]
+  /** `MaxPer=`, and the group whose instances it counts. */
+  readonly maxPer: { readonly group: string; readonly limits: readonly (readonly [string, number])[] } | undefined
   /** The map key under which these requirements are interned. */
   readonly key: string
 }
@@ -27,7 +30,7 @@ export type MetadataRequirement = { readonly required: Unit['requirements']['met
 export type RequirementsInterner = ReturnType<typeof createRequirementsInterner>
 
 /** @param hasOwnFilters the caller's filters may tell any two units apart, so no two share a shape */
-export function createRequirementsInterner(hasOwnFilters: boolean) {
+export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: readonly string[]) {
   const shapes = new Map<string, { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
   /** The last result that has needs and no other requirement. Instances of a template come in a row, and need no key. */
@@ -42,9 +45,12 @@ export function createRequirementsInterner(hasOwnFilters: boolean) {
     ): InternedRequirements {
       const { requirements } = unit
       const { machineId, machineOf } = requirements
-      const needs = hardNeeds(unit.needs)
+      const needs = hardNeeds(unit.needs, rankOnly)
       const ports = portKeysDeclared(unit)
-      const restrictions = keyOfRestrictions(unit) + (hasOwnFilters ? `#${unit.name}` : '')
+      const maxPer = maxPerOf(unit)
+      // A unit with a host counts against all instances but itself, so other machines fit it than them.
+      const isUnique = hasOwnFilters || unit.constraints?.host !== undefined
+      const restrictions = keyOfRestrictions(unit) + keyOfMaxPer(maxPer) + (isUnique ? `#${unit.name}` : '')
       const hasOnlyNeeds = isPlain(requirements) && matchedBy.length + ports.length === 0 && restrictions === ''
       if (hasOnlyNeeds && needs.length === 0) return plain
       if (hasOnlyNeeds && last !== undefined && last.uses > 0 && isSameNeeds(last.shape.needs, needs)) {
@@ -77,6 +83,7 @@ export function createRequirementsInterner(hasOwnFilters: boolean) {
         replaces,
         matchedBy: matchedBy.length === 0 ? none : matchedBy,
         needs,
+        maxPer,
         key,
       }
       const created = { shape, metadataKey, uses: 1 }
@@ -108,6 +115,7 @@ const plain: InternedRequirements = {
   replaces: none,
   matchedBy: none,
   needs: none,
+  maxPer: undefined,
   key: '',
 }
 
@@ -117,6 +125,13 @@ const isPlain = ({ machineId, machineOf, conflicts, replaces, metadata }: Unit['
   conflicts.length === 0 &&
   replaces.length === 0 &&
   metadata.size === 0
+
+function maxPerOf(unit: Unit): InternedRequirements['maxPer'] {
+  const limits = unit.settings?.maxPer
+  if (limits === undefined || unit.requirements.global) return undefined
+  const group = groupNameOf(unit)
+  return group === undefined ? undefined : { group, limits: Object.entries(limits) }
+}
 
 const isSameNeeds = (some: readonly Need[], others: readonly Need[]): boolean =>
   some.length === others.length &&
@@ -148,6 +163,13 @@ function keyOfRestrictions({ settings, constraints }: Unit): string {
     return ''
   const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']
   return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])};${keyOfTexts(settings?.secretOnly ?? [])};${keyOfTexts(settings?.machineLabels ?? [])}`
+}
+
+function keyOfMaxPer(maxPer: InternedRequirements['maxPer']): string {
+  if (maxPer === undefined) return ''
+  let text = `<${keyOfText(maxPer.group)}`
+  for (const [key, limit] of maxPer.limits) text += `${keyOfText(key)}${limit},`
+  return text
 }
 
 function keyOfNeeds(needs: readonly Need[]): string {

@@ -1,17 +1,22 @@
-/** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
+/** A sorted list of units, stored in short chunks so that an insertion or removal shifts only one chunk. */
 
 import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
-import { compareByName, type UnitEntry } from './entries.ts'
+import { compareByName, type UnitEntry, type UnitOrder } from './entries.ts'
 
 const chunkMax = 512
 
 /** A class, because each shape of pending units has an instance, and there can be thousands. */
 export class SortedUnitSet {
   readonly #chunks: UnitEntry[][] = []
+  readonly #compare: UnitOrder
   #size: number
 
-  /** @param sorted the initial members, in name order */
-  constructor(sorted: readonly UnitEntry[] = []) {
+  /**
+   * @param sorted the initial members
+   * @param compare `before` and `withPrefix` need the default, which is by name
+   */
+  constructor(sorted: readonly UnitEntry[] = [], compare = compareByName) {
+    this.#compare = compare
     const half = chunkMax / 2
     for (let from = 0; from < sorted.length; from += half) this.#chunks.push(sorted.slice(from, from + half))
     this.#size = sorted.length
@@ -25,13 +30,13 @@ export class SortedUnitSet {
     this.#size++
     const end = this.#chunks.at(-1)
     const latest = end?.at(-1)
-    // Fast path: units are usually added in name order.
-    if (end !== undefined && latest !== undefined && compareByName(latest, entry) < 0) {
+    // Fast path: units are usually added in order.
+    if (end !== undefined && latest !== undefined && this.#compare(latest, entry) < 0) {
       if (end.length < chunkMax) end.push(entry)
       else this.#chunks.push([entry])
       return
     }
-    const isAhead = (other: UnitEntry): boolean => compareByName(other, entry) <= 0
+    const isAhead = (other: UnitEntry): boolean => this.#compare(other, entry) <= 0
     const at = this.#chunkOf(isAhead)
     const chunk = this.#chunks[at]
     if (chunk === undefined) {
@@ -44,17 +49,17 @@ export class SortedUnitSet {
 
   delete(entry: UnitEntry): void {
     const front = this.#chunks[0]
-    // Fast path: pending units are usually removed in name order.
+    // Fast path: pending units are usually removed in order.
     if (front !== undefined && front[0] === entry) {
       this.#size--
       front.shift()
       if (front.length === 0) this.#chunks.shift()
       return
     }
-    const at = this.#chunkOf((other) => compareByName(other, entry) <= 0)
+    const at = this.#chunkOf((other) => this.#compare(other, entry) <= 0)
     const chunk = this.#chunks[at]
     if (chunk === undefined) return
-    const index = partitionPoint(chunk, (other) => compareByName(other, entry) < 0)
+    const index = partitionPoint(chunk, (other) => this.#compare(other, entry) < 0)
     if (chunk[index] !== entry) return
     this.#size--
     if (index === 0) chunk.shift()
@@ -65,8 +70,8 @@ export class SortedUnitSet {
   /** The first member after `entry`, which need not be a member itself. Without `entry`, the first member. */
   after(entry: UnitEntry | undefined): UnitEntry | undefined {
     const first = this.#chunks[0]?.[0]
-    if (entry === undefined || first === undefined || compareByName(first, entry) > 0) return first
-    const isAhead = (other: UnitEntry): boolean => compareByName(other, entry) <= 0
+    if (entry === undefined || first === undefined || this.#compare(first, entry) > 0) return first
+    const isAhead = (other: UnitEntry): boolean => this.#compare(other, entry) <= 0
     const at = this.#chunkOf(isAhead)
     const chunk = this.#chunks[at] ?? []
     return chunk[partitionPoint(chunk, isAhead)] ?? this.#chunks[at + 1]?.[0]

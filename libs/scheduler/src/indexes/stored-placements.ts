@@ -6,7 +6,7 @@
 import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterState, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import type { UnitEntry } from './entries.ts'
+import { compareByQueueOrder, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
 /** The planner's view of the placements in the registry. It lacks the methods that only the cluster model may call. */
@@ -29,6 +29,7 @@ export function createStoredPlacements(
   const toRecheck = new Set<UnitEntry>()
   const goneUnplaced = new Set<string>()
   let isUnplacedKnown = false
+  let queue: readonly string[] | undefined
   let notes: Map<UnitEntry, string | undefined> | undefined
 
   const isAway = ({ liveMachine }: UnitEntry, id: string): boolean =>
@@ -69,6 +70,11 @@ export function createStoredPlacements(
     mayBeAlive: (id: string): boolean => policy.unconfirmedLoss === 'keep-units' && unconfirmed.has(id),
     /** Units that should run and have no live machine, as of the last `updateUnplaced`. */
     unplaced,
+    /** The names of `unplaced`, in queue order. */
+    queue(): readonly string[] {
+      queue ??= [...unplaced].sort(compareByQueueOrder).map(({ unit }) => unit.name)
+      return queue
+    },
     /** Updates `unplaced`. Returns the names that were added to it and removed from it, sorted. */
     updateUnplaced(): { readonly newly: readonly string[]; readonly noLonger: readonly string[] } {
       const newly: string[] = []
@@ -83,6 +89,7 @@ export function createStoredPlacements(
       toRecheck.clear()
       goneUnplaced.clear()
       isUnplacedKnown = true
+      queue = undefined
       return { newly: newly.sort(compareUtf8), noLonger: noLonger.sort(compareUtf8) }
     },
     /** Records each later move of a unit in the map, with its previous machine. `undefined` stops recording. */

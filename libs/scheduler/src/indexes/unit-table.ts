@@ -24,6 +24,7 @@ export function createUnitTable(
   const inOrder = new SortedUnitSet(entries)
   const followers = new Map<string, Set<UnitEntry>>()
 
+  let nextSequence = entries.length
   const moving = new Set<UnitEntry>()
   /** Indexed from the first question on, because only `Spread=` asks. */
   let groups: Map<string, Set<UnitEntry>> | undefined
@@ -99,11 +100,15 @@ export function createUnitTable(
     },
     /** Iterates over all units in name order. */
     [Symbol.iterator]: (): Iterator<UnitEntry> => inOrder[Symbol.iterator](),
-    /** Adds a unit. The caller must call `acquireGlobs` first. */
-    add(unit: Unit): UnitEntry {
+    /**
+     * Adds a unit. The caller must call `acquireGlobs` first.
+     * @param former the unit's former `sequence`, if it had one
+     */
+    add(unit: Unit, former = -1): UnitEntry {
       const { name } = unit
       const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
-      const entry = createUnitEntry(unit, inOrder.before(name)?.rank ?? -1, shape, policy)
+      const sequence = !unit.keepsOrder ? -1 : former < 0 ? nextSequence++ : former
+      const entry = createUnitEntry(unit, inOrder.before(name)?.rank ?? -1, sequence, shape, policy)
       entry.followers = followers.get(name)
       byName.set(name, entry)
       inOrder.add(entry)

@@ -43,7 +43,7 @@ export function createWorkQueue() {
         visit(entry)
         isVisiting = false
         if (late.length === 0) continue
-        additions ??= createEntryHeap()
+        additions ??= createEntryHeap(compareByName)
         for (const each of late) if (!isPassed(each, entry)) additions.push(each, undefined)
         late.length = 0
         if (addition !== undefined) additions.push(addition.entry, undefined)

@@ -4,18 +4,20 @@
  */
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import type { Unit } from '../model.ts'
+import type { UnitEntry } from '../indexes/entries.ts'
+import { domainOf } from '../rules/max-per.ts'
 import { addAmounts, amountOf, findExcesses } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
 import { type MoveGroup, unitsPerYield, type Yielding } from './move-groups.ts'
+import type { GroupLimits } from './move-limits.ts'
 
 /** The positions in a `Cost`. The last one makes the shorter of two equally good plans win. */
-const tiers = { spreadByKey: 0, spreadByMachine: 1, excess: 2, amounts: 3, units: 4, moves: 5 } as const
+const tiers = { overLimit: 0, spreadByKey: 1, spreadByMachine: 2, excess: 3, amounts: 4, units: 5, moves: 6 } as const
 
 /** A difference between the costs of two layouts. */
 export type Cost = number[]
 
-export const createCost = (): Cost => [0, 0, 0, 0, 0, 0]
+export const createCost = (): Cost => [0, 0, 0, 0, 0, 0, 0]
 
 /** Overwrites `cost` with `source`, and returns it. */
 export function setCost(cost: Cost, source: Cost): Cost {
@@ -38,7 +40,7 @@ type Dimension = {
   readonly cellOfMachine: Int32Array
   readonly weights: Float64Array
   readonly values: Float64Array
-  /** Above its limit a cell is overcommitted. Absent if none is, because no move overcommits a machine. */
+  /** Above its limit a cell is overcommitted, or exceeds `MaxPer=`. No move causes either. */
   readonly limits: Float64Array | undefined
 }
 
@@ -47,7 +49,7 @@ type Term = { readonly dimension: Dimension; readonly amount: number }
 /** The cost of a full machine of average size. */
 const fullCost = 2 ** 40
 
-/** The size of a machine in an amount that no machine declares. Only `cpu` can then be in use. */
+/** The size of a machine in an amount that no machine declares. Only one that ranks can then be in use. */
 const unknownSize = 400
 
 /**
@@ -65,13 +67,17 @@ const excessCost = (weight: number, value: number, limit: number): number =>
 export type Layout = ReturnType<typeof layoutOf>
 
 /** The layout with every group at its origin. */
-export function* createLayout(model: ClusterModel, groups: readonly MoveGroup[]): Yielding<Layout> {
-  const termsOf = yield* createDimensions(model)
+export function* createLayout(
+  model: ClusterModel,
+  groups: readonly MoveGroup[],
+  limits: GroupLimits,
+): Yielding<Layout> {
+  const termsOf = yield* createDimensions(model, limits)
   const terms: (readonly Term[])[] = []
   for (const { index, entries } of groups) {
     if (index % unitsPerYield === 0) yield
     const sums = new Map<Dimension, number>()
-    for (const { dimension, amount } of entries.flatMap(({ unit }) => termsOf(unit)))
+    for (const { dimension, amount } of entries.flatMap(termsOf))
       sums.set(dimension, addAmounts(sums.get(dimension) ?? 0, amount))
     terms.push(Array.from(sums, ([dimension, amount]) => ({ dimension, amount })))
   }
@@ -94,11 +100,12 @@ function layoutOf(groups: readonly MoveGroup[], terms: readonly (readonly Term[]
       const value = values[cell] ?? 0
       const price = isAway && tier === tiers.amounts ? Math.ceil(movePrice * weight * amount * amount) : 0
       const after = addAmounts(value, sign * amount)
-      cost[tier] = (cost[tier] ?? 0) + squared(weight, after) - squared(weight, value) + sign * price
+      const isLimit = tier === tiers.overLimit
+      if (!isLimit) cost[tier] = (cost[tier] ?? 0) + squared(weight, after) - squared(weight, value) + sign * price
       const limit = limits?.[cell]
       if (limit === undefined) continue
-      cost[tiers.excess] =
-        (cost[tiers.excess] ?? 0) + excessCost(weight, after, limit) - excessCost(weight, value, limit)
+      const excessTier = isLimit ? tier : tiers.excess
+      cost[excessTier] = (cost[excessTier] ?? 0) + excessCost(weight, after, limit) - excessCost(weight, value, limit)
     }
     if (isAway) cost[tiers.moves] = (cost[tiers.moves] ?? 0) + sign * group.entries.length
   }
@@ -127,11 +134,12 @@ function layoutOf(groups: readonly MoveGroup[], terms: readonly (readonly Term[]
         addChange(cost, group, placeOf(group), -1, undefined)
         for (const { dimension, amount } of terms[group.index] ?? []) {
           const { tier } = dimension
+          if (tier === tiers.overLimit) continue
           // Finding the emptiest cell of each spread group would take as long as trying all machines.
           const linear = tier < tiers.amounts ? 0 : 2 * amount * lowestLoadOf(dimension)
           cost[tier] = (cost[tier] ?? 0) + Math.floor(linear) + (tier === tiers.amounts ? 0 : amount * amount)
         }
-        // A move within one value of the key changes nothing in the first tier.
+        // A move within one value of the key changes nothing in that tier.
         cost[tiers.spreadByKey] = Math.min(0, cost[tiers.spreadByKey] ?? 0)
         return cost
       }
@@ -154,12 +162,18 @@ function addTo({ cellOfMachine, values }: Dimension, machine: number, amount: nu
 }
 
 /** Counts all units of the model, and returns a function that tells what one unit adds to which dimension. */
-function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readonly Term[]> {
+function* createDimensions(
+  model: ClusterModel,
+  groupLimits: GroupLimits,
+): Yielding<(entry: UnitEntry) => readonly Term[]> {
   const machines = model.machines.inOrder.map(({ machine }) => machine)
   const ones = new Float64Array(machines.length).fill(1)
   const eachItsOwn = Int32Array.from(machines.keys())
   const dimensions = new Map<string, Dimension>()
-  const cellsByKey = new Map<string, { readonly cellOfMachine: Int32Array; readonly size: number }>()
+  const cellsByKey = new Map<
+    string,
+    { readonly cellOfMachine: Int32Array; readonly domains: readonly (string | undefined)[] }
+  >()
 
   const perMachine = (tier: number, weights: Float64Array = ones, limits?: Float64Array): Dimension => ({
     tier,
@@ -168,16 +182,23 @@ function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readon
     values: new Float64Array(machines.length),
     limits,
   })
-  const perValue = (key: string): Dimension => {
-    const { cellOfMachine, size } = getOrCreate(cellsByKey, key, () => {
+  const perValue = (key: string, limit?: number): Dimension => {
+    const { cellOfMachine, domains } = getOrCreate(cellsByKey, key, () => {
       // Machines that lack the key count as one value.
       const cells = new Map<string | undefined, number>()
-      const cellOfMachine = Int32Array.from(machines, ({ metadata = {} }) =>
-        getOrCreate(cells, Object.hasOwn(metadata, key) ? metadata[key] : undefined, () => cells.size),
+      const cellOfMachine = Int32Array.from(machines, (machine) =>
+        getOrCreate(cells, domainOf(machine, key), () => cells.size),
       )
-      return { cellOfMachine, size: cells.size }
+      return { cellOfMachine, domains: [...cells.keys()] }
     })
-    return { tier: tiers.spreadByKey, cellOfMachine, weights: ones, values: new Float64Array(size), limits: undefined }
+    return {
+      tier: limit === undefined ? tiers.spreadByKey : tiers.overLimit,
+      cellOfMachine,
+      weights: ones,
+      values: new Float64Array(domains.length),
+      limits:
+        limit === undefined ? undefined : Float64Array.from(domains, (domain) => (domain === undefined ? 0 : limit)),
+    }
   }
   /** The square of a machine's share counts in proportion to its size. Otherwise the optimum would empty small machines. */
   const perAmount = (name: string): Dimension => {
@@ -185,7 +206,7 @@ function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readon
     const known = sizes.filter((size) => size > 0)
     const mean = known.length === 0 ? unknownSize : known.reduce((sum, size) => sum + size) / known.length
     const limits = model.machines.inOrder.map(({ machine, units }) => {
-      const [excess] = findExcesses(machine.capacity, { [name]: units.allocatedOf(name) })
+      const [excess] = findExcesses(machine.capacity, { [name]: units.allocatedOf(name) }, model.rankOnly)
       return excess?.capacity ?? Number.POSITIVE_INFINITY
     })
     return perMachine(
@@ -195,7 +216,7 @@ function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readon
     )
   }
 
-  const termsOf = (unit: Unit): readonly Term[] => {
+  const termsOf = ({ unit, countedIn }: UnitEntry): readonly Term[] => {
     const { settings, constraints, requirements, needs = {} } = unit
     const terms: Term[] = []
     const add = (id: string, amount: number, create: () => Dimension) =>
@@ -206,18 +227,20 @@ function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readon
       if (key !== 'machine') add(`key ${key} ${group}`, 1, () => perValue(key))
       add(`group ${group}`, 1, () => perMachine(tiers.spreadByMachine))
     }
+    for (const [limited, limit] of groupLimits.get(countedIn) ?? [])
+      add(`limit ${limited} ${countedIn?.name}`, 1, () => perValue(limited, limit))
     for (const [resource, amount] of Object.entries(needs))
       if (amount > 0) add(`amount ${resource}`, amount, () => perAmount(resource))
     add('units', 1, () => perMachine(tiers.units))
     return terms
   }
-  const known = new Map<Unit, readonly Term[]>()
-  const cachedTermsOf = (unit: Unit) => getOrCreate(known, unit, () => termsOf(unit))
+  const known = new Map<UnitEntry, readonly Term[]>()
+  const cachedTermsOf = (entry: UnitEntry) => getOrCreate(known, entry, () => termsOf(entry))
   let counted = 0
   for (const [machine, { units }] of model.machines.inOrder.entries()) {
-    for (const { unit } of units.members) {
+    for (const entry of units.members) {
       if (++counted % unitsPerYield === 0) yield
-      for (const { dimension, amount } of cachedTermsOf(unit)) addTo(dimension, machine, amount)
+      for (const { dimension, amount } of cachedTermsOf(entry)) addTo(dimension, machine, amount)
     }
   }
   return cachedTermsOf

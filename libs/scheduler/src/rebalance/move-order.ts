@@ -1,13 +1,15 @@
 /**
- * Puts moves into an order in which each of them breaks no rule. A rule looks at one machine only, so its answers are
- * cached for each set of groups that have entered or left that machine.
+ * Puts moves into an order in which each of them breaks no rule. All rules but `MaxPer=` look at one machine only, so
+ * their answers are cached for each set of groups that have entered or left that machine.
  */
 import { assert, getOrCreate } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import type { MachineEntry } from '../indexes/entries.ts'
-import { takesAll } from '../rules/move.ts'
-import { trialOf } from '../rules/placement-rules.ts'
+import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { lowestPriority, takesAll } from '../rules/move.ts'
+import { maxPerFilter, passesFilters, trialOf } from '../rules/placement-rules.ts'
+import { isPending } from '../rules/plan-round.ts'
 import type { GroupMove, MoveGroup } from './move-groups.ts'
+import { createMoveLimits, type GroupLimits } from './move-limits.ts'
 
 /** The scores of a group on a machine; `undefined` if a rule forbids it to enter or to leave. */
 type Verdict = readonly number[] | undefined
@@ -27,7 +29,13 @@ const workPerVerdict = 40
 export type MoveOrder = ReturnType<typeof createMoveOrder>
 
 /** The model has every group at its origin, and is restored after each question. */
-export function createMoveOrder(model: ClusterModel) {
+export function createMoveOrder(model: ClusterModel, groupLimits: GroupLimits) {
+  const limits = createMoveLimits(model, groupLimits)
+  const rules = {
+    model,
+    local: { ...model, filters: model.filters.filter((filter) => filter !== maxPerFilter) },
+    waiting: [...model.units].filter(isPending),
+  }
   const interned = new Map<string, Occupancy>()
   const occupancies = new Map<number, Occupancy>()
   let plan: readonly GroupMove[] = []
@@ -42,6 +50,7 @@ export function createMoveOrder(model: ClusterModel) {
   const occupancyOf = (machine: number): Occupancy => getOrCreate(occupancies, machine, () => intern(machine, []))
   /** Makes a move, or takes it back. */
   const toggle = ({ group, to }: GroupMove): void => {
+    limits.toggle({ group, to })
     for (const machine of [group.origin, to]) {
       const { changed, next } = occupancyOf(machine)
       const toggled = () =>
@@ -60,13 +69,14 @@ export function createMoveOrder(model: ClusterModel) {
       work += workPerVerdict
       verdicts.set(
         group,
-        model.dirty.untracked(() => judge(model, group, machine, changed)),
+        model.dirty.untracked(() => judge(rules, group, machine, changed)),
       )
     }
     return verdicts.get(group)
   }
   const isAllowed = ({ group, to }: GroupMove): boolean => {
     work++
+    if (!limits.allows({ group, to })) return false
     const after = verdictOn(group, to)
     const before = after && verdictOn(group, group.origin)
     if (after === undefined || before === undefined) return false
@@ -128,8 +138,20 @@ export function createMoveOrder(model: ClusterModel) {
   }
 }
 
+type Rules = {
+  readonly model: ClusterModel
+  /** The same model without the filter of `MaxPer=`. */
+  readonly local: ClusterModel
+  readonly waiting: readonly UnitEntry[]
+}
+
 /** Whether the group may leave its origin, or enter another machine, after the `changed` groups have left or entered it. */
-function judge(model: ClusterModel, group: MoveGroup, index: number, changed: readonly MoveGroup[]): Verdict {
+function judge(
+  { model, local, waiting }: Rules,
+  group: MoveGroup,
+  index: number,
+  changed: readonly MoveGroup[],
+): Verdict {
   const { inOrder } = model.machines
   const { filters, scores, throwIfRuleFailed } = model.options
   const machine = inOrder[index]
@@ -151,9 +173,12 @@ function judge(model: ClusterModel, group: MoveGroup, index: number, changed: re
   const isLeaving = group.origin === index
   const [globals, rejected] = [[...machine.globals], rejections()]
   let verdict: Verdict
+  const priority = lowestPriority(group.entries)
+  const isOvertaken = (other: UnitEntry) => other.priority > priority && passesFilters(trialOf(model, other, machine))
+  const overtakes = !isLeaving && changed.length > 0 && waiting.some(isOvertaken)
   if (isLeaving) verdict = scoresHere()
   else put(group, undefined)
-  if (isLeaving || takesAll(model, group.entries, machine)) {
+  if (isLeaving || (!overtakes && takesAll(local, group.entries, machine))) {
     toggle(group)
     const keepsGlobals = globals.length === machine.globals.size && globals.every((each) => machine.globals.has(each))
     // A filter may have an objection on behalf of a unit that stays.

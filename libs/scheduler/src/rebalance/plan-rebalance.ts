@@ -12,6 +12,7 @@ import type { PlannerOptions } from '../rules/rule.ts'
 import { runSync } from '../run-sync.ts'
 import { createLayout } from './layout.ts'
 import { findMoveGroups } from './move-groups.ts'
+import { findGroupLimits } from './move-limits.ts'
 import { createMoveOrder } from './move-order.ts'
 import { canImprove, findBestMoves } from './search.ts'
 
@@ -50,9 +51,10 @@ export type RebalancePlan = {
 }
 
 /**
- * The best layout within `maxMoves` moves. Best means, in this order: the most even `Spread=`, the least
- * overcommitment, the most even shares of memory, CPU and other amounts, the most even numbers of units. Units that
- * `planCluster` would place or move count where it would put them, and stay there.
+ * The best layout within `maxMoves` moves. Best means, in this order: the fewest instances above `MaxPer=`, the most even
+ * `Spread=`, the least overcommitment, the most even shares of memory, CPU and other amounts, the most even numbers of
+ * units. Units that `planCluster` would place or move count where it would put them, and stay there. No move takes a place
+ * that an earlier one has freed for a waiting unit of a higher priority.
  *
  * @throws SchedulerError scheduler/invalid-option, and the errors of `createPlanner`
  */
@@ -108,19 +110,25 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   return {
     moves,
     loads,
-    isLimited: yield* canImprove({ ...search, order: createMoveOrder(search.model), maxMoves: probeMoves }),
+    isLimited: yield* canImprove({
+      ...search,
+      order: createMoveOrder(search.model, search.limits),
+      maxMoves: probeMoves,
+    }),
   }
 }
 
 function* prepareSearch(state: ClusterState, rules: Rules, isMovable: (unit: Unit) => boolean) {
-  const prepared = yield* buildUnitEntriesYielding(state.units, rules.options)
+  const prepared = yield* buildUnitEntriesYielding(state, rules.options)
   yield
   const model = createClusterModel(withoutDrainedMachines(state), rules, prepared)
   yield
   const isSettled = (yield* planTasksYielding(model)).length === 0
   rules.options.throwIfRuleFailed()
   const groups = yield* findMoveGroups(model, isMovable)
-  return { model, isSettled, groups, layout: yield* createLayout(model, groups), order: createMoveOrder(model) }
+  const limits = findGroupLimits(model)
+  const layout = yield* createLayout(model, groups, limits)
+  return { model, isSettled, groups, limits, layout, order: createMoveOrder(model, limits) }
 }
 
 function loadsOf({ machines }: ClusterModel, destinations: ReadonlyMap<string, string>): RebalancePlan['loads'] {

@@ -6,17 +6,18 @@
 import { compareUtf8 } from '@cluster/prelude/internal'
 import { applyTasks } from '../apply-tasks.ts'
 import type { Amounts, ClusterState, Machine, Unit } from '../model.ts'
-import { type CheckedOptions, checkOptions } from '../options.ts'
+import { type CheckedOptions, checkMachine, checkOptions, checkUnitData, rankOnlyOf } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
+import { createLimitCheck, type LimitCheck, type Locator, locateOnLiveMachines } from './check-limits.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { indexCompanions, needsPlannedMove } from './constraints.ts'
+import { reachedLimitText } from './max-per.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
 import type { EngineTask } from './reason.ts'
 import {
   amountOf,
-  checkAmounts,
   type Excess,
   findExcesses,
   findShortages,
@@ -69,6 +70,10 @@ export type PlanViolation = {
     | 'replaced'
     /** The machine has too little of the resource `other`. */
     | 'resource'
+    /** `MaxPer=` allows no further instance there; `other` is the key. */
+    | 'max-per'
+    /** A task gives the unit a place that would have fitted `other`, which has a higher priority and still waits. */
+    | 'priority'
     /** The caller's filter `other` objects. */
     | 'filter'
   readonly machine?: string | undefined
@@ -80,8 +85,8 @@ export type PlanViolation = {
 
 /**
  * Returns the tasks that cannot be carried out in the given order, and all violations in the resulting placement.
- * Leaving a unit unplaced is no violation. Resources, and filters that do not evict, count only for the units that the
- * plan schedules: a unit breaks them if it fits neither when it arrives nor in the end.
+ * Leaving a unit unplaced is no violation. Resources, `MaxPer=`, and filters that do not evict, count only for the units
+ * that the plan schedules: a unit breaks them if it fits neither when it arrives nor in the end.
  * @throws SchedulerError for an invalid amount or option, and if a filter of the caller fails
  */
 export function checkPlan<UnitData = unknown, MachineData = unknown>(
@@ -91,30 +96,53 @@ export function checkPlan<UnitData = unknown, MachineData = unknown>(
 ): readonly PlanViolation[] {
   const rules = checkOptions(options)
   const after = applyTasks(state, tasks)
-  const misfits = findMisfitArrivals(state, tasks, rules)
+  const { misfits, overtakings } = checkArrivals(state, tasks, after, rules)
   const inPlacement = findViolations(after, rules, ({ name }) => misfits.has(name))
-  return [...checkTasks(state, tasks), ...checkHeld(state, tasks, rules.policy), ...inPlacement]
+  return [...checkTasks(state, tasks), ...checkHeld(state, tasks, rules.policy), ...overtakings, ...inPlacement]
 }
 
-/** The units that a task puts on a machine that does not admit them at that moment. */
-function findMisfitArrivals(
-  state: ClusterState,
-  tasks: readonly EngineTask[],
-  rules: CheckedOptions,
-): ReadonlySet<string> {
+/**
+ * Checks each unit at the moment when a task puts it on a machine. `misfits`: the machine does not admit it then.
+ * `overtakings`: the machine would have admitted a unit of a higher priority that is left waiting.
+ */
+function checkArrivals(state: ClusterState, tasks: readonly EngineTask[], after: ClusterState, rules: CheckedOptions) {
   const misfits = new Set<string>()
-  if (rules.filters.length === 0 && state.units.every(({ needs }) => needs === undefined)) return misfits
+  const overtakings: PlanViolation[] = []
   const scene = new Map(sceneOf(state, rules))
   const units = new Map(state.units.map((unit) => [unit.name, unit]))
-  for (const task of tasks) {
-    const [unit, place] = [units.get(task.unit), scene.get(task.machine)]
-    if (unit === undefined || place === undefined) continue
-    const others = place.scheduled.filter((other) => other !== unit)
-    const next = place.with(task.kind === 'schedule' ? [...others, unit] : others)
-    scene.set(task.machine, next)
-    if (task.kind === 'schedule' && checkAdmission(unit, next, reportOn(unit)).length > 0) misfits.add(unit.name)
+  const waiting = rules.policy.rounds === 'one' ? [] : findWaiting(after, rules.policy)
+  const places = new Map(state.units.map(({ name, machine }) => [name, machine]))
+  const locate: Locator = ({ name }) => places.get(name)
+  // A unit that moves gives up its domain only when it has found another machine.
+  const arriving = new Set(tasks.flatMap(({ kind, unit }) => (kind === 'schedule' ? unit : [])))
+  const locateOrOrigin: Locator = (unit) => locate(unit) ?? (arriving.has(unit.name) ? unit.machine : undefined)
+  for (const { kind, unit: name, machine } of tasks) {
+    const [unit, place] = [units.get(name), scene.get(machine)]
+    if (unit !== undefined && place !== undefined) {
+      const others = place.scheduled.filter((other) => other !== unit)
+      const next = place.with(kind === 'schedule' ? [...others, unit] : others)
+      scene.set(machine, next)
+      if (kind === 'schedule') {
+        const broken = reportOn({ ...unit, machine })
+        if (checkAdmission(unit, next, locate, broken).length > 0) misfits.add(name)
+        const isOvertaken = (other: Unit) => priorityOf(other) > priorityOf(unit) && fits(other, place, locateOrOrigin)
+        const other = waiting.find(isOvertaken)?.name
+        if (other !== undefined) overtakings.push(...broken('priority', `${other} has a higher priority`, other))
+      }
+    }
+    places.set(name, kind === 'schedule' ? machine : undefined)
   }
-  return misfits
+  return { misfits, overtakings }
+}
+
+const priorityOf = ({ priority = 0 }: Unit): number => priority
+
+/** The units that should run and have no machine that may be alive. */
+function findWaiting({ machines, units, unconfirmedMachines = [] }: ClusterState, policy: Policy): readonly Unit[] {
+  const alive = new Set([...machines.map(({ id }) => id), ...unconfirmedMachines])
+  const isPlaced = ({ machine, constraints }: Unit) =>
+    machine !== undefined && (alive.has(machine) || constraints?.isHeld)
+  return units.filter((unit) => !unit.requirements.global && shouldBeScheduled(unit, policy) && !isPlaced(unit))
 }
 
 function checkHeld(state: ClusterState, tasks: readonly EngineTask[], policy: Policy): readonly PlanViolation[] {
@@ -164,7 +192,7 @@ function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly
 
 /**
  * Returns all violations in a placement, in name order. Units on unconfirmed or lost machines are skipped if the policy
- * lets them stay there.
+ * lets them stay there. A unit may run while one of a higher priority waits, because nothing is preempted.
  * @throws SchedulerError as `checkPlan` does
  */
 export function checkPlacement<UnitData = unknown, MachineData = unknown>(
@@ -185,15 +213,15 @@ export type Overcommitment = Excess & {
 
 /**
  * The overcommitted machines, in ID order. No plan causes this, but a changed number or a global unit can, and neither
- * evicts a unit. `cpu` is never short, nor the memory of a machine that declares none.
+ * evicts a unit. A resource that only ranks is never short, nor the memory of a machine that declares none.
  * @throws SchedulerError `scheduler/invalid-option` if the policy has an unknown key or value
  */
 export function findOvercommitted(state: ClusterState, policy?: Policy): readonly Overcommitment[] {
   const places = [...sceneOf(state, checkOptions(policy)).values()]
   return places
     .sort((one, other) => compareUtf8(one.machine.id, other.machine.id))
-    .flatMap(({ machine, present }) =>
-      findExcesses(machine.capacity, sumNeeds(present)).map(({ resource, allocated, capacity }) => {
+    .flatMap(({ machine, present, rankOnly }) =>
+      findExcesses(machine.capacity, sumNeeds(present), rankOnly).map(({ resource, allocated, capacity }) => {
         const needOf = ({ needs }: Unit): number => amountOf(needs, resource) ?? 0
         const sorted = present.filter(needOf).sort((one, other) => needOf(other) - needOf(one) || byName(one, other))
         const [units, text] = [sorted.map(({ name }) => name), shortText(resource, -freeAmount(capacity, allocated))]
@@ -207,6 +235,7 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
   const { policy } = rules
   const spared = new Set(policy.unconfirmedLoss === 'keep-units' ? state.unconfirmedMachines : [])
   const scene = sceneOf(state, rules)
+  const locate = locateOnLiveMachines(state)
   const orphans = policy.staleTargets === 'cleared' ? (state.orphanTargets ?? []) : []
   const ofOrphans = orphans.map(({ unit, machine }): PlanViolation => {
     return { unit, rule: 'orphan-target', machine, message: `${machine} is kept for ${unit}, which does not exist` }
@@ -221,7 +250,7 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
     if (!shouldBeScheduled(unit, policy)) return broken('inactive', 'it should not run')
     const here = scene.get(id)
     if (here !== undefined) {
-      const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, broken) : []
+      const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, locate, broken) : []
       const found = [
         ...checkUnit(unit, here, broken),
         ...unadmitted,
@@ -262,6 +291,8 @@ type Place = {
   /** The scheduled units, and the global units that do not conflict with them. */
   readonly present: readonly Unit[]
   readonly filters: readonly Filter[]
+  readonly rankOnly: readonly string[]
+  readonly checkLimits: LimitCheck
   /** The same machine with other scheduled units. */
   readonly with: (scheduled: readonly Unit[]) => Place
 }
@@ -269,9 +300,12 @@ type Place = {
 /** The live machines by ID. */
 type MachinesById = ReadonlyMap<string, Place>
 
-function sceneOf({ machines, units }: ClusterState, { policy, filters }: CheckedOptions): MachinesById {
-  for (const { id, capacity } of machines) checkAmounts(capacity, 'capacity', id)
-  for (const { name, needs } of units) checkAmounts(needs, 'needs', name)
+function sceneOf(state: ClusterState, { policy, filters }: CheckedOptions): MachinesById {
+  const { machines, units } = state
+  for (const machine of machines) checkMachine(machine)
+  for (const unit of units) checkUnitData(unit)
+  const rankOnly = rankOnlyOf(state)
+  const checkLimits = createLimitCheck(state, policy)
   const globals = units
     .filter(
       (unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || shouldBeScheduled(unit, policy)),
@@ -286,6 +320,8 @@ function sceneOf({ machines, units }: ClusterState, { policy, filters }: Checked
     scheduled,
     present: withGlobals(machine, scheduled, globals),
     filters,
+    rankOnly,
+    checkLimits,
     with: (others) => placeOf(machine, others),
   })
   return new Map(machines.map((machine) => [machine.id, placeOf(machine, onMachine.get(machine.id) ?? [])]))
@@ -302,13 +338,16 @@ function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: read
 }
 
 /** The rules that a unit must meet only when it arrives. */
-function checkAdmission(unit: Unit, place: Place, broken: Report): readonly PlanViolation[] {
-  const needs = hardNeeds(unit.needs)
+function checkAdmission(unit: Unit, place: Place, locate: Locator, broken: Report): readonly PlanViolation[] {
+  const needs = hardNeeds(unit.needs, place.rankOnly)
   const allocated: Amounts = needs.length === 0 ? {} : sumNeeds(place.present.filter((other) => other !== unit))
   return [
     ...findShortages(needs, place.machine, allocated).flatMap((each) =>
       broken('resource', shortageText(each), each.resource),
     ),
+    ...place
+      .checkLimits(unit, place.machine, locate)
+      .flatMap((each) => broken('max-per', reachedLimitText(each), each.key)),
     ...checkFilters(unit, place, 'admitting', broken),
   ]
 }
@@ -381,16 +420,19 @@ function destinationOf(unit: Unit, here: Place, scene: MachinesById): Place | un
 
 function takesAll(place: Place, group: readonly Unit[]): boolean {
   if (group.length === 0) return true
-  const next = group.find((unit) => fits(unit, place))
+  const locate: Locator = (unit) =>
+    place.scheduled.includes(unit) ? place.machine.id : group.includes(unit) ? undefined : unit.machine
+  const next = group.find((unit) => fits(unit, place, locate))
   if (next === undefined) return false
   const others = group.filter((unit) => unit !== next)
   return takesAll(place.with([...place.scheduled, next]), others)
 }
 
-function fits(unit: Unit, place: Place): boolean {
+function fits(unit: Unit, place: Place, locate: Locator): boolean {
   const { id, isCordoned } = place.machine
   const { from, to, avoid = [] } = unit.constraints?.move ?? {}
   if (isCordoned === true || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
-  if ([checkUnit, checkAdmission].some((check) => check(unit, place, reportOn(unit)).length > 0)) return false
+  const broken = reportOn(unit)
+  if (checkUnit(unit, place, broken).length > 0 || checkAdmission(unit, place, locate, broken).length > 0) return false
   return !place.present.some((other) => isConflict(unit, other) || isReplacing(unit, other) || isReplacing(other, unit))
 }

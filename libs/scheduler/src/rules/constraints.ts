@@ -4,7 +4,7 @@
  */
 import { compareUtf8, SetMultimap } from '@cluster/prelude/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
-import type { Unit, UnitConstraints, UnitMove } from '../model.ts'
+import type { Machine, Unit, UnitConstraints, UnitMove } from '../model.ts'
 import { type DataFacts, findInheritedData } from './data-homes.ts'
 
 type Units = ReadonlyMap<string, Unit>
@@ -18,6 +18,8 @@ export type PlacementFacts = DataFacts & {
   /** IDs of the live machines that an operator drains. */
   readonly draining?: ReadonlySet<string> | undefined
   readonly spares?: readonly string[] | undefined
+  /** The last known metadata of a machine, also of one that is drained or down. `MaxPer=` counts its units by that. */
+  readonly metadataOf?: ((machine: string) => Machine['metadata'] | undefined) | undefined
   /** Whether the unit's text requires other labels than the text that its machine has loaded. */
   readonly requiresNewLabels?: ((unit: Unit) => boolean) | undefined
 }
@@ -72,6 +74,8 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
     const home = inherited.get(unit.name)?.machine ?? ownHomeOf(unit, facts)
     if (home !== undefined) homes.set(unit.name, home)
     if (facts.requiresNewLabels?.(unit)) add(unit.name, { requiresNewLabels: true })
+    const host = hostOf(unit, facts)
+    if (host !== undefined) add(unit.name, { host })
     if (!draining?.has(unit.machine ?? '') || !(leavesByStep(unit) || leaving.has(unit.name))) continue
     for (const name of groupOf(unit.name)) {
       const companion = units.get(name)
@@ -93,6 +97,13 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
   }
   for (const name of spares) if (units.has(name)) add(name, { isSpare: true })
   return derived
+}
+
+function hostOf({ machine: id, settings }: Unit, { metadataOf }: PlacementFacts): UnitConstraints['host'] {
+  const maxPer = settings?.maxPer
+  if (id === undefined || maxPer === undefined) return undefined
+  const all = metadataOf?.(id)
+  return all && { id, metadata: Object.fromEntries(Object.entries(all).filter(([key]) => Object.hasOwn(maxPer, key))) }
 }
 
 /** Releases the units whose `MachineOf=` peer has left, so that a new leader finishes a move that was half written. */

@@ -82,23 +82,27 @@ function evict(draft: DraftPlan, first: UnitEntry, firstReason: TaskReason): voi
 /** The search for one unit's machine can visit every machine and every scheduled unit. */
 const searchesPerYield = 32
 
-/** Scheduling never frees a machine, so one pass is enough, unless a filter of the caller waits for another unit. */
+/** One pass is enough, unless a placement has helped a unit whose turn was over, such as one that a filter held back. */
 function* placeWaiting(draft: DraftPlan): Generator<undefined, void, undefined> {
-  for (let before = -1; before < draft.steps.length; ) {
+  for (let before = -1; before < draft.steps.length && draft.model.dirty.waiting.isAwake(); ) {
     before = draft.steps.length
-    yield* placeInNameOrder(draft)
-    if (draft.model.options.filters.length === 0) return
+    yield* placeInQueueOrder(draft)
   }
 }
 
-/** Schedules every pending unit that fits a machine, and right after it the pending units with `MachineOf=` on it. */
-function* placeInNameOrder(draft: DraftPlan): Generator<undefined, void, undefined> {
+/**
+ * Schedules every pending unit that fits a machine. The pending units with `MachineOf=` on it and the same priority
+ * come right after it.
+ */
+function* placeInQueueOrder(draft: DraftPlan): Generator<undefined, void, undefined> {
   const { model } = draft
   let searches = 0
   for (const entry of model.dirty.waiting.inOrder()) {
     const open = [entry]
     for (let next = open.pop(); next !== undefined; next = open.pop()) {
       if (!isPending(next)) continue
+      if (next !== entry && (next.priority !== entry.priority || model.dirty.waiting.isAwakeAbove(next.priority)))
+        continue
       if (++searches % searchesPerYield === 0) yield
       const machine = selectMachine(model, next)
       if (machine === undefined) continue

@@ -4,9 +4,9 @@ import { compareUtf8 } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import { runSync } from '../run-sync.ts'
-import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
+import { keepsLostPlace } from './max-per.ts'
 import { missingLabel, verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
 import type { EngineTask } from './reason.ts'
@@ -80,8 +80,7 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): re
     task.kind === 'schedule' ||
     entry.machine !== undefined ||
     !entry.isWanted ||
-    // The machine would start the unit if it returned.
-    isAwayFromHome(entry.unit, task.machine) ||
+    !keepsLostPlace(entry.unit, task.machine, model.policy) ||
     model.machines.byId(task.machine) !== undefined
   if (steps.every(isMove)) return steps
   const placed = new Set(steps.flatMap(({ task, entry }) => (task.kind === 'schedule' ? [entry] : [])))

@@ -1,6 +1,6 @@
 /** Moves units that are tied by `MachineOf=` as a whole: to a machine that fits all of them, or not at all. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
+import { compareByQueueOrder, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import { withCompanions } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
 import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
@@ -8,7 +8,7 @@ import { preferencesOf, selectRanked } from './ranking.ts'
 import { requestedMoveReason, type TaskReason } from './reason.ts'
 
 /**
- * Carries out the moves of `UnitConstraints.move` that fit, in name order. A unit on a machine that is not known to be
+ * Carries out the moves of `UnitConstraints.move` that fit, in queue order. A unit on a machine that is not known to be
  * alive is left to the rules for lost machines.
  * @returns whether any unit moved
  */
@@ -16,14 +16,23 @@ export function moveRequestedUnits(draft: DraftPlan): boolean {
   const { model } = draft
   if (model.units.moving.size === 0) return false
   let moved = false
-  for (const entry of [...model.units.moving].sort(compareByName)) {
+  for (const entry of [...model.units.moving].sort(compareByQueueOrder)) {
     const { machine: from, liveMachine, unit } = entry
     if (entry.role !== 'scheduled' || from === undefined || from !== unit.constraints?.move?.from) continue
     if (liveMachine === undefined && unit.constraints.isHeld !== true) continue
+    if (moved && isOutranked(model, entry)) continue
     if (moveGroup(draft, withCompanions(model, entry), from, () => requestedMoveReason(from))) moved = true
   }
   return moved
 }
+
+/** Whether a move must let the queue go first, because an earlier move may have made room for a higher priority. */
+export const isOutranked = (model: ClusterModel, entry: UnitEntry): boolean =>
+  model.dirty.waiting.isAwakeAbove(lowestPriority(withCompanions(model, entry)))
+
+/** The priority of units that move as a whole. */
+export const lowestPriority = (group: readonly UnitEntry[]): number =>
+  group.reduce((lowest, { priority }) => Math.min(lowest, priority), Number.POSITIVE_INFINITY)
 
 /** Moves all these units off the machine `from`, if another one fits them all. Returns whether it did. */
 export function moveGroup(

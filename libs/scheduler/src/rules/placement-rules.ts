@@ -145,6 +145,17 @@ const resourcesFilter: PlacementFilter = {
     findShortages(entry.shape.needs, machine, host.units.allocated).map((each) => ({ kind: 'resource', ...each })),
 }
 
+/** It does not evict: no unit is stopped for a changed label or limit. A rebalance moves those above the limit. */
+export const maxPerFilter: PlacementFilter = {
+  skipsPlainUnits: true,
+  passes: (trial) =>
+    trial.entry.shape.maxPer === undefined ||
+    !isArriving(trial) ||
+    trial.model.domains.admits(trial.entry, trial.machine),
+  explain: ({ model, entry, machine }) =>
+    model.domains.reachedLimits(entry, machine).map((each) => ({ kind: 'max-per', ...each })),
+}
+
 /** The filters in the order of their verdicts. The home comes first: no other objection to a machine matters then. */
 export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFilter[] => [
   homeFilter,
@@ -156,6 +167,7 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
   machineOfFilter,
   conflictsFilter,
   resourcesFilter,
+  maxPerFilter,
   ...own.map(
     ({ name, passes, reason, evicts }): PlacementFilter => ({
       evicts,

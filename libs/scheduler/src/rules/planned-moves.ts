@@ -5,7 +5,7 @@
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { withCompanions } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
-import { moveGroup } from './move.ts'
+import { isOutranked, moveGroup } from './move.ts'
 import { missingLabel } from './placement-rules.ts'
 import { followMachineOfReason, unableToRunReason } from './reason.ts'
 import type { PlacementVerdict } from './verdict.ts'
@@ -19,7 +19,8 @@ export function moveUnitsWithoutLabel(draft: DraftPlan): boolean {
   draft.forEachToReview((entry) => {
     const machine = entry.liveMachine
     const verdict = machine && missingLabel(draft.model, entry, machine)
-    if (machine && verdict && makePlannedMove(draft, entry, machine, verdict)) moved = true
+    if (!verdict || (moved && isOutranked(draft.model, entry))) return
+    if (makePlannedMove(draft, entry, machine, verdict)) moved = true
   })
   return moved
 }

@@ -4,6 +4,7 @@
  */
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import type { Eligibility } from '../indexes/tournament-tree.ts'
 import { hasRequiredLabels } from './api-metadata.ts'
 import { isPlain, lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
@@ -47,18 +48,29 @@ export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]):
   let spread = 'machine'
   let ranksByShare = false
   for (const member of together) {
-    const { settings, needs } = member.unit
+    const { needs } = member.unit
     // Other units would all go to one machine, because they do not change its share.
-    if (needs?.['memory'] || needs?.['cpu']) ranksByShare = true
-    if (group !== undefined || settings?.spread === undefined) continue
+    if (needs?.['memory'] || needs?.['cpu'] || model.rankOnly.some((name) => amountOf(needs, name))) ranksByShare = true
+    const key = group === undefined ? spreadKeyOf(model, member) : undefined
+    if (key === undefined) continue
     group = model.units.groupOf(member)
-    if (group !== undefined) spread = settings.spread
+    if (group !== undefined) spread = key
   }
-  const obstaclesOn = obstaclesFor(together)
+  const obstaclesOn = obstaclesFor(model, together)
   if (!(hasOwnScores || ranksByShare || group || obstaclesOn || units[0]?.shape.needs.length)) return undefined
   const columns = model.machines.columns()
   columns.orderBy({ group, spread, ranksByShare })
   return { columns, obstaclesOn }
+}
+
+/**
+ * The key of `Spread=`. Unless the caller ranks machines, the first key of `MaxPer=` replaces `machine` or none: the
+ * domains that are full then come last, and the search need not visit their machines.
+ */
+function spreadKeyOf({ options }: ClusterModel, { unit: { settings }, shape }: UnitEntry): string | undefined {
+  const spread = settings?.spread
+  if (shape.maxPer === undefined || options.scores.length > 0 || (spread ?? 'machine') !== 'machine') return spread
+  return shape.maxPer.limits.find(([key]) => key !== 'machine')?.[0] ?? 'machine'
 }
 
 const hasFollowers = ({ followers }: UnitEntry): boolean => followers !== undefined
@@ -70,12 +82,14 @@ function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
 }
 
 /** Ports and needs of stopped units count here, so that a later start finds its port and its room. */
-function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
+function obstaclesFor({ rankOnly, domains }: ClusterModel, together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
   if (together.length === 1 && !together.some(hasPorts)) return undefined
   const ports = together.flatMap(expectedPorts)
-  const needy = together.slice(1).filter(({ unit }) => unit.settings?.agentKeys.length || unit.settings?.machineLabels)
+  const needy = together
+    .slice(1)
+    .filter(({ unit: { settings } }) => settings?.agentKeys.length || settings?.machineLabels || settings?.maxPer)
   const coming = together.filter(({ isGlobal, liveMachine }) => !isGlobal && liveMachine === undefined)
-  const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)))
+  const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)), rankOnly)
   const [needsNow, needsLater] = [needsOf(coming.filter(({ isWanted }) => isWanted)), needsOf(coming)]
   if (ports.length === 0 && needy.length === 0 && needsLater.length === 0) return undefined
   const collides = collidesWith(ports)
@@ -87,8 +101,10 @@ function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'
     2 *
       Number(
         needy.some(
-          ({ unit }) =>
-            unsupportedKeysOf(unit, host.machine).length > 0 || !hasRequiredLabels(unit.settings, host.machine),
+          (follower) =>
+            unsupportedKeysOf(follower.unit, host.machine).length > 0 ||
+            !hasRequiredLabels(follower.unit.settings, host.machine) ||
+            !domains.admits(follower, host.machine),
         ) || isPortTaken(host),
       ) +
     Number(!hasRoom(host, needsLater))
@@ -119,7 +135,16 @@ export function selectRanked(
 ): MachineEntry | undefined {
   if (candidates !== 'all') return selectByScores(model, entry, preferences, candidates, accepts)
   const { columns } = preferences
-  const isEligible = columns.eligibilityFor(entry.shape, model.machines.flagsOf(entry.shape.metadata))
+  const { inOrder } = model.machines
+  const hasRoomAndMetadata = columns.eligibilityFor(entry.shape, model.machines.flagsOf(entry.shape.metadata))
+  // A new function for each unit: the columns cache its answers by machine, but a limit depends on other machines too.
+  const isEligible: Eligibility =
+    entry.shape.maxPer === undefined
+      ? hasRoomAndMetadata
+      : (at) => {
+          const host = inOrder[at]
+          return host !== undefined && hasRoomAndMetadata(at) && model.domains.admits(entry, host.machine)
+        }
   if (model.options.scores.length === 0) {
     // Usually the machine that is ahead of all others is ideal, and the rules are asked about no other.
     const first = columns.findBest(isEligible)
@@ -127,7 +152,7 @@ export function selectRanked(
     const trial = trialOf(model, entry, first)
     if (accepts(trial) && isIdeal(trial, preferences)) return first
   }
-  const eligible = model.machines.inOrder.filter(({ position }) => isEligible(position))
+  const eligible = inOrder.filter(({ position }) => isEligible(position))
   return selectByScores(model, entry, preferences, eligible, accepts)
 }
 

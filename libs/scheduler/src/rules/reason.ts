@@ -1,5 +1,6 @@
 /** The engine's tasks and their reasons. Reasons that fleet has are worded exactly as it logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
+import { reachedLimitText } from './max-per.ts'
 import { shortageText } from './resources.ts'
 import type { PlacementVerdict } from './verdict.ts'
 
@@ -79,6 +80,8 @@ function describeInability(unit: string, machine: string, verdict: PlacementVerd
       return unable(`its fleetd does not implement ${verdict.keys.join(', ')}`)
     case 'resource':
       return unable(shortageText(verdict))
+    case 'max-per':
+      return unable(reachedLimitText(verdict))
     case 'filter':
       return unable(`${verdict.filter}: ${verdict.reason}`)
     case 'machine-id':

@@ -12,7 +12,7 @@ import {
 } from '../indexes/entries.ts'
 import { movesByStep } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
-import { moveGroup } from './move.ts'
+import { isOutranked, moveGroup } from './move.ts'
 import { makePlannedMove } from './planned-moves.ts'
 import { followMachineOfReason, unableToRunReason } from './reason.ts'
 
@@ -34,7 +34,7 @@ export function moveReplacedUnits(draft: DraftPlan): boolean {
       return
     }
     const seen = `${version()} ${machine.version}`
-    if (stuck.get(entry) === seen) return
+    if (stuck.get(entry) === seen || (moved && isOutranked(model, entry))) return
     if (moveReplaced(draft, entry, by, machine)) moved = true
     else stuck.set(entry, seen)
   })

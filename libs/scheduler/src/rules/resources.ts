@@ -39,13 +39,13 @@ export function sumNeeds(units: Iterable<Pick<Unit, 'needs'>>): Amounts {
 
 const none: readonly Need[] = []
 
-/** The amounts that must fit, in name order: all but `cpu`, which only ranks. */
-export function hardNeeds(needs: Amounts | undefined): readonly Need[] {
+/** The amounts that must fit, in name order: all but those that only rank. */
+export function hardNeeds(needs: Amounts | undefined, rankOnly: readonly string[]): readonly Need[] {
   if (needs === undefined) return none
   const hard: Need[] = []
   for (const resource of Object.keys(needs)) {
     const amount = addAmounts(0, needs[resource] ?? 0)
-    if (amount > 0 && resource !== 'cpu') hard.push({ resource, amount })
+    if (amount > 0 && !rankOnly.includes(resource)) hard.push({ resource, amount })
   }
   return hard.length < 2 ? hard : hard.sort((one, other) => compareUtf8(one.resource, other.resource))
 }
@@ -68,9 +68,13 @@ export const isKnownCapacity = (resource: string, capacity: number | undefined):
 /** A resource of which a machine's units need more than it has. */
 export type Excess = { readonly resource: string; readonly allocated: number; readonly capacity: number }
 
-/** The overcommitted resources of one machine, in name order. `cpu` never is, nor memory that is not declared. */
-export const findExcesses = (capacities: Amounts | undefined, allocations: Amounts | undefined): readonly Excess[] =>
-  hardNeeds(allocations).flatMap(({ resource, amount: allocated }) => {
+/** The overcommitted resources of one machine, in name order. One that only ranks never is, nor memory that is not declared. */
+export const findExcesses = (
+  capacities: Amounts | undefined,
+  allocations: Amounts | undefined,
+  rankOnly: readonly string[],
+): readonly Excess[] =>
+  hardNeeds(allocations, rankOnly).flatMap(({ resource, amount: allocated }) => {
     const capacity = amountOf(capacities, resource)
     const isExcess = isKnownCapacity(resource, capacity) && freeAmount(capacity, allocated) < 0
     return isExcess ? { resource, allocated, capacity: capacity ?? 0 } : []
@@ -99,7 +103,7 @@ export function shortageText(shortage: Shortage): string {
 
 /** Renders amounts, rounded up: `512 MB of memory`, `2 gpu`. */
 export const amountTexts = (amounts: Amounts | undefined): readonly string[] =>
-  hardNeeds(amounts).map(({ resource, amount }) =>
+  hardNeeds(amounts, []).map(({ resource, amount }) =>
     resource === 'memory' ? `${sizeText(amount, Math.ceil)} of memory` : `${amount} ${resource}`,
   )
 

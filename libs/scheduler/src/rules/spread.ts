@@ -1,4 +1,4 @@
-/** The groups whose instances `Spread=` keeps apart. */
+/** The groups whose instances `Spread=` and `MaxPer=` keep apart. */
 import type { Unit } from '../model.ts'
 
 /** The unit's `group`, or else its template: `web@.service`, and `shard@` for `shard@3`. Absent if it has neither. */

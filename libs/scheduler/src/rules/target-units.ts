@@ -41,10 +41,7 @@ export function computeTargetUnits(
   if (isUnregistered && policy.unknownOwnMachine === 'keep-units') return { units: [], refused: [], isCertain: false }
   // If the machine's record is missing from its etcd directory, fleet's agent sees ID "" and no metadata.
   const own = isUnregistered ? { id: '', metadata: {} } : machine
-  const { entries: candidates } = buildUnitEntries(
-    units.filter((unit) => belongsOn(unit, own)),
-    { policy },
-  )
+  const { entries: candidates } = buildUnitEntries({ units: units.filter((unit) => belongsOn(unit, own)) }, { policy })
   const occupancy = new MachineOccupancy()
   const accepted: UnitEntry[] = []
   const refused: { readonly entry: UnitEntry; readonly verdict: PlacementVerdict }[] = []

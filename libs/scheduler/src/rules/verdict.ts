@@ -1,4 +1,5 @@
 /** What the placement rules say about a unit and a machine. */
+import type { ReachedLimit } from './max-per.ts'
 import type { MissingMetadata } from './metadata.ts'
 import type { Shortage } from './resources.ts'
 
@@ -31,6 +32,8 @@ export type PlacementVerdict =
   | { readonly kind: 'unsupported'; readonly keys: readonly string[] }
   /** The machine has too little of a resource. */
   | ({ readonly kind: 'resource' } & Shortage)
+  /** `MaxPer=` admits no further instance of the unit's group. */
+  | ({ readonly kind: 'max-per' } & ReachedLimit)
   /** A filter of the caller objects. */
   | { readonly kind: 'filter'; readonly filter: string; readonly reason: string }
   /** The unit moves off this machine, or the machine has refused it. It is used only if no other one fits. */

@@ -38,7 +38,13 @@ export function checkSettings(
   const invalid = [...invalidValues(unit)]
   // An invalid value counts as absent, so the other checks would report its consequences.
   if (invalid.length > 0) return invalid
-  return [...duplicatePorts(unit), ...unusableChecks(unit), ...unusableUpdates(unit), ...unusableRecovery(unit)]
+  return [
+    ...duplicatePorts(unit),
+    ...unusablePlacement(unit),
+    ...unusableChecks(unit),
+    ...unusableUpdates(unit),
+    ...unusableRecovery(unit),
+  ]
 }
 
 /** The errors for keys that only `fleetctl apply` understands. */
@@ -106,6 +112,9 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   Recover: 'write no, on-failure, restart or move',
   Sticky: 'write yes or no',
   Spread: 'write machine, or one key of the metadata of machines, such as zone',
+  MaxPer:
+    'write KEY=COUNT with a key of the metadata of machines, or machine, and a number from 1 to 9999, such as rack=1',
+  Priority: 'write a whole number of up to 9 digits, such as 10 or -10',
   StartAfter: 'write the whole names of units or templates, separated by spaces, such as db.service api@.service',
   Backup: 'write a calendar expression, such as daily',
   BackupMode: 'write stop or live',
@@ -138,6 +147,17 @@ function* duplicatePorts(unit: Unit): Iterable<RequirementsFinding> {
     }
     numbers.add(`${port}/${protocol}`)
     byName.set(name, port)
+  }
+}
+
+function* unusablePlacement(unit: Unit): Iterable<RequirementsFinding> {
+  const { name, isGlobal } = unit
+  if (isGlobal) {
+    for (const key of ['MaxPer', 'Priority'] as const)
+      yield* refuseKey(unit, key, 'cannot be used with Global=', 'keep one: a global unit runs on every machine')
+  } else if (!name.includes('@')) {
+    const remedy = `put it into a file named ${name.replace(/(?=\.\w+$)/, '@')}`
+    yield* refuseKey(unit, 'MaxPer', 'counts the instances of a template', remedy)
   }
 }
 

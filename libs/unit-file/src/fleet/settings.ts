@@ -70,6 +70,10 @@ export type FleetSettings = {
   readonly sticky: boolean | undefined
   /** `machine`, or a key of the machines' metadata. */
   readonly spread: string | undefined
+  /** `MaxPer=`: by metadata key, or `machine`, the most instances of the template for each of its values. */
+  readonly maxPer: Readonly<Record<string, number>>
+  /** `Priority=`: of the units that wait for a machine, the highest is placed first. `undefined` counts as 0. */
+  readonly priority: number | undefined
   /** `MachineLabel=`: `KEY=VALUE` pairs. A machine needs all, set through the API. */
   readonly machineLabels: readonly string[]
   /** Names of units and templates. */
@@ -141,6 +145,8 @@ const keys = {
   Resource: { parse: parseResource, isList: true, isLive: true },
   MachineLabel: { parse: matching(/^[\w.-]+=[^=]+$/), isList: true },
   Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
+  MaxPer: { parse: parseMaxPer, isList: true, isLive: true },
+  Priority: { parse: (text) => (/^(?:0|-?[1-9]\d{0,8})$/.test(text) ? Number(text) : undefined), isLive: true },
   StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
   // `apply` checks the calendar expression, so that a program which only places units does not load its parser.
   Backup: { parse: matching(/^\S/), isApplyOnly: true, isLive: true },
@@ -217,6 +223,8 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     recover: last('Recover') ?? 'no',
     sticky: last('Sticky'),
     spread: last('Spread'),
+    maxPer: Object.fromEntries(all('MaxPer')),
+    priority: last('Priority'),
     machineLabels: all('MachineLabel'),
     startAfter: all('StartAfter'),
     companionPorts: all('CompanionPorts'),
@@ -330,6 +338,12 @@ function parseCpu(text: string): number | undefined {
 function parseResource(text: string): readonly [name: string, amount: number] | undefined {
   const [, name, amount] = /^(?!memory=|cpu=)([a-z][a-z\d.-]{0,62})=(\d{1,15})$/.exec(text) ?? []
   return name === undefined ? undefined : [name, Number(amount)]
+}
+
+/** Parses `KEY=COUNT`. */
+function parseMaxPer(text: string): readonly [key: string, limit: number] | undefined {
+  const [, key, limit] = /^([^\s=,]+)=([1-9]\d{0,3})$/.exec(text) ?? []
+  return key === undefined ? undefined : [key, Number(limit)]
 }
 
 function parseCount(text: string): number | undefined {

@@ -1,0 +1,225 @@
+import {
+  type ClusterState,
+  checkPlacement,
+  createPlanner,
+  explain,
+  findOvercommitted,
+  findRemedies,
+  type Machine,
+  planCluster,
+  planRebalance,
+  remedyText,
+  type Unit,
+  type UnitRequirementsSpec,
+  unitFromData,
+  unitFromText,
+  whatIf,
+  withConstraints,
+} from '@cluster/scheduler'
+import { describe, expect, it } from 'vitest'
+
+const runner = (id: string, slots = 1, metadata = {}): Machine => ({ id, metadata, capacity: { slots } })
+const job = (name: string, priority = 0, spec: UnitRequirementsSpec = {}, machine?: string): Unit =>
+  unitFromData(name, { needs: { slots: 1 }, priority, ...spec }, { machine })
+const placesOf = (state: ClusterState) => Object.fromEntries(planCluster(state).placement)
+
+describe('amounts', () => {
+  const machines = ['a', 'b'].map((id) => ({ id, metadata: {}, capacity: { cpu: 400 } }))
+  const units = Array.from({ length: 12 }, (_, index) => unitFromData(`build-${index}`, { needs: { cpu: 200 } }))
+  const crowded = { machines, units: units.map((unit) => ({ ...unit, machine: 'a' })) }
+
+  it('must all fit, cpu too', () => {
+    expect(planCluster({ machines, units }).unplaced).toHaveLength(8)
+    expect(findOvercommitted(crowded)).toMatchObject([{ machine: 'a', resource: 'cpu', allocated: 2400 }])
+    expect(checkPlacement(crowded)[0]).toMatchObject({ rule: 'resource', other: 'cpu' })
+  })
+
+  it('need not fit if they only rank, and a planner keeps that in its state', () => {
+    const rankOnly = ['cpu']
+    expect(createPlanner({ machines, units, rankOnly }).state()).toMatchObject({ rankOnly })
+    expect(planCluster({ machines, units, rankOnly }).unplaced).toEqual([])
+    expect(findOvercommitted({ ...crowded, rankOnly })).toEqual([])
+    expect(checkPlacement({ ...crowded, rankOnly })).toEqual([])
+  })
+
+  it('of any name rank machines by their share', () => {
+    const sized = [1, 3].map((io) => ({ id: `m${io}`, metadata: {}, capacity: { io } }))
+    const readers = units.slice(0, 8).map(({ name }) => unitFromData(name, { needs: { io: 1 } }))
+    expect(createPlanner({ machines: sized, units: readers, rankOnly: ['io'] }).loadOf('m3')).toBe(6)
+  })
+})
+
+describe('the queue', () => {
+  const waiting = () =>
+    createPlanner({
+      machines: [runner('r')],
+      units: [job('running', -5, {}, 'r'), job('build-9'), job('build-10'), job('urgent', 7)],
+    })
+
+  it('is ordered by priority, then as given, and preempts nothing', () => {
+    const planner = waiting()
+    expect(planner.firstPlan.tasks).toEqual([])
+    expect(planner.unplaced()).toEqual(['urgent', 'build-9', 'build-10'])
+    expect(planner.apply({ kind: 'remove-unit', unit: 'running' }).tasks).toMatchObject([{ unit: 'urgent' }])
+  })
+
+  it('keeps the position of a unit that is replaced or removed in a dry run, and puts a new one last', () => {
+    const planner = waiting()
+    planner.apply({ kind: 'put-unit', unit: job('build-1') })
+    planner.apply({ kind: 'put-unit', unit: job('build-10') })
+    planner.attempt([{ kind: 'remove-unit', unit: 'build-9' }])
+    expect(planner.unplaced()).toEqual(['urgent', 'build-9', 'build-10', 'build-1'])
+    expect(planCluster(planner.state()).unplaced).toEqual(planner.unplaced())
+  })
+
+  it('orders unit files by Priority=, then by name', () => {
+    const units = [
+      unitFromText('b.service', ''),
+      unitFromText('a.service', ''),
+      unitFromText('z.service', '[X-Fleet]\nPriority=1'),
+    ]
+    expect(planCluster({ machines: [], units }).unplaced).toEqual(['z.service', 'a.service', 'b.service'])
+  })
+
+  it('lets a small unit pass one that fits nowhere', () => {
+    expect(
+      placesOf({ machines: [runner('r')], units: [job('large', 9, { needs: { slots: 2 } }), job('small')] }),
+    ).toEqual({ small: 'r' })
+  })
+
+  it('places a follower in its own turn', () => {
+    const units = [job('lead', 9), job('low', 0, { machineOf: ['lead'] }), job('middle', 5)]
+    expect(placesOf({ machines: [runner('r', 2)], units })).toEqual({ lead: 'r', middle: 'r' })
+  })
+
+  it('goes back to a higher priority as soon as a filter lets it pass', () => {
+    const units = [job('first'), job('second'), job('social', 9)]
+    const passes = ({ unit, others }: { unit: Unit; others: readonly Unit[] }) =>
+      unit.name !== 'social' || others.length > 0
+    const { unplaced } = planCluster({ machines: [runner('r', 2)], units }, { filters: [{ name: 'social', passes }] })
+    expect(unplaced).toEqual(['second'])
+  })
+
+  it('gives the room that one move frees to a higher priority, before the next move', () => {
+    const moving = (name: string, from: string, to: string): Unit => ({
+      ...job(name, 0, {}, from),
+      constraints: { move: { from, to } },
+    })
+    const machines = [runner('a', 1, { fast: 'yes' }), runner('b'), runner('c')]
+    const units = [moving('x', 'a', 'c'), moving('y', 'b', 'a'), job('urgent', 9, { metadata: { fast: 'yes' } })]
+    expect(placesOf({ machines, units })).toEqual({ x: 'c', y: 'b', urgent: 'a' })
+  })
+
+  it('is part of explanations, remedies and what-if', () => {
+    const planner = waiting()
+    expect(explain(planner, 'urgent').queue).toBeUndefined()
+    expect(explain(planner, 'build-10').summary.at(-1)).toBe('priority 0: it waits behind urgent and 1 more')
+    expect(findRemedies(planner, 'build-9').map(remedyText)).toContain('add 2 slots to r')
+    expect(whatIf(planner.state(), [{ kind: 'put-machine', machine: runner('new') }]).noLongerUnplaced).toEqual([
+      'urgent',
+    ])
+  })
+})
+
+describe('maxPer', () => {
+  const machines = ['a1', 'a2', 'b1'].map((id) => runner(id, 9, { rack: id.charAt(0) }))
+  const replica = (number: number, machine?: string) => job(`db@${number}`, 0, { maxPer: { rack: 1 } }, machine)
+
+  it('keeps a unit waiting rather than put two in one rack, and says why and what would help', () => {
+    const planner = createPlanner({
+      machines: [...machines, runner('bare')],
+      units: [1, 2, 3].map((each) => replica(each)),
+    })
+    expect(explain(planner, 'db@3').lines).toEqual([
+      'db@3: waits, 0 of 4 machines can run it',
+      'a1: at most 1 per rack is allowed, and rack=a has db@1',
+      'a2: at most 1 per rack is allowed, and rack=a has db@1',
+      'b1: at most 1 per rack is allowed, and rack=b has db@2',
+      'bare: at most 1 per rack is allowed, and the machine has no rack in its metadata',
+    ])
+    expect(findRemedies(planner, 'db@3').map(remedyText)).toEqual([
+      'one more machine with rack=new-rack and room for 1 slots',
+      'raise the limit of db@3 to MaxPer=rack=2',
+    ])
+  })
+
+  it('is read from a unit file, whose line an explanation cites', () => {
+    const text = '[X-Fleet]\nMaxPer=rack=1\n'
+    const units = [1, 2, 3].map((number) => unitFromText(`db@${number}.service`, text))
+    expect(explain({ machines, units }, 'db@3.service', { textOf: () => text }).machines[0]?.line?.line).toBe(2)
+  })
+
+  it('leads a unit to a machine where its follower is within its limit', () => {
+    const follower = job('db@2', 0, { maxPer: { rack: 1 }, machineOf: ['lead'] })
+    const units = [replica(1, 'a1'), job('other', 0, {}, 'b1'), job('lead'), follower]
+    expect(placesOf({ machines, units })).toMatchObject({ lead: 'b1', 'db@2': 'b1' })
+  })
+
+  it('evicts no unit for a changed label, but reports it, and a rebalance ends it', () => {
+    const state = { machines, units: [replica(1, 'a1'), replica(2, 'a2'), job('x', 0, {}, 'b1')] }
+    expect(planCluster(state).tasks).toEqual([])
+    expect(checkPlacement(state).map(({ rule }) => rule)).toEqual(['max-per', 'max-per'])
+    expect(explain(state, 'db@2').exceededLimits).toEqual([
+      { key: 'rack', limit: 1, value: 'a', count: 1, unit: 'db@1' },
+    ])
+    expect(planRebalance(state, { maxMoves: 1 }).moves).toMatchObject([{ to: 'b1' }])
+  })
+
+  describe('with an instance on an absent machine', () => {
+    const stranded = job('db@1', 0, { maxPer: { rack: 1 }, machineId: 'a0' }, 'a0')
+    const units = [stranded, replica(2), replica(3)]
+
+    it('keeps its rack for it, if that is known', () => {
+      const known = withConstraints(units, { homes: new Map(), metadataOf: () => ({ rack: 'a' }) })
+      expect(placesOf({ machines, units: known })).toEqual({ 'db@1': 'a0', 'db@2': 'b1' })
+    })
+
+    it('otherwise waits until the loss is confirmed, and then unschedules it, so that its return breaks no limit', () => {
+      expect(placesOf({ machines, units, unconfirmedMachines: ['a0'] })).toEqual({ 'db@1': 'a0' })
+      expect(placesOf({ machines, units })).toEqual({ 'db@2': 'a1', 'db@3': 'b1' })
+    })
+  })
+})
+
+describe('bad input', () => {
+  const invalid = expect.objectContaining({ code: 'scheduler/invalid-option' })
+
+  it.each<[object, string]>([
+    [{ cordoned: true }, 'isCordoned'],
+    [{ capacty: {} }, 'did you mean “capacity”'],
+    [{ metadata: { rack: 1 } }, "rack: '1'"],
+    [{ id: undefined }, "id: 'm1'"],
+  ])('a machine with %j is refused on every way in', (more, hint) => {
+    const machine = { ...runner('r'), ...more }
+    const state = { machines: [machine], units: [] }
+    const planner = createPlanner({ machines: [], units: [] })
+    const change = { kind: 'put-machine', machine } as const
+    for (const call of [
+      () => planCluster(state),
+      () => explain(state, 'x'),
+      () => checkPlacement(state),
+      () => findOvercommitted(state),
+      () => planRebalance(state, { maxMoves: 1 }),
+      () => planner.apply(change),
+      () => planner.attempt([change]),
+    ])
+      expect(call).toThrow(
+        expect.objectContaining({ code: 'scheduler/invalid-option', hint: expect.stringContaining(hint) }),
+      )
+  })
+
+  it.each<[string, object]>([
+    ['a@1', { priority: 'high' }],
+    ['a@1', { priority: Number.NaN }],
+    ['a@1', { maxPer: 1 }],
+    ['a@1', { maxPer: { rack: 0 } }],
+    ['a@1', { maxPer: { rack: 1.5 } }],
+    ['a@1', { maxPer: { rack: 1 }, global: true }],
+    ['a@1', { group: 7 }],
+    ['a', { maxPer: { rack: 1 } }],
+  ])('%s with %j is refused', (name, spec) => expect(() => unitFromData(name, spec)).toThrow(invalid))
+
+  it('a rankOnly that is no list is refused', () => {
+    expect(() => planCluster({ machines: [], units: [], ...({ rankOnly: 'cpu' } as object) })).toThrow(invalid)
+  })
+})
