@@ -823,6 +823,14 @@ export const verdict: Schema<PlacementVerdict> = v.variant('kind', [
     allocated: v.number(),
     capacity: v.optional(v.number()),
   }),
+  v.object({
+    kind: v.literal('max-per'),
+    key: v.string(),
+    limit: v.number(),
+    value: optionalString,
+    count: v.number(),
+    unit: optionalString,
+  }),
   v.object({ kind: v.literal('machine-id'), required: v.string() }),
   v.object({
     kind: v.literal('metadata'),

@@ -219,6 +219,10 @@ function objectionsOf(
       return one(`Its secrets need the label ${verdict.missing.join(' and ')}`, 'fleet.conf does not count')
     case 'resource':
       return one(`Not enough ${verdict.resource} is free`, shortageNote(verdict))
+    case 'max-per':
+      return verdict.value === undefined
+        ? one(`It needs a machine with the label ${verdict.key}`, `has no ${verdict.key}`)
+        : one(`At most ${verdict.limit} may run per ${verdict.key}`, `${shortUnitName(verdict.unit ?? '')} is there`)
     case 'filter':
     case 'machine-gone':
       return one(verdictText(verdict))

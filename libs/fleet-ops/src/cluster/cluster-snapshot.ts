@@ -2,7 +2,14 @@
 
 import type { FleetHomes, FleetSteps, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { type ClusterState, type Machine, type PlacementFacts, type Unit, withConstraints } from '@cluster/scheduler'
+import {
+  type ClusterState,
+  fleetRankOnly,
+  type Machine,
+  type PlacementFacts,
+  type Unit,
+  withConstraints,
+} from '@cluster/scheduler'
 import { isTargetState, readPlacementSettings, withTriggerAffinity } from '@cluster/scheduler/internal'
 import { hashOptions, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
@@ -34,14 +41,19 @@ export function toFleetSnapshot(
   steps: FleetSteps = { groups: [], requests: [] },
 ): FleetSnapshot {
   const up = known.filter(isMachineUp)
+  const knownMachines = machinesById(known)
   return {
     units: new Map(units.map((unit) => [unit.name, unit])),
     states,
     machines: machinesById(up),
-    knownMachines: machinesById(known),
+    knownMachines,
     homes,
     steps,
-    state: { machines: up.map(plannedMachine), units: toSchedulerUnits(units, homes, steps) },
+    state: {
+      machines: up.map(plannedMachine),
+      units: toSchedulerUnits(units, { homes, steps, knownMachines }),
+      rankOnly: fleetRankOnly,
+    },
   }
 }
 
@@ -58,10 +70,12 @@ export const toFleet1SchedulerState = ({ state, units }: FleetSnapshot): Cluster
   units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
 })
 
+type Surroundings = Pick<FleetSnapshot, 'homes' | 'steps' | 'knownMachines'>
+
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export function toSchedulerUnits(units: readonly FleetUnit[], homes = noHomes, steps?: FleetSteps): readonly Unit[] {
-  const spares = steps?.groups.flatMap((group) => group.spares ?? []) ?? []
-  return withConstraints(withTriggerAffinity(units.map(convertOnce)), { ...toPlacementFacts(homes), spares })
+export function toSchedulerUnits(units: readonly FleetUnit[], cluster: Partial<Surroundings> = {}): readonly Unit[] {
+  const spares = cluster.steps?.groups.flatMap((group) => group.spares ?? []) ?? []
+  return withConstraints(withTriggerAffinity(units.map(convertOnce)), { ...toPlacementFacts(cluster), spares })
 }
 
 /** A follower of the event stream asks again after each change, and only the changed units are new objects. */
@@ -72,14 +86,16 @@ const hashes = new WeakMap<readonly UnitOption[], string>()
 const convertOnce = (unit: FleetUnit) =>
   getOrCreate(converted, unit, () => ({ ...plannedUnit(unit), options: unit.options }))
 
-/** What the scheduler must know of homes. Steps are left out, so a prediction shows the cluster after all of them. */
-export function toPlacementFacts({ homes, dataLocations, dataCopies, unusedHomes }: FleetHomes): PlacementFacts {
+/** What the scheduler must know of homes and machines. Steps are left out, so a prediction shows the cluster after all of them. */
+export function toPlacementFacts(cluster: Partial<Surroundings>): PlacementFacts {
+  const { homes, dataLocations, dataCopies, unusedHomes } = cluster.homes ?? noHomes
   const lastMachines = new Map(dataLocations.map(({ unit, machineIds }) => [unit, machineIds.at(-1)]))
   return {
     homes: new Map(homes.map(({ unit, machineId }) => [unit, machineId])),
     unusedHomes: new Set(unusedHomes),
     dataCopies: dataCopies?.map(({ machineId, ...copy }) => ({ ...copy, machine: machineId })),
     lastDataMachineOf: (unit) => lastMachines.get(unit),
+    metadataOf: (id) => cluster.knownMachines?.get(id)?.metadata,
   }
 }
 
@@ -92,6 +108,7 @@ const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules
     requirements: readRequirements(name, options, rules),
     settings,
     needs: settings?.needs,
+    priority: settings?.priority,
     targetState: isKnown ? targetState : undefined,
     unknownTargetState: isKnown ? undefined : targetState,
     machine: machineId,

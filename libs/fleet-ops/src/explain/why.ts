@@ -106,9 +106,9 @@ export function predictUnitPlacement(
   snapshot: FleetSnapshot,
   source: UnitSource,
 ): PlacementDiagnosis {
-  const { state, units, homes, steps, knownMachines } = snapshot
+  const { state, units, knownMachines } = snapshot
   const started = { name, options, targetState: 'launched' }
-  const planner = createPlanner({ ...state, units: toSchedulerUnits([...units.values(), started], homes, steps) })
+  const planner = createPlanner({ ...state, units: toSchedulerUnits([...units.values(), started], snapshot) })
   const explanation = explain(planner, name, { allRules: true, rebooting: rebootingMachineIds(knownMachines) })
   const head = `${name} is not in the cluster; ${ifStarted(explanation)}`
   return {

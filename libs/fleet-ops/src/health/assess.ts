@@ -16,7 +16,7 @@ import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import { historyProblems } from './history-checks.ts'
 import { jobNotes, jobProblems, withoutJobOutages } from './job-checks.ts'
-import { overcommitProblems, rebalanceNotes } from './load-checks.ts'
+import { limitProblems, overcommitProblems, rebalanceNotes } from './load-checks.ts'
 import {
   addressMismatchProblems,
   addressProblems,
@@ -109,6 +109,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   cordonProblems,
   shutdownProblems,
   overcommitProblems,
+  limitProblems,
   addressProblems,
   missingAddressProblems,
   addressMismatchProblems,

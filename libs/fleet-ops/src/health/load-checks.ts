@@ -1,6 +1,8 @@
 /** The checks of how full machines are. Pure. */
 
-import { findExcesses } from '@cluster/scheduler/internal'
+import { fleetRankOnly } from '@cluster/scheduler'
+import { findExceededLimits, findExcesses } from '@cluster/scheduler/internal'
+import { toFleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import { openRebalanceMoves } from '../effects/rebalance.ts'
 import { pluralize } from '../text.ts'
@@ -11,9 +13,19 @@ import { machineProblem } from './problem-text.ts'
 /** Machines whose units need more than they have. Nothing is evicted for that. CPU only ranks, so it is never too little. */
 export const overcommitProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
   knownMachines.flatMap(({ id, capacity, allocated }): readonly ClusterProblem[] => {
-    const excesses = capacity === undefined ? [] : findExcesses(capacity, allocated)
+    const excesses = capacity === undefined ? [] : findExcesses(capacity, allocated, fleetRankOnly)
     return excesses.length === 0 ? [] : [machineProblem({ code: 'overcommitted', about: id, excesses })]
   })
+
+/** Machines with an instance above its `MaxPer=`, after a change of a label or a limit. Nothing is evicted for that. */
+export function limitProblems({ units, knownMachines }: ClusterFacts): readonly ClusterProblem[] {
+  if (!units.some(({ options }) => options.some(({ name }) => name === 'MaxPer'))) return []
+  const exceeded = findExceededLimits(toFleetSnapshot(units, knownMachines).state)
+  const byMachine = new Map(exceeded.toReversed().map((each) => [each.machine, each]))
+  return Array.from(byMachine.values(), ({ machine, unit, reached }) =>
+    machineProblem({ code: 'over-limit', about: machine, unit, reached }),
+  ).reverse()
+}
 
 /** A note on the rebalance that is under way, if there is one. */
 export function rebalanceNotes({ steps }: ClusterFacts): readonly string[] {

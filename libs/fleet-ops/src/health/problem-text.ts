@@ -1,5 +1,6 @@
 /** Gives each finding its kind, its message and its remedy. Pure. */
 import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { reachedLimitText } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
 import { recoverRemedy, silenceTexts } from '../cluster/store-text.ts'
@@ -152,6 +153,11 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       })
       const message = `${id} is overcommitted: its units need ${shortages.join('; ')}`
       const advice = 'they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'
+      return problemText('machine', message, fleetctl('rebalance'), advice)
+    }
+    case 'over-limit': {
+      const message = `${found.unit} on ${id} breaks its MaxPer=: ${reachedLimitText(found.reached)}`
+      const advice = 'it keeps running; a unit with data needs fleetctl move, and every machine needs the label'
       return problemText('machine', message, fleetctl('rebalance'), advice)
     }
     case 'no-address': {

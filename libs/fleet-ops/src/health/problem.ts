@@ -7,6 +7,7 @@ import type {
   UnitFailureReason,
   UnitStatusKind,
 } from '@cluster/fleet-api/browser'
+import type { ReachedLimit } from '@cluster/scheduler'
 import type { BackupFailure } from '../data/backups.ts'
 import { describeRemedy, type Remedy, withReversibleFirstStep } from './remedy.ts'
 
@@ -78,6 +79,7 @@ export type MachineFinding =
   | About<'members-unreached', { members: readonly string[]; ports: readonly number[]; reached: readonly string[] }>
   | About<'awaited' | 'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
   | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
+  | About<'over-limit', { unit: string; reached: ReachedLimit }>
   | About<'no-address' | 'overlay-needs-ipv4'>
   | About<'address-lost', { address: string | undefined }>
   | About<'address-mismatch', { reportedIp: string; primaryIp: string; isPlausible: boolean; isAgent: boolean }>

@@ -253,7 +253,7 @@ function editOptions({ name, options }: FleetUnit, args: readonly string[]): Res
 /** As with `fleetctl move --leave-data`, a unit's home does not keep it. */
 function moveChanges({ snapshot, moves }: Draft, before: readonly ClusterChange[]): readonly ClusterChange[] {
   if (moves.length === 0) return []
-  return withConstraints(unitsAfterChanges(snapshot, before), { ...toPlacementFacts(snapshot.homes), moves })
+  return withConstraints(unitsAfterChanges(snapshot, before), { ...toPlacementFacts(snapshot), moves })
     .filter(({ constraints }) => constraints?.move !== undefined)
     .map((unit) => ({ kind: 'put-unit', unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } }))
 }

@@ -182,7 +182,7 @@ function drainChanges(cluster: ClusterMirror, before: readonly ClusterChange[], 
   const draining = new Set(machineIds)
   const units = unitsAfterChanges(cluster, before).filter(({ machine = '' }) => draining.has(machine))
   const moves = units.flatMap((unit) => (leavesByStep(unit) ? { unit: unit.name, from: unit.machine } : []))
-  const stepping = withConstraints(units, { ...toPlacementFacts(cluster.homes), draining, moves })
+  const stepping = withConstraints(units, { ...toPlacementFacts(cluster), draining, moves })
   return [...stepping.filter(({ constraints }) => constraints?.isHeld).map(putUnit), ...machineLossChanges(machineIds)]
 }
 

@@ -57,7 +57,7 @@ export function unitChanges(
     const isSame = !differInLabels(planner.unitByName(unit.name) ?? unit, unit)
     return isSame ? placed : { ...placed, constraints: { ...unit.constraints, requiresNewLabels: true } }
   }
-  const changed = toSchedulerUnits([...after.values()], cluster.homes, cluster.steps).filter(
+  const changed = toSchedulerUnits([...after.values()], cluster).filter(
     (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
   )
   return [

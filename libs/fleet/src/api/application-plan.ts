@@ -20,8 +20,14 @@ import {
   revisionInstances,
   tiedGroups,
 } from '@cluster/rollout/internal'
-import { type ExplainOptions, explain, type Planner, type Unit } from '@cluster/scheduler'
-import { createPlannerYielding, matchesMetadata, verdictText } from '@cluster/scheduler/internal'
+import { type ExplainOptions, explain, fleetRankOnly, type Planner, type Unit } from '@cluster/scheduler'
+import {
+  createPlannerYielding,
+  findExceededLimits,
+  hardNeeds,
+  matchesMetadata,
+  verdictText,
+} from '@cluster/scheduler/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
@@ -137,12 +143,16 @@ export async function planInCluster(
     .map((group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group))
   if (isForced) return { ...plan, groups, preferredMachines }
 
-  // A running instance is never evicted for its needs, so only a new placement shows whether greater ones fit.
+  // A running instance is never evicted for its needs or limits, so only a new placement shows whether new ones fit.
   const state = toSchedulerState(after)
   const isOvercommitted = createOvercommitCheck(after)
   const needsMore = (unit: Unit): boolean => affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit)
+  const overLimit = new Set(findExceededLimits(state).map(({ unit }) => unit))
+  const exceedsNewLimit = ({ name, settings }: Unit): boolean =>
+    overLimit.has(name) && JSON.stringify(settings?.maxPer) !== JSON.stringify(view.units.get(name)?.settings?.maxPer)
+  const mayNotFit = (unit: Unit): boolean => (needsMore(unit) && isOvercommitted(unit)) || exceedsNewLimit(unit)
   const units = state.units.map((unit) =>
-    unit.machine !== undefined && needsMore(unit) && isOvercommitted(unit) ? { ...unit, machine: undefined } : unit,
+    unit.machine !== undefined && mayNotFit(unit) ? { ...unit, machine: undefined } : unit,
   )
   const planner = await runYielding(createPlannerYielding({ ...state, units }, context.policy), signal)
   // An instance that waits already, and that the proposal leaves alone, must not block the update of the others.
@@ -180,7 +190,7 @@ function hasGrown(before: RegistryUnit | undefined, { name, needs = {} }: Unit):
   const options = before?.options ?? []
   const { Memory: value = '' } = findImpliedNeeds(options)
   const had = readFleetSettings(name, [{ section: 'X-Fleet', name: 'Memory', value }, ...options]).needs
-  return Object.entries(needs).some(([resource, amount]) => resource !== 'cpu' && amount > (had[resource] ?? 0))
+  return hardNeeds(needs, fleetRankOnly).some(({ resource, amount }) => amount > (had[resource] ?? 0))
 }
 
 /** Returns a function that tells whether a unit's machine has too little of something that the unit needs. */
@@ -189,7 +199,9 @@ function createOvercommitCheck(view: ClusterView): (unit: Unit) => boolean {
   return ({ machine = '', needs = {} }) => {
     machines ??= new Map(knownMachines(view).map((each) => [each.id, each]))
     const { capacity = {}, allocated = {} } = machines.get(machine) ?? {}
-    return Object.keys(needs).some((name) => name !== 'cpu' && (allocated[name] ?? 0) > (capacity[name] ?? 0))
+    return hardNeeds(needs, fleetRankOnly).some(
+      ({ resource }) => (allocated[resource] ?? 0) > (capacity[resource] ?? 0),
+    )
   }
 }
 
@@ -202,9 +214,9 @@ function oversizedGlobalRefusal(
   const unit = isGlobal ? planner.unitByName(instances[0]?.unit ?? '') : undefined
   if (unit === undefined || !needsMore(unit)) return undefined
   const hosts = planner.machines().filter((machine) => matchesMetadata(unit, machine))
-  for (const [resource, amount] of Object.entries(unit.needs ?? {})) {
+  for (const { resource, amount } of hardNeeds(unit.needs, fleetRankOnly)) {
     const most = hosts.reduce((max, { capacity }) => Math.max(max, capacity?.[resource] ?? 0), 0)
-    if (resource === 'cpu' || amount <= most) continue
+    if (amount <= most) continue
     const [needed, offered] = [amount, most].map((each) => renderAmount(resource, each))
     return {
       kind: 'no-machine',

@@ -22,17 +22,21 @@ export const clusterFeatures = {
   largeFiles: { version: 3, title: 'shipping large files' },
   globalRestarts: { version: 3, title: 'restarting a global unit in steps' },
   hostPaths: { version: 3, title: 'CreateHostPath=' },
+  maxPer: { version: 3, title: 'MaxPer=' },
+  priorities: { version: 3, title: 'Priority=' },
 } as const satisfies Record<string, { readonly version: number; readonly title: string }>
 
 export type ClusterFeature = keyof typeof clusterFeatures
 
 /** The features that a unit file uses. */
 export function featuresOfUnit(name: string, options: readonly UnitOption[]): readonly ClusterFeature[] {
-  const { machineLabels, recover, healthCheck: check } = readFleetSettings(name, options)
+  const { machineLabels, maxPer, priority, recover, healthCheck: check } = readFleetSettings(name, options)
   const used: readonly (ClusterFeature | false)[] = [
     options.some((option) => option.section === 'X-Fleet' && option.name.startsWith('Backup')) && 'backups',
     options.some((option) => option.section === 'X-Fleet' && option.name === 'CreateHostPath') && 'hostPaths',
     machineLabels.length > 0 && 'machineLabels',
+    Object.keys(maxPer).length > 0 && 'maxPer',
+    priority !== undefined && 'priorities',
     recover === 'on-failure' && 'recoverOnFailure',
     check?.kind === 'http' && (check.isHttps === true || check.host !== undefined) && 'namedHealthChecks',
   ]

@@ -8,6 +8,7 @@ import type { Key, KvEntry, Revision } from '@cluster/kv'
 import type { RebootSlot } from '@cluster/rollout'
 import {
   type ClusterState,
+  fleetRankOnly,
   type Machine,
   type Placement,
   type TargetState,
@@ -115,30 +116,6 @@ export type ClusterView = {
 type StatesView = Pick<ClusterView, 'states' | 'machines'>
 
 /**
- * Begins the name of dynamic metadata that a successor has inherited from the fleet.conf of a replaced machine. That
- * machine only claimed it, so `--only` must not believe it. Neither a label nor `--only` can have such a name.
- */
-export const inheritedMetadataPrefix = 'inherited~'
-
-/** Only the dynamic metadata that was set through the API. */
-export const labelsOf = (dynamic: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
-  Object.fromEntries(
-    Object.entries(dynamic).filter(([name, value]) => value !== '' && !name.startsWith(inheritedMetadataPrefix)),
-  )
-
-/** Merges labels over inherited metadata, and both over configured metadata. An empty label removes the key. */
-export function mergeMetadata(
-  configured: Readonly<Record<string, string>>,
-  dynamic: Readonly<Record<string, string>> | undefined,
-): Readonly<Record<string, string>> {
-  const inherited = Object.entries(dynamic ?? {}).flatMap(([name, value]) =>
-    name.startsWith(inheritedMetadataPrefix) ? [[name.slice(inheritedMetadataPrefix.length), value] as const] : [],
-  )
-  const merged = { ...configured, ...Object.fromEntries(inherited), ...(dynamic && labelsOf(dynamic)) }
-  return Object.fromEntries(Object.entries(merged).filter(([name]) => dynamic?.[name] !== ''))
-}
-
-/**
  * Converts a view into the scheduler's input.
  * @param unconfirmedMachines machines that are not registered but may be alive
  */
@@ -147,6 +124,7 @@ export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonl
   return {
     machines: [...view.machines.values()].map(toSchedulerMachine),
     units: withConstraints([...view.units.values()], placementFactsOf(view)),
+    rankOnly: fleetRankOnly,
     ...(orphanTargets.length === 0 ? {} : { orphanTargets }),
     ...(unconfirmedMachines.length === 0 ? {} : { unconfirmedMachines }),
   }

@@ -21,7 +21,7 @@ export function unitOnMachine(view: TextsView, name: string, machine: string): R
   if (text === undefined) return undefined
   const requirements = { ...readRequirements(name, text.options), global: true }
   const settings = readPlacementSettings(name, text.options)
-  return { ...unit, ...text, hash, requirements, settings, needs: settings?.needs }
+  return { ...unit, ...text, hash, requirements, settings, needs: settings?.needs, priority: settings?.priority }
 }
 
 /**

@@ -12,11 +12,13 @@ import {
   listDataCopies,
   withCompanions,
 } from './data-copies.ts'
+import { mergeMetadata } from './machine-metadata.ts'
 
 /** The parts of a `ClusterView` that the facts come from. */
 type ClusterView = Omit<DataCopiesView, 'machines'> & {
   readonly unitTexts: ReadonlyMap<string, { readonly text: string }>
   readonly machines: ReadonlyMap<string, MachineObject & { readonly isLeavingForReboot?: true | undefined }>
+  readonly dynamicMetadata: ReadonlyMap<string, Readonly<Record<string, string>>>
   readonly cordons: ReadonlyMap<string, Cordon>
 }
 
@@ -109,6 +111,10 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     moves: [...preferences(view), ...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares,
+    metadataOf(id) {
+      const machine = machines.get(id) ?? records.machineRecord.get(id)
+      return machine && mergeMetadata(machine.metadata, view.dynamicMetadata.get(id))
+    },
     requiresNewLabels: (unit) => requiresNewLabels(view, unit),
   }
 }

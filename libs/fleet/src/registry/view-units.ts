@@ -113,6 +113,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       requirements,
       settings,
       needs: settings?.needs,
+      priority: settings?.priority,
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,

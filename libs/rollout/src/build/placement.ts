@@ -106,12 +106,15 @@ function placeTogether(
   const isTiedByUser = units.every(
     ({ name, path }) => !isQuadletFile(path) && (name === leader || placement.get(name)?.length === 0),
   )
+  // A follower can be placed only after its leader, so its priority would have no effect unless they share it.
+  const priorities = units.flatMap(({ name, options }) => readFleetSettings(name, options).priority ?? [])
   problems.push(...checkColocation(units, sources), ...warnOfTiedTemplates(units, leader))
   return tied.map((unit) => ({
     name: unit.name,
     lines: [
       ...instancePeerLines(unit, groups),
       ...(isTiedByUser ? [] : (placement.get(unit.name) ?? [])),
+      ...(hasFleetKey(unit, 'Priority') || priorities.length === 0 ? [] : [`Priority=${Math.max(...priorities)}`]),
       ...(unit.name === leader ? companionPortLines(units.filter(({ name }) => name !== leader)) : []),
     ],
     sticky: sticky.get(unit.name) ?? [],
