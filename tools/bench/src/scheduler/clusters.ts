@@ -1,5 +1,5 @@
 /** Clusters to measure with: 40% plain units, 30% Conflicts with globs, 20% metadata, 10% chains of MachineOf. */
-import { type ClusterState, type Machine, type Unit, unitFromData } from '@cluster/scheduler'
+import { type ClusterState, fleetRankOnly, type Machine, type Unit, unitFromData } from '@cluster/scheduler'
 
 /** Builds a deterministic cluster of the given size, with no unit placed. */
 export function mixedCluster(machineCount: number, unitCount: number): ClusterState {
@@ -43,6 +43,8 @@ export type ResourceShape = {
   readonly demand: number
   /** Machines have one of four sizes, one zone is small, and each template has a size of its own and needs CPU too. */
   readonly isMixed: boolean
+  /** With it, each template also has one of ten priorities, and CPU must fit. */
+  readonly maxPer?: Readonly<Record<string, number>>
 }
 
 export const resourceShapes: readonly ResourceShape[] = [
@@ -55,9 +57,53 @@ export const resourceShapes: readonly ResourceShape[] = [
   { title: 'groups of 10, by zone, mixed sizes, 110% full', groupSize: 10, spread: 'zone', demand: 1.1, isMixed: true },
 ]
 
+/** There are 50 racks to 1,000 machines. */
+export const queueShapes: readonly ResourceShape[] = [
+  {
+    title: 'groups of 3, one per rack',
+    groupSize: 3,
+    spread: 'machine',
+    maxPer: { rack: 1 },
+    demand: 0.5,
+    isMixed: true,
+  },
+  {
+    title: 'groups of 50, one per rack',
+    groupSize: 50,
+    spread: 'machine',
+    maxPer: { rack: 1 },
+    demand: 0.5,
+    isMixed: true,
+  },
+  {
+    title: 'groups of 30, by zone, one per rack',
+    groupSize: 30,
+    spread: 'zone',
+    maxPer: { rack: 1 },
+    demand: 0.5,
+    isMixed: true,
+  },
+  {
+    title: 'one group, 150 per rack, 8 per machine',
+    groupSize: 1e9,
+    spread: 'machine',
+    maxPer: { rack: 150, machine: 8 },
+    demand: 0.5,
+    isMixed: false,
+  },
+  {
+    title: 'groups of 10, one per rack, 110% full',
+    groupSize: 10,
+    spread: 'machine',
+    maxPer: { rack: 1 },
+    demand: 1.1,
+    isMixed: true,
+  },
+]
+
 /** Builds a deterministic cluster of the given size and shape, with no unit placed. */
 export function resourceCluster(machineCount: number, unitCount: number, shape: ResourceShape): ClusterState {
-  const { groupSize, spread, demand, isMixed } = shape
+  const { groupSize, spread, demand, isMixed, maxPer } = shape
   const machines = Array.from({ length: machineCount }, (_, index): Machine => {
     const size = isMixed ? 2 ** (((index * 7) % 11) % 4) : 2
     const zone = isMixed && index % 10 === 0 ? 3 : index % 3
@@ -70,7 +116,11 @@ export function resourceCluster(machineCount: number, unitCount: number, shape: 
     const group = Math.floor(index / groupSize)
     const size = isMixed && groupSize < unitCount ? 0.1 + ((group * 7919) % 1800) / 1000 : 1
     const needs = { memory: Math.ceil(size * meanMegabytes) * 2 ** 20, ...(isMixed && { cpu: 10 * (1 + (group % 9)) }) }
-    return unitFromData(`app-${group}@${index}.service`, { needs, spread })
+    return unitFromData(`app-${group}@${index}.service`, {
+      needs,
+      spread,
+      ...(maxPer && { maxPer, priority: (group * 7) % 10 }),
+    })
   })
-  return { machines, units }
+  return { machines, units, rankOnly: maxPer === undefined ? fleetRankOnly : [] }
 }

@@ -6,11 +6,19 @@ import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { type ChangeKind, changeKinds, nthChange } from './changes.ts'
-import { mixedCluster, resourceCluster, resourceShapes } from './clusters.ts'
+import { mixedCluster, queueShapes, type ResourceShape, resourceCluster, resourceShapes } from './clusters.ts'
 import { measureEngineRounds } from './engine-round.ts'
 import { placeNaively } from './naive-planner.ts'
 
-export const schedulerBenchCases = ['placements', 'resources', 'replan', 'explain', 'lose-two', 'engine'] as const
+export const schedulerBenchCases = [
+  'placements',
+  'resources',
+  'queue',
+  'replan',
+  'explain',
+  'lose-two',
+  'engine',
+] as const
 
 export type SchedulerBenchCase = (typeof schedulerBenchCases)[number]
 
@@ -25,7 +33,8 @@ export type SchedulerOptions = {
 export function benchScheduler({ parts, rounds, shrink }: SchedulerOptions, context: BenchContext): string {
   const reports: Readonly<Record<SchedulerBenchCase, () => string>> = {
     placements: () => measurePlacements(rounds, shrink, context),
-    resources: () => measureResources(rounds, shrink, context),
+    resources: () => measureShapes('memory and spread', resourceShapes, rounds, shrink, context),
+    queue: () => measureShapes('memory, a priority and a limit', queueShapes, rounds, shrink, context),
     replan: () => measureReplan(shrink, context),
     explain: () => measureExplain(rounds, shrink, context),
     'lose-two': () => measureLoseTwo(shrink, context),
@@ -62,14 +71,20 @@ function measurePlacements(rounds: number, shrink: number, { say }: BenchContext
 }
 
 /** Each round plans the cluster without needs too, so that both see the same load of the machine. */
-function measureResources(rounds: number, shrink: number, { say }: BenchContext): string {
+function measureShapes(
+  rules: string,
+  shapes: readonly ResourceShape[],
+  rounds: number,
+  shrink: number,
+  { say }: BenchContext,
+): string {
   const [machines, units] = [1000 / shrink, 10_000 / shrink]
   const cases = [
-    { title: 'without memory and spread', state: mixedCluster(machines, units) },
-    ...resourceShapes.map((shape) => ({ title: shape.title, state: resourceCluster(machines, units, shape) })),
+    { title: 'without them', state: mixedCluster(machines, units) },
+    ...shapes.map((shape) => ({ title: shape.title, state: resourceCluster(machines, units, shape) })),
   ].map((each) => ({ ...each, timings: [] as Timing[], waiting: 0 }))
   for (let round = -warmUpRounds; round < rounds; round++) {
-    say(`resources: round ${round + 1} of ${rounds}`)
+    say(`${rules}: round ${round + 1} of ${rounds}`)
     for (const each of cases) {
       const plan = timed(() => planCluster(each.state, defaultPolicy))
       each.waiting = plan.result.unplaced.length
@@ -80,7 +95,7 @@ function measureResources(rounds: number, shrink: number, { say }: BenchContext)
     const { wall, cpu } = middle(timings)
     return [title, `${count(wall)} (${count(cpu)})`, count(waiting)]
   })
-  return `Units per second with memory and spread on every unit, ${count(machines)} machines × ${count(units)} units from empty, model included; in brackets per second of processor time, all threads. Median of ${rounds} after ${warmUpRounds} to warm up.\n\n${table(['cluster', 'units per second', 'left waiting'], rows)}`
+  return `Units per second with ${rules} on every unit, ${count(machines)} machines × ${count(units)} units from empty, model included; in brackets per second of processor time, all threads. Median of ${rounds} after ${warmUpRounds} to warm up.\n\n${table(['cluster', 'units per second', 'left waiting'], rows)}`
 }
 
 function measureReplan(shrink: number, { say }: BenchContext): string {
