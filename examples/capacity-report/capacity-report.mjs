@@ -1,7 +1,7 @@
 /** How many more of each unit fit into a cluster? See README.md. */
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { createPlanner, unitFromText } from '@cluster/scheduler'
+import { createPlanner, fleetRankOnly, unitFromText } from '@cluster/scheduler'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -18,7 +18,11 @@ if (file === undefined || !['table', 'json'].includes(values.output) || !(limit 
 }
 
 function report({ machines, units }) {
-  const state = { machines, units: units.map(({ name, text, machine }) => unitFromText(name, text, { machine })) }
+  const state = {
+    machines,
+    units: units.map(({ name, text, machine }) => unitFromText(name, text, { machine })),
+    rankOnly: fleetRankOnly,
+  }
   return units.map(({ name, text }) => {
     if (unitFromText(name, text).requirements.global) return { unit: name, fits: 'on every machine already' }
     // Units carry no weight, so what limits them is what they say of each other: one without Conflicts has no limit.

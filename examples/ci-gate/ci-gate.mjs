@@ -1,7 +1,7 @@
 /** Fails when the units of a folder would not fit into a cluster. See README.md. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describeTaskReason, explain, planCluster, unitFromText } from '@cluster/scheduler'
+import { describeTaskReason, explain, fleetRankOnly, planCluster, unitFromText } from '@cluster/scheduler'
 import { checkUnit } from '@cluster/unit-file'
 
 const [clusterFile, folder] = process.argv.slice(2)
@@ -35,8 +35,12 @@ function gate({ machines, units }, folder) {
   if (refused.length > 0) return 1
   const proposed = files.map(({ name, text }) => unitFromText(name, text, { machine: placedOn.get(name) }))
   const names = new Set(proposed.map(({ name }) => name))
-  const before = planCluster({ machines, units: running })
-  const state = { machines, units: [...running.filter(({ name }) => !names.has(name)), ...proposed] }
+  const before = planCluster({ machines, units: running, rankOnly: fleetRankOnly })
+  const state = {
+    machines,
+    units: [...running.filter(({ name }) => !names.has(name)), ...proposed],
+    rankOnly: fleetRankOnly,
+  }
   const after = planCluster(state)
 
   for (const { kind, unit, machine, reason } of after.tasks)

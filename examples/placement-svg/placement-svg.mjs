@@ -1,6 +1,6 @@
 /** Draws which machine runs which unit, after the planner has done its work. See README.md. */
 import { readFileSync } from 'node:fs'
-import { planCluster, unitFromText } from '@cluster/scheduler'
+import { fleetRankOnly, planCluster, unitFromText } from '@cluster/scheduler'
 
 const [file] = process.argv.slice(2)
 if (file === undefined) {
@@ -12,7 +12,11 @@ if (file === undefined) {
 }
 
 function draw(machines, units) {
-  const state = { machines, units: units.map(({ name, text, machine }) => unitFromText(name, text, { machine })) }
+  const state = {
+    machines,
+    units: units.map(({ name, text, machine }) => unitFromText(name, text, { machine })),
+    rankOnly: fleetRankOnly,
+  }
   const { placement, unplaced } = planCluster(state)
   const was = new Map(units.map(({ name, machine }) => [name, machine]))
   const on = (id) => [...placement].flatMap(([unit, machine]) => (machine === id ? [unit] : [])).sort()
