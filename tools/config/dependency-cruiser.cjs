@@ -159,6 +159,8 @@ module.exports = {
           '^libs/trust/src/(trust-directory|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
+          // `@cluster/fleet-ops/node`: the file reader on disk.
+          '^libs/fleet-ops/src/node/',
           // The data directory, for decideMemberOrProxy and openProxy.
           '^libs/kv-server/src/discovery/cluster-files\\.ts$',
         ],

@@ -11,8 +11,9 @@ import {
   runUntilStdoutCloses,
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
-import { ifSupported, quadletSuffix } from '@cluster/fleet-ops/internal'
-import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/internal/quadlet'
+import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/directories'
+import { ifSupported } from '@cluster/fleet-ops/internal'
+import { quadletSuffix } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
 import { unitCompletionArgs } from './flags.ts'

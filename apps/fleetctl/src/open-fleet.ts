@@ -2,7 +2,7 @@
 
 import type { FleetClient } from '@cluster/fleet-api'
 import { defaultStoreEndpoint } from '@cluster/fleet-api/internal'
-import { withMachineLabels } from '@cluster/fleet-ops/internal'
+import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import type { ClientTls } from '@cluster/http'
 import { mayUseContext } from './choose-context.ts'
 import type { CommandContext } from './context.ts'

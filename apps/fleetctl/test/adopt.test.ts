@@ -1,4 +1,4 @@
-import type { HostUnit } from '@cluster/unit-manager/internal'
+import type { HostUnit } from '@cluster/unit-manager'
 import { describe, expect, it } from 'vitest'
 import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn, type World } from './world.ts'
 

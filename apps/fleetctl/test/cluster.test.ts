@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readTlsFiles, serve } from '@cluster/http'
-import { filesBesideStore } from '@cluster/machine-setup/layout'
+import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
 import { readCertificate } from '@cluster/pki'
 import { isTokenForOtherCluster, readdressMember, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { afterAll, expect, it, onTestFinished } from 'vitest'

@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createFleetOps } from '@cluster/fleet-ops'
+import { createFileReader } from '@cluster/fleet-ops/node'
 import { createTestCluster } from '@cluster/testing'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createFileReader } from '../src/files/local-files.ts'
 import { readApplication } from '../src/files/quadlet-files.ts'
 import { fleetctlIn, machines, worldAround } from './world.ts'
 

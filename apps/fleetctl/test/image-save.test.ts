@@ -15,10 +15,10 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { openDirectory } from '@cluster/fleet-ops/node'
 import { assert } from '@cluster/prelude/internal'
 import { blobPathOf, readOciLayout } from '@cluster/rollout/internal'
 import { beforeEach, expect, it } from 'vitest'
-import { openDirectory } from '../src/files/source-tree.ts'
 import { createComputer, fleetctlWith } from './run-fleetctl.ts'
 
 let root = ''

@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { openDirectory } from '@cluster/fleet-ops/node'
 import { testMachineId } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { openDirectory } from '../src/files/source-tree.ts'
 import { openFaultyCluster } from './faulty-cluster.ts'
 
 async function openShop() {

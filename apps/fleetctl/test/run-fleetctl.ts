@@ -6,10 +6,9 @@ import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import { createSourceTree } from '@cluster/rollout'
-import type { JournalEntry } from '@cluster/unit-manager'
-import type { HostUnit } from '@cluster/unit-manager/internal'
+import { selectDropIns } from '@cluster/unit-file/internal'
+import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { CommandContext } from '../src/context.ts'
-import { selectDropIns } from '../src/files/drop-in-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
 
 /** The computer that fleetctl runs on. */

@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { expandQuadletArguments } from '@cluster/fleet-ops/internal/quadlet'
+import { expandQuadletArguments } from '@cluster/fleet-ops/directories'
+import { createFileReader } from '@cluster/fleet-ops/node'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { beforeEach, expect, it } from 'vitest'
-import { createFileReader } from '../src/files/local-files.ts'
 
 let root = ''
 beforeEach(() => {

@@ -7,7 +7,7 @@ import { createHttpClient, type ListenAddress, type PeerTls } from '@cluster/htt
 import { urlHostname } from '@cluster/http/internal'
 import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/kv-server'
 import { deriveMemberAndClusterId, fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
-import { filesBesideStore } from '@cluster/machine-setup/layout'
+import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 import { msUntilWholeSecond } from '@cluster/prelude/internal'
 import type { FleetdConfig } from './config.ts'

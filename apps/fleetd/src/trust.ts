@@ -11,7 +11,7 @@ import type { Kv } from '@cluster/kv'
 import { connectEtcd2, type EtcdConnectOptions } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
-import { filesBesideStore, trustFiles } from '@cluster/machine-setup/layout'
+import { filesBesideStore, trustFiles } from '@cluster/machine-setup/internal/layout'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {

@@ -1,27 +1,21 @@
 /** The progress of actions, in words. `@cluster/fleet-ops` decides when each is done, as it does for fleetctl. */
 import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api/browser'
 import type { ApplicationGoal, ClusterMirror, PredictedMove } from '@cluster/fleet-ops'
+import { deriveUnitFailureReason, findOpenRebalanceMoves, isActiveOrChanging, isGlobalUnit } from '@cluster/fleet-ops'
 import {
   checkStopOutcome,
-  countReady,
   createArrivalCheck,
   createDrainCheck,
   createMoveCheck,
   createRolloutCheck,
   createStartOutcomeChecker,
-  deriveUnitFailureReason,
   findUnitsStillToMove,
-  isActiveOrChanging,
-  isGlobalUnit,
   isMoveUnderWay,
-  joinTruncated,
   judgeRebalanceMove,
   judgeReboot,
-  openRebalanceMoves,
-  renderUpdateFailure,
-  shellQuoted,
   stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
+import { countReady, joinTruncated, renderUpdateFailure, shellQuoted } from '@cluster/fleet-ops/internal/text'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { hashOptions } from '@cluster/unit-file'
 import type { Action } from './actions.ts'
@@ -251,9 +245,9 @@ export function rebooted(before: Cluster, id: string): EffectCheck {
 
 export const rebalanced = (moves: Extract<Action, { kind: 'rebalance' }>['moves']): EffectCheck =>
   onceSeen(
-    ({ snapshot }) => openRebalanceMoves(snapshot().steps).length > 0,
+    ({ snapshot }) => findOpenRebalanceMoves(snapshot().steps).length > 0,
     (cluster) => {
-      const left = openRebalanceMoves(cluster.snapshot().steps).map(({ unit }) => unit)
+      const left = findOpenRebalanceMoves(cluster.snapshot().steps).map(({ unit }) => unit)
       if (left.length > 0) return asked(`${countOf(left.length, 'move')} left`, ...inSteps(cluster, left).lines)
       const missed = moves
         .map((move) =>

@@ -1,6 +1,14 @@
 /** Predicts what an action would do to the placement of units. */
-import { type Prediction, parseUnitArguments, planWhatIf, predict, type Question } from '@cluster/fleet-ops'
-import { isTemplate, planQuestions, type QuestionScenario, whatIfErrorLines } from '@cluster/fleet-ops/internal'
+import {
+  type Prediction,
+  parseUnitArguments,
+  planQuestions,
+  planWhatIf,
+  predict,
+  type Question,
+} from '@cluster/fleet-ops'
+import type { QuestionScenario } from '@cluster/fleet-ops/internal'
+import { isTemplate, whatIfErrorLines } from '@cluster/fleet-ops/internal/text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { machineLossChanges } from '@cluster/scheduler'
 import type { Action } from './actions.ts'

@@ -4,21 +4,14 @@ import {
   assessCluster,
   type ClusterMirror,
   type ClusterStatus,
+  isMachineUp,
   type MachinesById,
+  machinesById,
   toClusterMirror,
   toFleetSnapshot,
 } from '@cluster/fleet-ops'
-import {
-  type ClusterData,
-  classifyUnits,
-  compareNames,
-  createSharedPlanner,
-  isMachineUp,
-  machineArgument,
-  machineLabel,
-  machinesById,
-  withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+import { type ClusterData, classifyUnits, compareNames, createSharedPlanner } from '@cluster/fleet-ops/internal'
+import { machineArgument, machineLabel, withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { type ShownUnit, toShownUnit, worstHealth } from './status.ts'
 

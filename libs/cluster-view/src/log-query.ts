@@ -1,15 +1,14 @@
 /** Turns what a reader has chosen into a stream of log lines, by the rules of `fleetctl logs`. */
 import type { FleetUpdateFailure, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api/browser'
-import { type OpsContext, readFailureOutput } from '@cluster/fleet-ops'
+import { type OpsContext, readFailureOutput, toLogSubject } from '@cluster/fleet-ops'
+import { resolveMirroredName } from '@cluster/fleet-ops/internal'
 import {
   hasSeveralUnits,
   logPriorities,
-  logSubjectOf,
   parseLogPriority,
   parseSince,
-  resolveMirroredName,
   shellQuoted,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { Cluster } from './cluster.ts'
 import { type ShownFailure, showFailure } from './update-failure.ts'
 
@@ -69,7 +68,7 @@ export async function planLog(context: OpsContext, cluster: Cluster, query: LogQ
   const words = Object.entries(flags).flatMap(([flag, value]) => (value ? [`--${flag}`, shellQuoted(value)] : []))
   return {
     open: (options, signal) =>
-      fleet.streamLogs({ ...logSubjectOf(resolved), ...filter, ...options, machineId: machine }, signal),
+      fleet.streamLogs({ ...toLogSubject(resolved), ...filter, ...options, machineId: machine }, signal),
     isOpenEnded: !until,
     facts: {
       hasSeveralUnits: hasSeveralUnits(resolved),

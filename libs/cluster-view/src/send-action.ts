@@ -4,23 +4,18 @@ import {
   activateUnits,
   createMemoryFileReader,
   type FleetOpsEvent,
+  findUnitStates,
+  findUnits,
+  isGlobalUnit,
   type OpsContext,
+  requestReboots,
   restartUnits,
   runOperation,
   stopUnits,
   submitUnits,
 } from '@cluster/fleet-ops'
-import {
-  adviseOnRefusedMove,
-  failureEventToError,
-  findUnitStates,
-  findUnits,
-  isGlobalUnit,
-  isTemplate,
-  joinTruncated,
-  parseLabelChanges,
-  requestReboots,
-} from '@cluster/fleet-ops/internal'
+import { failureEventToError } from '@cluster/fleet-ops/internal'
+import { adviseOnRefusedMove, isTemplate, joinTruncated, parseLabelChanges } from '@cluster/fleet-ops/internal/text'
 import { describeError } from '@cluster/prelude'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import {

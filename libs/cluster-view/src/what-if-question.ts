@@ -7,7 +7,7 @@ import type { RemedyAction } from '@cluster/scheduler'
 import { labelTexts } from './text.ts'
 
 export type { Question } from '@cluster/fleet-ops'
-export { parseQuestions, renderQuestions } from '@cluster/fleet-ops/internal'
+export { parseQuestions, renderQuestions } from '@cluster/fleet-ops/internal/text'
 
 /** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name */
 export function questionOfRemedy(remedy: RemedyAction, nameOf: (machineId: string) => string): Question {

@@ -1,5 +1,4 @@
-import { type ClusterProblem, readClusterStatus } from '@cluster/fleet-ops'
-import { problemKinds } from '@cluster/fleet-ops/internal'
+import { type ClusterProblem, problemKinds, readClusterStatus } from '@cluster/fleet-ops'
 import { defaultPolicy } from '@cluster/scheduler'
 import { testMachineId } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'

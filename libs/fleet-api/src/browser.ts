@@ -133,6 +133,7 @@ export function createFetchFleetClient({
   )
 }
 export type { ExecControl, ExecRequest } from './exec-session.ts'
+export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
 export type { LogStreamQuery, MergedLogLine } from './log-routes.ts'
 export type { LogStreamEvent } from './log-stream.ts'
 export type { FleetUsage } from './usage-routes.ts'

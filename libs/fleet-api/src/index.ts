@@ -28,6 +28,7 @@ export {
 export type { EventFact, MoveCause } from './event-fact.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export type { ExecControl, ExecRequest } from './exec-session.ts'
+export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
 export type { LogStreamQuery, MergedLogLine } from './log-routes.ts'
 export type { LogStreamEvent } from './log-stream.ts'
 export type { ClusterName } from './name-routes.ts'

@@ -24,7 +24,6 @@ export { describeEvent, describeInterruption, eventSentence } from './describe-e
 export { eventFactSchema } from './event-fact.ts'
 export { lastTimeOf } from './event-log-schema.ts'
 export { encodeExecData, execClientMessage, execInputWindow } from './exec-routes.ts'
-export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { invocationPattern, logMachinesMax, type ServerLogEvent } from './log-routes.ts'
 export { openApiDocument } from './openapi.ts'

@@ -10,10 +10,12 @@ import {
 import type { Clock } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
+import type { SourceTree } from '@cluster/rollout'
 import { hashOptions } from '@cluster/unit-file'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ApplicationFiles } from './applications/apply.ts'
 import type { CommitOptions } from './applications/commit-revision.ts'
+import type { PreviewedPlan } from './applications/preview.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
 import { conflictReason, type OpsContext } from './context.ts'
@@ -100,9 +102,18 @@ export type FleetOps = {
    */
   readonly apply: (
     name: string,
-    files: ApplicationFiles,
+    files: ApplicationFiles | SourceTree,
     options?: CallOptions<ApplicationEvent> & Omit<CommitOptions, 'isNamed'>,
   ) => Promise<ApplicationStatus>
+  /**
+   * What `apply` would do, as `fleetctl diff` shows it. It changes nothing; a reason against it is one of the `refusals`.
+   * @throws FleetOpsError `fleet-ops/invalid-unit`
+   */
+  readonly diff: (
+    name: string,
+    files: ApplicationFiles | SourceTree,
+    options?: Pick<CallOptions, 'signal'> & Omit<CommitOptions, 'isNamed'>,
+  ) => Promise<PreviewedPlan>
   /** Every volume and directory in which units keep data, with its machine and its backup. */
   readonly listData: (options?: Pick<CallOptions, 'signal'>) => Promise<readonly DataEntry[]>
   /** Backs up a unit with `Backup=` now, and resolves to the snapshot. @throws FleetOpsError `fleet-ops/backup-failed` */
@@ -164,6 +175,10 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       for (const outcome of await runOperation(runFirstBackups(context, status, { timeoutMs }), onEvent))
         requireSaved(outcome)
       return status
+    },
+    async diff(name, files, { signal, ...options } = {}) {
+      const { previewFiles } = await import('./applications/apply.ts')
+      return (await previewFiles({ fleet, clock, signal }, name, files, { ...options, isDryRun: true })).plan
     },
     listData: async ({ signal } = {}) => listData(await readMirror({ fleet, signal })),
     async backUp(name, { signal, timeoutMs, onEvent } = {}) {

@@ -4,7 +4,6 @@
  */
 export { isAccessDenied } from './api/access.ts'
 export { importWhatIf } from './api/import-what-if.ts'
-export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { homesBeforeTask, planDataRecords } from './leader/placement/data-records.ts'
 export { createIncrementalPlan } from './leader/placement/incremental-plan.ts'
 export { createRolloutPlanner } from './leader/rollout/rollout-planner.ts'

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { isUnitReady } from '@cluster/fleet-api'
 import type { Application, Revision, RevisionGroup } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 

@@ -3,7 +3,7 @@ import type { Clock } from '@cluster/prelude'
 import type { Notice } from './outcome.ts'
 
 /** What the procedures need from their caller. */
-export type Host = {
+export type SetupHost = {
   /** The path of fleet.conf. With another one than the package's, the operator starts and stops fleetd. */
   readonly configFile: string
   /** Where the certificates and the store go, unless fleet.conf names other places. */

@@ -3,11 +3,24 @@
  * steps or a refusal. `prepareSetup` observes and plans without changing anything, and `executeSetup` runs the steps.
  * @packageDocumentation
  */
-export type { Facts, SetupRequest } from './facts.ts'
-export type { Host } from './host.ts'
-export { describeConfirmation, describeNotice, describeOutcome } from './outcome.ts'
-export { planSetup } from './plan/setup.ts'
-export { describeRefusal, refusalError } from './refusal.ts'
-export { describeStep } from './step.ts'
-export { executeSetup } from './system/execute.ts'
-export { prepareSetup } from './system/observe.ts'
+export type { SetupRequest } from './facts.ts'
+export type { SetupHost } from './host.ts'
+export {
+  type Confirmation,
+  describeConfirmation,
+  describeNotice,
+  describeOutcome,
+  type Notice,
+  type Outcome,
+} from './outcome.ts'
+export {
+  describeRefusal,
+  MachineSetupError,
+  type MachineSetupErrorCode,
+  type Refusal,
+  refusalError,
+} from './refusal.ts'
+export { describeStep, type Step } from './step.ts'
+export { executeSetup, type SetupResult } from './system/execute.ts'
+export { type NameSetupHost, type NameSetupResult, setUpNames, undoNames } from './system/name-server.ts'
+export { type PreparedSetup, prepareSetup } from './system/observe.ts'

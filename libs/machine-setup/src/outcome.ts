@@ -1,10 +1,11 @@
 /** What the operator is told before, during and after a procedure, and the sentences for it. */
-import { formatAge, formatUtcMinute } from '@cluster/fleet-ops/internal'
+import { formatAge, formatUtcMinute } from '@cluster/fleet-ops/internal/text'
 import { match } from 'ts-pattern'
 import { kvdDataDirectory } from './layout.ts'
 
 /** A warning, or a report of progress. */
 export type Notice =
+  | { readonly kind: 'names-undone' }
   | { readonly kind: 'clock-skew'; readonly skewMs: number }
   | { readonly kind: 'backup-without-mac' }
   /** The token's cluster has been restored to a CA that this machine has seen replaced. */
@@ -16,9 +17,10 @@ export type Notice =
   | { readonly kind: 'waiting-for-members' }
   | { readonly kind: 'moved-aside'; readonly path: string; readonly to: string }
 
-/** One line. */
+/** A notice in one line. */
 export const describeNotice = (notice: Notice): string =>
   match(notice)
+    .with({ kind: 'names-undone' }, () => 'All changes were taken back.')
     .with(
       { kind: 'clock-skew' },
       ({ skewMs }) =>
@@ -135,7 +137,7 @@ export type Outcome =
 
 const keepKey = 'Keep the key of its backups on another computer: fleetctl backup key'
 
-/** @param successorLine the shell line for the token that a `create-token` step has made */
+/** The lines that end a procedure. @param successorLine the shell line for the token that a `create-token` step has made */
 export const describeOutcome = (outcome: Outcome, successorLine?: string): readonly string[] =>
   match(outcome)
     .with({ kind: 'founded' }, ({ address }) => [

@@ -5,6 +5,7 @@ import { ClusterError } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import { kvdDataDirectory } from './layout.ts'
 
+/** Why a procedure cannot run. `describeRefusal` words it. */
 export type Refusal =
   | { readonly kind: 'bad-machine-id'; readonly id: string }
   | { readonly kind: 'not-an-ip-address'; readonly text: string }
@@ -209,6 +210,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     .exhaustive()
 }
 
+/** The codes of `MachineSetupError`. */
 export type MachineSetupErrorCode =
   /** A `Refusal`, in words. */
   | 'machine-setup/refused'
@@ -216,6 +218,8 @@ export type MachineSetupErrorCode =
   | 'machine-setup/systemctl-failed'
   /** The changes are made, but fleetd has not reached the expected state in time. */
   | 'machine-setup/timeout'
+  /** The name server does not start or answer, or the machine does not resolve names through it. */
+  | 'machine-setup/names-failed'
 
 /** A procedure has not reached its end. Recognise the reason by the code. */
 export class MachineSetupError extends ClusterError<MachineSetupErrorCode> {
@@ -225,5 +229,8 @@ export class MachineSetupError extends ClusterError<MachineSetupErrorCode> {
 /** The refusal as a `machine-setup/refused` error. */
 export function refusalError(refusal: Refusal): MachineSetupError {
   const { message, remedy } = describeRefusal(refusal)
-  return new MachineSetupError('machine-setup/refused', message, { hint: `nothing was changed; ${remedy}` })
+  return nothingChanged(message, remedy)
 }
+
+export const nothingChanged = (message: string, remedy: string): MachineSetupError =>
+  new MachineSetupError('machine-setup/refused', message, { hint: `nothing was changed; ${remedy}` })

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { readTlsFiles, serve } from '@cluster/http'
-import { executeSetup, type Host, prepareSetup, type SetupRequest } from '@cluster/machine-setup'
+import { executeSetup, prepareSetup, type SetupHost, type SetupRequest } from '@cluster/machine-setup'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
 
@@ -24,7 +24,7 @@ async function createMachine() {
     rmSync(root, { recursive: true })
   })
   const startFleetd = () => symlinkSync('run', `${root}/run/systemd/units/invocation:fleetd.service`)
-  const host: Host = {
+  const host: SetupHost = {
     root,
     configFile: `${root}/etc/fleet/fleet.conf`,
     stateDirectory: `${root}/var/lib/fleet`,

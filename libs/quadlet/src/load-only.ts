@@ -1,5 +1,7 @@
 /** Decides which units of a directory are only loaded: a file in the directory is not a request to run it. */
-import { parseBoolean, templateOf, triggeredUnitName } from '@cluster/unit-file/internal'
+
+import { triggeredUnitName } from '@cluster/unit-file'
+import { parseBoolean, templateOf } from '@cluster/unit-file/internal'
 import { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 import { isQuadletFile } from './translate.ts'
 

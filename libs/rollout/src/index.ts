@@ -27,6 +27,7 @@ export {
   proposeScale,
   type Refusal,
 } from './commit.ts'
+export { isBackupUnit } from './data/backup-set.ts'
 export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
 export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
 export type { RebootEvent } from './facts/reboot-event.ts'
@@ -43,6 +44,7 @@ export {
 export {
   type GroupPlan,
   type InstancePlan,
+  isInstanceAffected,
   type Plan,
   type PlanCluster,
   planProposal,
@@ -57,6 +59,7 @@ export type { RebootRequest, RebootSlot, RebootSlots } from './reboot/reboot.ts'
 export type { ObservedStoreMember } from './reboot/store-health.ts'
 export { parseRebootWindow, type RebootWindow } from './reboot/window.ts'
 export type { FileEntry, Revision, RevisionGroup } from './revision.ts'
-export { groupInstances } from './revision-instances.ts'
+export { groupInstances, revisionInstances } from './revision-instances.ts'
 export type { SecretVersions } from './secret-binding.ts'
 export type { GroupSteps, Step, StepRequest } from './steps.ts'
+export { groupOf } from './steps.ts'

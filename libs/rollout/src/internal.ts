@@ -43,7 +43,7 @@ export {
   type Transfer,
   taskMachineOf,
 } from './data/backup-record.ts'
-export { type BackedUpPlace, type BackupSet, backupSecretName, isBackupUnit, readBackupSet } from './data/backup-set.ts'
+export { type BackedUpPlace, type BackupSet, backupSecretName, readBackupSet } from './data/backup-set.ts'
 export {
   type BackupOrders,
   type BackupResult,
@@ -78,18 +78,12 @@ export {
   nameRecordSchema,
   splitName,
 } from './names.ts'
-export {
-  changedSources,
-  foreignUnitRefusals,
-  isInstanceAffected,
-  sharedResourceRefusals,
-  unitsThatRestart,
-} from './plan.ts'
+export { changedSources, foreignUnitRefusals, sharedResourceRefusals, unitsThatRestart } from './plan.ts'
 export { activeRecords } from './planner/plan-application.ts'
 export { isSlotOf, rebootQueue, rebootSlotStates, rebootSources } from './reboot/reboot.ts'
 export { currentOrNextWindow } from './reboot/window.ts'
 export { createPredecessorFinder, homeUnitOf, isHomeUnit } from './renames.ts'
 export { type FileSet, fileSetDirectory, isLargeFile, type LargeFileEntry, revisionLimits } from './revision.ts'
-export { instanceName, replicaCount, revisionInstances, tiedGroups, wantedRecord } from './revision-instances.ts'
+export { instanceName, replicaCount, tiedGroups, wantedRecord } from './revision-instances.ts'
 export { bindSecrets, mayNeedSecrets, revisionSecrets, secretSetOf } from './secret-binding.ts'
-export { groupOf, groupStepsSchema, rebalanceCause, stepRequestSchema } from './steps.ts'
+export { groupStepsSchema, rebalanceCause, stepRequestSchema } from './steps.ts'

@@ -1,7 +1,7 @@
 /** The units that a revision asks for, and the revision that an application asks for. */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { listedUnits, triggeredUnitName } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
+import { listedUnits } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 

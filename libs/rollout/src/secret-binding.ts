@@ -4,6 +4,7 @@
  */
 import { getOrCreate } from '@cluster/prelude/internal'
 import {
+  isLoginSecret,
   readFleetSettings,
   readOptionsOrEmpty,
   renderOptions,
@@ -12,7 +13,6 @@ import {
 } from '@cluster/unit-file'
 import {
   findNeededLogins,
-  isLoginSecret,
   loginDirectorySuffix,
   mayRunContainers,
   secretSetsDirectory,

@@ -22,8 +22,8 @@ import {
   type UnitText,
   type Write,
 } from '../src/index.ts'
-import { groupOf } from '../src/internal.ts'
 import { isJob, parseUnitText } from '../src/planner/unit-text.ts'
+import { groupOf } from '../src/steps.ts'
 
 /** A group with the defaults of `apply`. Each of `lines` goes into [X-Fleet], unless it begins with a section. */
 export const group = (name: string, version: string, ...lines: readonly string[]): RevisionGroup => ({

@@ -7,13 +7,9 @@ import { basename, join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { parseEnvAssignments } from '@cluster/unit-file/internal'
+import type { HostUnit } from '@cluster/unit-manager'
 import { SystemdError } from '@cluster/unit-manager'
-import {
-  type HostUnit,
-  type HostUnitFile,
-  stripLocalUnitEdits,
-  withContainerCleanup,
-} from '@cluster/unit-manager/internal'
+import { type HostUnitFile, stripLocalUnitEdits, withContainerCleanup } from '@cluster/unit-manager/internal'
 import { findGeneratorSource } from './host-unit-files.ts'
 
 /** The administrator's unit directory. */

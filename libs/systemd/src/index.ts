@@ -7,4 +7,5 @@
  */
 export { type DbusUnitManager, type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
+export { readHostUnits, takeOverHostUnit } from './host-units.ts'
 export { type JournalQuery, readJournal } from './journal.ts'

@@ -12,6 +12,7 @@ export { type UnitFailureKind, unitFailureKinds } from './fleet/failure-kinds.ts
 export type { FleetRequirements } from './fleet/fleet-options.ts'
 export { readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export { type ParsedFleetUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
+export { isLoginSecret, loginSecretOf, registryOfImage } from './fleet/registry-logins.ts'
 export {
   type FleetSettings,
   type HealthCheck,
@@ -21,8 +22,8 @@ export {
   type UnitPort,
   type UnitTextChange,
 } from './fleet/settings.ts'
+export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashOptions } from './fleet/unit-hash.ts'
-
 export { type LintId, type LintSeverity, lintCatalogue } from './lint/catalogue.ts'
 export type { OmittedFindings } from './lint/collector.ts'
 export type { LintFile, LintFinding, LintTargetFacts } from './lint/finding.ts'

@@ -48,14 +48,7 @@ export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.t
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
 export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
-export {
-  findNeededLogins,
-  isLoginSecret,
-  loginDirectorySuffix,
-  loginSecretOf,
-  registryOfImage,
-  registryOfLogin,
-} from './fleet/registry-logins.ts'
+export { findNeededLogins, loginDirectorySuffix, registryOfLogin } from './fleet/registry-logins.ts'
 export { readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,
@@ -79,7 +72,6 @@ export {
   shippedImageName,
 } from './fleet/shipped-images.ts'
 export { findStartAfterCycles } from './fleet/start-order.ts'
-export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
 export { type CatalogueEntry, quadletCatalogue } from './lint/catalogue.ts'
 export { describeOmittedFindings } from './lint/omission-text.ts'

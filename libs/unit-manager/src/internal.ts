@@ -23,7 +23,7 @@ export {
 export { isDrainCommand } from './drain.ts'
 export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
-export type { HostUnit, HostUnitFile } from './host-unit.ts'
+export type { HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
 export { findImageTags, findRunTags, isImageTag, withImageDigests } from './image-tags.ts'
 export {

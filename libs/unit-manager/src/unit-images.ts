@@ -1,5 +1,6 @@
 /** Finds the container images of a unit, so that they can be pulled before the unit is started. Pure. */
 import type { UnitOption } from '@cluster/unit-file'
+import { registryOfImage } from '@cluster/unit-file'
 import {
   expandFleetSpecifiers,
   fileSetsDirectory,
@@ -8,7 +9,6 @@ import {
   imageLoaderName,
   isHostPathCommand,
   loginDirectorySuffix,
-  registryOfImage,
   secretSetsDirectory,
   shippedImageDirectory,
   shippedImageName,

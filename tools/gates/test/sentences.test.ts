@@ -64,7 +64,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/cluster-view/src/views/question-options.ts': 2,
   'libs/daemon/src/log-line.ts': 1,
   'libs/daemon/src/printable.ts': 2,
-  'libs/fleet-ops/src/doctor/check-network.ts': 1,
+  'libs/machine-setup/src/doctor/check-network.ts': 1,
   'libs/rollout/src/build/read-units.ts': 2,
   'libs/testing/src/playground/menus.ts': 1,
   'libs/unit-manager/src/log-tail.ts': 5,

@@ -1,6 +1,6 @@
 /** What the tests of the name server share: more Debian packages, an upstream server, and clients that keep asking. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import type { HostCheckResult } from '@cluster/fleet-ops/internal'
+import type { HostCheckResult } from '@cluster/machine-setup/doctor'
 import { expect, it } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
 import type { ContainerEngine } from '../src/state.ts'

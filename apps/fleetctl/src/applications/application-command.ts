@@ -14,31 +14,30 @@ import {
   type ApplicationGoal,
   type ApplicationOutcome,
   type BackupOutcome,
+  hasDifferences,
   type MachinesById,
+  parseName,
+  runFirstBackups,
   runOperation,
   watchApplication,
 } from '@cluster/fleet-ops'
+import { readKnownMachinesOrNone, unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   backupProgressText,
   countReady,
   describeTransfer,
   machineLabel,
-  parseName,
-  readKnownMachinesOrNone,
   renderApplicationOutcome,
   renderBackupOutcome,
   renderUpdateFailure,
-  runFirstBackups,
-  unknownNameError,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
-import { isBackupUnit } from '@cluster/rollout/internal'
+import { isBackupUnit } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
 import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
-import { hasDifferences } from './plan-text.ts'
 
 /** The flags of every command that commits and then watches. */
 export const watchFlags = {

@@ -1,13 +1,7 @@
 /** `fleetctl logs --revision N shop/`: all output of the run that has failed a revision. */
 import { exitCodes } from '@cluster/cli'
-import { readFailureOutput } from '@cluster/fleet-ops'
-import {
-  findLogHost,
-  type JournalFormat,
-  readKnownMachines,
-  renderUpdateFailure,
-  requireApplicationName,
-} from '@cluster/fleet-ops/internal'
+import { readFailureOutput, readKnownMachines, requireApplicationName } from '@cluster/fleet-ops'
+import { findLogHost, type JournalFormat, renderUpdateFailure } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { printStderr, refusal } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'

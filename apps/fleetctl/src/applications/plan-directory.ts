@@ -2,20 +2,13 @@
 
 import { booleanFlag, renderLines, startProgress } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { type PlanOptions, planRevision, type RevisionContent } from '@cluster/fleet-ops'
-import {
-  findChangedSecrets,
-  locateLine,
-  quadletSuffix,
-  readKnownMachinesOrNone,
-  readRevisionFacts,
-} from '@cluster/fleet-ops/internal'
-import type { LocalApplication } from '@cluster/fleet-ops/internal/quadlet'
+import { type ApplicationPreview, type PlanOptions, previewApplication, readRevisionFacts } from '@cluster/fleet-ops'
+import type { LocalApplication } from '@cluster/fleet-ops/directories'
+import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import { locateLine, quadletSuffix } from '@cluster/fleet-ops/internal/text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { listedUnits, matchGlob } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { printSourceProblems, printStderr } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'
@@ -27,13 +20,7 @@ import { defaultSourceFlags, readSource, type SourceFlags } from './source-flags
 
 export const pullFlag = booleanFlag({ help: 'Have a machine pull each image tag, and take its digest if it has moved' })
 
-export type PlannedDirectory = Pick<LocalApplication, 'locate' | 'placeOf' | 'newStorage'> & {
-  readonly isPull: boolean
-  readonly content: RevisionContent
-  readonly plan: ApplicationPlan
-  /** The new values of secrets: those of `--secret`, and those of a Compose project that have changed. */
-  readonly secrets: NonNullable<PlanOptions['secrets']>
-}
+export type PlannedDirectory = Pick<LocalApplication, 'locate' | 'placeOf'> & ApplicationPreview
 
 /** Builds the revision of a directory or a file, and prints its warnings and errors. */
 export async function readDirectory(
@@ -56,46 +43,37 @@ export async function planDirectory(
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
   const read = await readDirectory(context, path, flags, options.secrets)
   if (!read.ok) return err(read.error)
-  const { name, revision, blobs, placeOf } = read.value
-  const largeFiles = new Map(
-    Array.from(read.value.largeFiles, ([sha256, file]) => [
-      sha256,
-      { ...file, at: placeOf(file.at.path, file.at.line) },
-    ]),
-  )
-  const { changed, isCompared } = await askAbout(context, name, findChangedSecrets(context, name, read.value.secrets))
-  if (!isCompared) printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${name}/`)
-  const secrets = { ...changed, ...options.secrets }
+  const { name, locate, placeOf } = read.value
   const progress = startProgress(context.io, context.clock, { quietMs: 0 })
   const onPull = (image: string): void => progress.show(`A machine pulls ${image}`)
-  const request = planRevision(context, name, revision, { ...options, secrets, isNamed: flags.name !== '', onPull })
-  const plan = await askAbout(context, name, request.finally(progress.clear))
-  return ok({ ...read.value, content: { revision, blobs, largeFiles }, plan, secrets, isPull: options.isPull === true })
+  const request = previewApplication(context, read.value, { ...options, isNamed: flags.name !== '', onPull })
+  const preview = await askAbout(context, name, request.finally(progress.clear))
+  if (!preview.areSecretsCompared)
+    printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${name}/`)
+  return ok({ ...preview, locate, placeOf })
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. Of a new application's files, only images are shown. */
 export async function renderDirectoryPlan(
   context: FleetContext,
-  { plan, content, newStorage, placeOf, isPull }: PlannedDirectory,
+  { plan, content }: PlannedDirectory,
   linesMax: number,
 ): Promise<string> {
   const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
   const shown = plan.sources.filter(({ imageBlobs }) => plan.basedOn !== 0 || imageBlobs !== undefined)
   const sources = await renderSourceChanges(context, shown, content.blobs, style)
-  const empty = newStorage.map(({ kind, name, at, isEmpty }) => {
-    const { path, line } = placeOf(at.path, at.line)
-    return escapeControlCharacters(
-      `  ${kind} ${name} starts ${isEmpty ? 'empty' : 'as a copy of the one here'} (${path}:${line})`,
-    )
-  })
+  const empty = (plan.newStorage ?? []).map(({ kind, name, at, isEmpty }) =>
+    escapeControlCharacters(
+      `  ${kind} ${name} starts ${isEmpty ? 'empty' : 'as a copy of the one here'} (${at.path}:${at.line})`,
+    ),
+  )
   const advice =
     empty.length > 0
       ? ["  Docker's volumes are not used. A podman volume that the machine has already keeps its data."]
       : []
-  const isSettled = isPull && plan.images?.every(({ before, digest, problem }) => before === digest && !problem)
   return (
     renderPlan(plan, style) +
-    renderLines([...empty, ...advice, isSettled ? 'No image tag has moved.' : undefined]) +
+    renderLines([...empty, ...advice, plan.areImagesCurrent ? 'No image tag has moved.' : undefined]) +
     sources +
     (await renderManualChanges(context, plan, content, style))
   )
@@ -129,19 +107,4 @@ export async function printFailedLine(context: FleetContext, { plan, locate }: P
   const line = reason !== undefined && 'line' in reason ? reason.line : undefined
   if (file === undefined || line === undefined || !quadletSuffix.test(file)) return
   printStderr(context, `  ${escapeControlCharacters(locateLine(line, { file, text: '', locate: locate(file) }))}`)
-}
-
-/** Whether a plan creates an application that takes over, replaces and displaces no stored unit. */
-export async function onlyAddsUnits({ fleet, signal }: FleetContext, { plan, content }: PlannedDirectory) {
-  if (plan.basedOn !== 0) return false
-  const patterns = content.revision.groups.flatMap(({ name, text }) => {
-    const everyInstance = name.replace('@.', '@*.')
-    const options = readOptionsOrEmpty(text.replaceAll('%i', '*'))
-    const keys = ['Conflicts', 'X-Conflicts', 'Replaces']
-    return [
-      everyInstance.replaceAll('\\', '\\\\'),
-      ...['Unit', 'X-Fleet'].flatMap((section) => listedUnits(name, options, section, keys)),
-    ]
-  })
-  return !(await fleet.listUnits(signal)).some(({ name }) => patterns.some((pattern) => matchGlob(pattern, name)))
 }

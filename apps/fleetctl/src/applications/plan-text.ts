@@ -1,17 +1,14 @@
 /** The plan of an `apply`, a rollback or a `scale`: a heading, and a line for each group. */
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
+import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
 import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
-import { groupOf, imageDirectoryOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout/internal'
+import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout'
+import { imageDirectoryOf } from '@cluster/rollout/internal'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]
 type Instance = Group['instances'][number]
-
-/** Whether a commit would do anything. */
-export const hasDifferences = ({ basedOn, revision, groups, uploads }: ApplicationPlan): boolean =>
-  revision !== basedOn || uploads !== undefined || groups.some(({ instances }) => instances.some(isInstanceAffected))
 
 export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
   const { application, basedOn, revision } = plan

@@ -2,9 +2,9 @@
 import { renderLines, type TerminalColors } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { RevisionContent } from '@cluster/fleet-ops'
-import { readSourceChange } from '@cluster/fleet-ops/internal'
+import { readSourceChange } from '@cluster/fleet-ops'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { revisionInstances } from '@cluster/rollout/internal'
+import { revisionInstances } from '@cluster/rollout'
 import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 

@@ -2,7 +2,7 @@
 
 import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import type { WhatIfQuestion } from '@cluster/fleet-ops'
-import { parseQuestions } from '@cluster/fleet-ops/internal'
+import { parseQuestions } from '@cluster/fleet-ops/internal/text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import { metadataWarnings } from '@cluster/scheduler/internal'

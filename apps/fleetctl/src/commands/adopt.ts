@@ -13,17 +13,17 @@ import {
   renderLines,
   stringFlag,
 } from '@cluster/cli'
-import { parseUnitArguments } from '@cluster/fleet-ops'
 import {
   type AdoptionCandidate,
-  describeUnitFileDrift,
+  adoptUnit,
   findUnits,
+  parseUnitArguments,
   planAdoption,
-  pollUnits,
   readMachines,
-} from '@cluster/fleet-ops/internal'
-import { renderOptions } from '@cluster/unit-file'
-import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager/internal'
+} from '@cluster/fleet-ops'
+import { describeUnitFileDrift } from '@cluster/fleet-ops/internal/text'
+import type { HostUnit } from '@cluster/unit-manager'
+import { defaultUnitsDirectory } from '@cluster/unit-manager/internal'
 import type { FleetContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -117,23 +117,13 @@ async function adopt(
   { own, options }: AdoptionCandidate,
   flags: FlagValues<typeof adoptFlags>,
 ): Promise<void> {
-  const { io, fleet, host, signal } = context
+  const { io, host } = context
   const { name } = own
-  // Submitting it as `launched` first is safe: the agent ignores a unit while the host has its own unit file for it.
-  await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
-  try {
-    await host.takeOver(own, renderOptions(options), flags.unitsDirectory)
-  } catch (error) {
-    await fleet.deleteUnit(name)
-    throw error
-  }
-  const adopted = pollUnits(context, {
-    names: [name],
-    goal: 'adopted',
-    check: (_, { unit }) => ({ isDone: unit?.currentState === 'launched' }),
-    timeoutMs: timeoutMsOf(flags),
-  })
-  const timedOut = await runWithProgress(context, adopted)
+  const takeOver = (text: string) => host.takeOver(own, text, flags.unitsDirectory)
+  const isReported = await runWithProgress(
+    context,
+    adoptUnit(context, { own, options }, { takeOver, timeoutMs: timeoutMsOf(flags) }),
+  )
   io.stdout.write(`Unit ${name} belongs to the cluster, and still runs${asProcess(own)}\n`)
-  if (timedOut.length > 0) printStderr(context, `fleetd has not reported it yet; see "fleetctl status ${name}"`)
+  if (!isReported) printStderr(context, `fleetd has not reported it yet; see "fleetctl status ${name}"`)
 }

@@ -2,8 +2,8 @@
 
 import { booleanFlag, confirm, confirmationFlags, exitCodes, type FlagValues, isInterruption } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { commitRevision } from '@cluster/fleet-ops'
-import { joinTruncated } from '@cluster/fleet-ops/internal'
+import { commitRevision, hasDifferences, onlyAddsUnits } from '@cluster/fleet-ops'
+import { joinTruncated } from '@cluster/fleet-ops/internal/text'
 import {
   askToChange,
   followApplication,
@@ -14,14 +14,12 @@ import {
   watchFlags,
 } from '../applications/application-command.ts'
 import {
-  onlyAddsUnits,
   planDirectory,
   printFailedLine,
   printRefusals,
   pullFlag,
   renderDirectoryPlan,
 } from '../applications/plan-directory.ts'
-import { hasDifferences } from '../applications/plan-text.ts'
 import { parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
 import { sourceFlags } from '../applications/source-flags.ts'
 import { startUploadProgress } from '../applications/upload-progress.ts'
@@ -105,7 +103,7 @@ export async function applyDirectory(
     return printErrorLines(context, 'Nothing done')
   }
   const { plan, content } = planned.value
-  const name = plan.application
+  const { application: name, newStorage, areImagesCurrent } = plan
   // The question names the units that leave, so a typed answer covers their removal.
   const mayPrune = flags.prune || !flags.yes
   const refusals = plan.refusals.length > 0 || mayPrune ? plan.refusals : pruneRefusals(plan)
@@ -146,7 +144,11 @@ export async function applyDirectory(
   )
   if (typeof committed === 'number') return committed
   if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
-  const goal = { kind: 'revision', revision: committed.revision, plan: committed } as const
+  const goal = {
+    kind: 'revision',
+    revision: committed.revision,
+    plan: { ...committed, newStorage, areImagesCurrent },
+  } as const
   const exitCode = await followApplication(context, name, goal, { ...flags, makesFirstBackups: true })
   if (exitCode === exitCodes.failed) await printFailedLine(context, planned.value)
   return exitCode

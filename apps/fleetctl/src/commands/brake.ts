@@ -2,7 +2,8 @@
 
 import { confirm, confirmationFlags, exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
-import { machineLabel, pluralize, readKnownMachines, withMachineLabels } from '@cluster/fleet-ops/internal'
+import { readKnownMachines } from '@cluster/fleet-ops'
+import { machineLabel, pluralize, withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage, requireSupportedRoute } from '../print/messages.ts'

@@ -1,7 +1,8 @@
 /** `fleetctl cluster`: makes, joins, restores and repairs a cluster, and renews its certificates. Not in the original. */
 
 import { booleanFlag, type CommandGroup, confirm, confirmationFlags, exitCodes, stringFlag } from '@cluster/cli'
-import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
+import { readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
@@ -109,7 +110,7 @@ const renew = defineFleetSubcommand('cluster', {
   argsMax: 0,
   run: async (context, { flags }) => {
     const { certificates, machines } = await readCertifiedMachines(context)
-    const { isDone, pending } = await renewCertificates(context, machines, timeoutMsOf(flags))
+    const { isDone, pending } = await renewCertificates(context, { timeoutMs: timeoutMsOf(flags) })
     const names = pending.map((id) => machineLabel(id, machines)).join(', ')
     if (!isDone)
       return printErrorLines(context, `These machines have no new certificate yet: ${names}`, 'See: fleetctl status')
@@ -131,7 +132,7 @@ const rotateCa = defineFleetSubcommand('cluster', {
     const ended = await confirm(context, flags, { effects, question: 'Rotate the CA?' })
     if (ended !== undefined) return ended
     printStderr(context, 'Machines learn the new CA, get new certificates, and then forget the old CA.')
-    const { isDone, pending } = await rotateAuthority(context, timeoutMsOf(flags))
+    const { isDone, pending } = await rotateAuthority(context, { timeoutMs: timeoutMsOf(flags) })
     const { certificates, machines } = await readCertifiedMachines(context)
     const lineOf = (id: string): string =>
       `  ${id} ${machines.get(id)?.primaryIp} ${machines.get(id)?.hostName ?? ''}`.trimEnd()

@@ -1,8 +1,8 @@
 /** `fleetctl console`: serves the console of fleetd to a browser on this computer. Not in the original. */
 import { booleanFlag, defineCommand, exitCodes, type Invocation, integerFlag } from '@cluster/cli'
 import { isTransientError } from '@cluster/fleet-api'
-import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/internal/console'
-import { findUnitOrMachine } from '@cluster/fleet-ops/internal'
+import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/remote'
+import { findUnitOrMachine } from '@cluster/fleet-ops'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'

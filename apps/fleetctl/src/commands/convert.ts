@@ -1,8 +1,8 @@
 /** `fleetctl convert`: writes the Quadlet files of a Compose project, without contacting fleetd. Not in the original. */
 import { defineCommand, exitCodes, type Invocation, renderLines } from '@cluster/cli'
+import { writeTree } from '@cluster/fleet-ops/node'
 import { readSource, sourceFlags } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
-import { writeTree } from '../files/write-tree.ts'
 import { printErrorLines, printFailure, printSourceProblems, printStderr, printUsage } from '../print/messages.ts'
 
 async function run(context: CommandContext, { args: [path, target, ...rest], flags }: Invocation<typeof sourceFlags>) {

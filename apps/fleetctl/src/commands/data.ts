@@ -10,25 +10,31 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
-import { type DataEntry, listData, readMirror, runBackup, runOperation } from '@cluster/fleet-ops'
+import {
+  type DataEntry,
+  findActiveTransfer,
+  findBackupFailure,
+  findFailedRestore,
+  listData,
+  readKnownMachines,
+  readMirror,
+  requireBackup,
+  requireNames,
+  runBackup,
+  runOperation,
+} from '@cluster/fleet-ops'
 import {
   backupProgressText,
   describeCopy,
   describeTransfer,
-  failedBackup,
-  failedRestore,
   formatAge,
   formatBytes,
   formatUtcMinute,
   joinTruncated,
   machineLabel,
-  readKnownMachines,
   renderBackupOutcome,
-  requireBackup,
-  requireNames,
   shortSnapshotId,
-  transferUnderWay,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { tableFlags, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
@@ -93,8 +99,8 @@ function backupCells({ backup, isExcluded }: DataEntry, nowMs: number): readonly
 
 function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
   const { unit, copies } = backup
-  const failure = failedBackup(backup)
-  const transfer = transferUnderWay(backup) ?? failedRestore(backup) ?? recentFailure(backup)
+  const failure = findBackupFailure(backup)
+  const transfer = findActiveTransfer(backup) ?? findFailedRestore(backup) ?? recentFailure(backup)
   return [
     ...(failure ? [`the last backup has failed: ${failure.text}`] : []),
     ...(transfer ? [describeTransfer(transfer)] : []),

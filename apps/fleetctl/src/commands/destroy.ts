@@ -4,8 +4,15 @@
  */
 
 import { booleanFlag, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
-import { type RemovalWaitOptions, resolveNames, waitForRemoval } from '@cluster/fleet-ops'
-import { findUnitStates, isActiveOrChanging, renderFailureReasons, toUnitSelection } from '@cluster/fleet-ops/internal'
+import {
+  findUnitStates,
+  isActiveOrChanging,
+  type RemovalWaitOptions,
+  resolveNames,
+  toUnitSelection,
+  waitForRemoval,
+} from '@cluster/fleet-ops'
+import { renderFailureReasons } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, haveBackupPasswordFlag, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

@@ -1,8 +1,8 @@
 /** `fleetctl doctor` checks this machine; `doctor tls HOST` a TLS connection and its certificates. Not in fleet. */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
-import { checkHost, type HostCheckResult } from '@cluster/fleet-ops/internal'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError } from '@cluster/http'
 import { urlHostname } from '@cluster/http/internal'
+import { checkHost, createLocalHostProbe, type HostCheckResult } from '@cluster/machine-setup/doctor'
 import {
   type Certificate,
   check,
@@ -16,7 +16,6 @@ import { describeError } from '@cluster/prelude'
 import { isClusterMachine, mayUseContext, withLocalContext } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
-import { createLocalHostProbe } from '../machines/host-probe.ts'
 import { readClientTlsFiles } from '../open-fleet.ts'
 import { describeFailure, printFailure, printUsage } from '../print/messages.ts'
 
@@ -84,7 +83,14 @@ async function examineComputer(context: CommandContext, isJson: boolean): Promis
   const { io } = context
   const members = await checkContext(context)
   const isAboutHost = members.length === 0 || (context.settings.context === '' && isClusterMachine())
-  const parts = [...(isAboutHost ? await checkHost(createLocalHostProbe(withLocalContext(context))) : []), ...members]
+  const parts = [
+    ...(isAboutHost
+      ? await checkHost(
+          createLocalHostProbe({ ...context, openFleet: () => context.openFleet(withLocalContext(context)) }),
+        )
+      : []),
+    ...members,
+  ]
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {

@@ -16,18 +16,19 @@ import {
   type ClusterMirror,
   type DrainResult,
   drain as drainAndWait,
+  findBackup,
+  findBackupsOn,
+  findMachines,
+  findUnitsWithData,
+  findUpMachine,
   type Prediction,
   predict,
   readMirror,
   runOperation,
   type TransferOutcome,
+  withMovableData,
 } from '@cluster/fleet-ops'
 import {
-  backupsOn,
-  findBackup,
-  findMachines,
-  findUnitsWithData,
-  findUpMachine,
   joinTruncated,
   leaveDataCommand,
   machineArgument,
@@ -36,8 +37,7 @@ import {
   renderFailureReasons,
   shellQuoted,
   withDataCommand,
-  withMovableData,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
@@ -108,7 +108,7 @@ export const command = defineFleetCommand({
     const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
-    const backups = flags.withData ? backupsOn(snapshot, ids) : []
+    const backups = flags.withData ? findBackupsOn(snapshot, ids) : []
     const expected = predict(withMovableData(snapshot, backups), { drained: ids, isForced: flags.force })
     const copyTimeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
     const drain = { context, flags, snapshot, ids, named, expected, backups, copyTimeoutMs }
@@ -118,7 +118,7 @@ export const command = defineFleetCommand({
 
 /** What `--with-data` will do, or the offer of it. */
 function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
-  const backups = backupsOn(snapshot, ids)
+  const backups = findBackupsOn(snapshot, ids)
   if (backups.length === 0) return []
   if (!flags.withData) {
     const units = joinTruncated(

@@ -1,7 +1,8 @@
 /** `fleetctl engine`: shows which machine's engine is the leader. Not in the original. */
 
 import { exitCodes, outputFlag, printJson } from '@cluster/cli'
-import { machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { readKnownMachines } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr, requireSupportedRoute } from '../print/messages.ts'

@@ -1,18 +1,17 @@
 /** `fleetctl events`: what happened to a unit, an application or a machine, and why. Not in the original. */
 import { booleanFlag, exitCodes, type Invocation, outputFlag, stringFlag } from '@cluster/cli'
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
-import { followEvents, type MachinesById, type ResolvedName } from '@cluster/fleet-ops'
 import {
   compileName,
   findMachine,
-  machineLabel,
-  parseSince,
+  followEvents,
+  type MachinesById,
+  type ResolvedName,
   readKnownMachines,
   resolveName,
-  suggestNames,
-  unknownNameText,
-  withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops'
+import { suggestNames } from '@cluster/fleet-ops/internal'
+import { machineLabel, parseSince, unknownNameText, withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -1,9 +1,12 @@
 /** `fleetctl image`: puts a local container image into the directory of an application. Not in the original. */
+
 import { type CommandGroup, choiceFlag, defineCommand, exitCodes, printJson } from '@cluster/cli'
-import { formatBytes, pluralize } from '@cluster/fleet-ops/internal'
+import { formatBytes, pluralize } from '@cluster/fleet-ops/internal/text'
+import { saveImage } from '@cluster/fleet-ops/node'
+import { isClusterError } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 import { textOrJsonFlag } from '../flags.ts'
-import { printDone, printUsage } from '../print/messages.ts'
+import { printDone, printUsage, refusal } from '../print/messages.ts'
 
 const saveFlags = {
   engine: choiceFlag({
@@ -26,9 +29,14 @@ const save = defineCommand<CommandContext, typeof saveFlags>({
   run: async (context, { args: [image, directory, ...rest], flags }) => {
     if (!image || !directory || rest.length > 0)
       return printUsage(context, 'Name an image and a directory', 'image save shop:latest shop/image')
-    const { saveImage } = await import('../files/save-image.ts')
     const engines = flags.engine === 'any' ? ['podman', 'docker'] : [flags.engine]
-    const saved = await saveImage({ image, directory, engines, env: context.io.env, signal: context.signal })
+    const saved = await saveImage({ image, directory, engines, env: context.io.env, signal: context.signal }).catch(
+      (error: unknown) => {
+        throw isClusterError(error, 'fleet-ops/refused')
+          ? refusal(error.message, ...(error.hint ? [error.hint] : []))
+          : error
+      },
+    )
     if (flags.output === 'json') {
       printJson(context.io, saved)
       return exitCodes.done

@@ -3,19 +3,17 @@ import { booleanFlag, defineFlag, exitCodes, type Invocation, stringFlag } from 
 import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
 import {
+  findMachinesWithUnit,
   findUpMachine,
-  hasSeveralUnits,
   isMachineUp,
-  journalFormats,
   type LogLocation,
-  logSubjectOf,
-  machineLabel,
-  machinesWithUnit,
   parseName,
   readKnownMachines,
   requireNames,
   resolveName,
-} from '@cluster/fleet-ops/internal'
+  toLogSubject,
+} from '@cluster/fleet-ops'
+import { hasSeveralUnits, journalFormats, machineLabel } from '@cluster/fleet-ops/internal/text'
 import { err, ok } from '@cluster/prelude'
 import { type LogFilter, logFilterFlags, parseLogFilter } from '../arguments/log-filter.ts'
 import type { FleetContext } from '../context.ts'
@@ -123,7 +121,7 @@ async function printMerged(context: FleetContext, request: Request): Promise<num
   if (name.includes('/') || (!hasFilter(request) && placed && (await findSupervisorDir(context, placed))))
     return undefined
   const machineId = machine === '' ? undefined : await findMachineId(context, machine)
-  const subject = logSubjectOf(resolved)
+  const subject = toLogSubject(resolved)
   const isPrefixed = output !== 'json' && hasSeveralUnits(resolved)
   try {
     return await printMergedLog(context, { ...subject, ...filter, machineId, lines, follow }, { render, isPrefixed })
@@ -163,7 +161,7 @@ async function printByMachine(context: FleetContext, given: Request): Promise<nu
     return await printAll(names.map((unit) => ({ unit, machineId })))
   }
   const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
-    (await machinesWithUnit(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
+    (await findMachinesWithUnit(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
   const places = (await Promise.all(units.map(placesOf))).flat()
   if (places.length === 0) return printErrorLines(context, `Unit ${names.join(' ')} does not appear to be running.`)
   if (hasFilter(given)) {

@@ -9,21 +9,26 @@ import {
   printJson,
   stringFlag,
 } from '@cluster/cli'
-import { findComposeFile, isComposePath, readDirectoriesForLint, toFinding } from '@cluster/fleet-ops/internal/quadlet'
+import { findComposeFile, fixSources, isComposePath, lintSources, toLintFinding } from '@cluster/fleet-ops/directories'
 import {
-  fixUnits,
+  createFileReader,
+  createLintContext,
+  type FoundLintFiles,
+  findLintFiles,
+  unitFileBytesMax,
+  writeLintFile,
+} from '@cluster/fleet-ops/node'
+import {
+  type fixUnits,
   type LintFile,
   type LintFinding,
   type LintSeverity,
-  lintReport,
   type OmittedFindings,
   sarifLog,
 } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { readSource, sourceFlags } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
-import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
-import { createFileReader, unitFileBytesMax } from '../files/local-files.ts'
 import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
@@ -68,26 +73,19 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   for (const { path, why, remedy } of unreadable) io.stderr.write(`Cannot lint ${path}: ${why}\n${remedy}\n`)
   if (files.length + applications.size === 0) return exitCodes.failed
 
-  const readDirectories = (asked: readonly LintFile[]) =>
-    readDirectoriesForLint({ asked, directories: found.directories, files: createFileReader(process.cwd()) })
-  const before = await readDirectories(files)
-  const units = files.filter(before.isPlain)
-  const others = files.filter((file) => !before.isPlain(file))
-  const lintContext = await createLintContext(files, flags)
-  const isWanted = (finding: LintFinding): boolean => isShown(finding) && before.holds(finding)
-  const fixed = flags.fix ? fixUnits(units, lintContext, isWanted) : { files: units, fixed: [] }
-  const isWritten = !flags.fix || (await write(context, units, fixed))
-  const directories =
-    fixed.fixed.length === 0
-      ? before
-      : await readDirectories(files.map((file) => fixed.files[units.indexOf(file)] ?? file))
-  const linted = lintReport([...fixed.files, ...directories.generated], lintContext, {
+  const sourcesOf = (asked: readonly LintFile[]) => ({
+    asked,
+    directories: found.directories,
+    files: createFileReader(process.cwd()),
+  })
+  const target = await createLintContext(files, flags)
+  const fixed = flags.fix ? await fixSources(sourcesOf(files), target, isShown) : undefined
+  const isWritten = fixed === undefined || (await write(context, fixed.originals, fixed))
+  const current = files.map((file) => fixed?.files[fixed.originals.indexOf(file)] ?? file)
+  const linted = await lintSources(sourcesOf(current), target, {
     findingsMax: flags.maxFindings > 0 ? flags.maxFindings : Infinity,
   })
-  const findings = [
-    ...directories.complete(linted.findings.filter(directories.holds)),
-    ...[...applications.values()].flat(),
-  ]
+  const findings = [...linted.findings, ...[...applications.values()].flat()]
   const { omissions } = linted
   const shown = findings.filter(isShown)
   const shownOmissions = omissions.flatMap((omission) => shownPart(omission, rank))
@@ -96,7 +94,7 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   if (flags.output === 'text' || stream === 'stderr') {
     // No line of an application's own files is shown: a Compose file may have a password in it.
     const unquoted = Array.from(applications.keys(), (path) => ({ path, text: '' }))
-    const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...others, ...unquoted] }
+    const report = { findings, shown, omissions, shownOmissions, files: [...current, ...unquoted] }
     io[stream].write(renderLintReport(report, detectTextStyle(context, stream).paint))
     io.stderr.write(`${renderLintSummary(report)}\n`)
   } else if (flags.output === 'json')
@@ -121,7 +119,7 @@ async function lintApplications(
     const read = await readSource(context, path, { ...flags, name: '' })
     findings.set(
       path,
-      (read.ok ? read.value.warnings : read.error).map((problem) => toFinding(problem, new Map())),
+      (read.ok ? read.value.warnings : read.error).map((problem) => toLintFinding(problem, new Map())),
     )
   }
   return findings

@@ -1,7 +1,8 @@
 /** `fleetctl list-timers`: when the timers of the cluster last ran and will run next. Not in the original. */
 
 import type { MachinesById } from '@cluster/fleet-ops'
-import { listTimers, machineLabel, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops/internal'
+import { listTimers, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { printList } from '../print/messages.ts'
 import { timerCells } from '../print/timers.ts'

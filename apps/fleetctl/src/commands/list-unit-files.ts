@@ -2,7 +2,8 @@
 
 import type { FleetUnit } from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
-import { isGlobalUnit, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { isGlobalUnit, readKnownMachines } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { targetStates } from '@cluster/scheduler/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { shortHash } from '@cluster/unit-file/internal'

@@ -1,7 +1,8 @@
 /** `fleetctl machine forget`: removes a lost machine from a cluster without certificates. Not in the original. */
 
 import { confirm, confirmationFlags, exitCodes } from '@cluster/cli'
-import { findMachine, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { findMachine, readKnownMachines } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 import { describeHomesOn } from '../shared/homes.ts'

@@ -4,16 +4,15 @@ import { type CommandGroup, confirm, confirmationFlags, exitCodes, type Preview,
 import {
   type CertifiedMachines,
   findCertifiedMachines,
-  formatUtcMinute,
   isMachineUp,
-  machineLabel,
   readCertifiedMachines,
-  waitForRevocations,
-} from '@cluster/fleet-ops/internal'
+  revokeMachines,
+  runOperation,
+} from '@cluster/fleet-ops'
+import { formatUtcMinute, machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import { awaitCopies } from '../print/await-copies.ts'
 import { joinLine } from '../print/join-line.ts'
 import {
   printDone,
@@ -50,20 +49,19 @@ async function previewRevocation(
 }
 
 /** Revokes machines, and waits until the cluster has confirmed it. Returns the exit code. */
-async function revokeMachines(
+async function revokeAndReport(
   context: FleetContext,
   ids: readonly string[],
   { certificates, machines }: CertifiedMachines,
   keep: 'nothing' | 'identity',
   timeoutMs: number | undefined,
 ): Promise<number> {
-  const { io, fleet, signal } = context
+  const { io } = context
   const namesOf = (some: readonly string[]): string => some.map((id) => machineLabel(id, machines)).join(', ')
   const running = [...machines.keys()].filter((id) => ids.includes(id) && isMachineUp(machines.get(id)))
-  // Machines that are down go first: the store may need the vote of one that is up.
-  for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
-    await awaitCopies(context, () => fleet.revokeMachine(id, { keep }, signal), timeoutMs)
-  const { isDone, pending } = await waitForRevocations(context, ids, machines, timeoutMs)
+  const { isDone, pending } = await runOperation(revokeMachines(context, ids, { keep, timeoutMs }), ({ message }) =>
+    printStderr(context, `Waiting: ${message}`),
+  )
   const members = certificates.flatMap(({ machineId, role }) =>
     role === 'member' && ids.includes(machineId) ? machineId : [],
   )
@@ -129,7 +127,7 @@ const revoke = defineFleetSubcommand('machine', {
     // More machines may have joined with the token until now.
     const certified = token === '' ? before : await readCertifiedMachines(context)
     const ids = choose(certified)
-    if (ids.length > 0) return await revokeMachines(context, ids, certified, 'nothing', timeoutMsOf(flags))
+    if (ids.length > 0) return await revokeAndReport(context, ids, certified, 'nothing', timeoutMsOf(flags))
     if (isCancelled) return exitCodes.done
     throw refusal(`Nothing done: no machine joined with token ${token}; see: fleetctl machine certificates`)
   },
@@ -151,7 +149,7 @@ const replace = defineFleetSubcommand('machine', {
     const replaces = [...unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))]
     const ended = await confirm(context, flags, await previewRevocation(context, replaces, certified))
     if (ended !== undefined) return ended
-    const exit = await revokeMachines(context, replaces, certified, 'identity', timeoutMsOf(flags))
+    const exit = await revokeAndReport(context, replaces, certified, 'identity', timeoutMsOf(flags))
     if (exit !== exitCodes.done) return exit
     const token = await context.fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, context.signal)
     printStderr(context, 'Paste this line on the new machine:')

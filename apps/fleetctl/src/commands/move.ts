@@ -9,23 +9,29 @@ import {
   type Preview,
   printJson,
 } from '@cluster/cli'
-import { type ClusterMirror, type MoveResult, moveUnit, predict, readMirror, runOperation } from '@cluster/fleet-ops'
+import {
+  type ClusterMirror,
+  findUnitsLeavingData,
+  findUpMachine,
+  type MoveResult,
+  moveUnit,
+  planQuestions,
+  predict,
+  readMirror,
+  requireOneUnit,
+  runOperation,
+} from '@cluster/fleet-ops'
+import { unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   adviseOnRefusedMove,
   conflictReason,
   describePrediction,
-  findUnitsWithData,
-  findUpMachine,
   machineArgument,
   machineLabel,
-  planQuestions,
   renderFailureReasons,
-  requireOneUnit,
   shellQuoted,
-  unknownNameError,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
-import { indexCompanions } from '@cluster/scheduler/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -178,7 +184,11 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
         `See: fleetctl ${machine === undefined ? 'why' : 'status'} ${shellQuoted(name)}`,
       )
     case 'moved':
-      if (!flags.leaveData) printStderr(context, ...renderLeftData(unitsThatLeftData(move, to), snapshot.knownMachines))
+      if (!flags.leaveData)
+        printStderr(
+          context,
+          ...renderLeftData(findUnitsLeavingData(move.snapshot, move.name, to), snapshot.knownMachines),
+        )
       if (failed.length === 0) return done(`Unit ${name} moved to ${cell(result.machine)}`)
       for (const state of failed)
         printStderr(context, ...renderFailureReasons(`${state.name} has moved, but does not run`, [state], { cell }))
@@ -186,14 +196,4 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
     default:
       return result satisfies never
   }
-}
-
-/** The unit and its companions, as far as they have data and no `Sticky=`, and have not gone back to older data. */
-function unitsThatLeftData({ snapshot, name }: Move, to: string | undefined) {
-  const found = findUnitsWithData(snapshot)
-  const together = indexCompanions(new Map(snapshot.state.units.map((unit) => [unit.name, unit])))(name)
-  return together.flatMap((unit) => {
-    const data = found.get(unit)
-    return data?.kind === 'unprotected' && !data.leftOn.includes(to ?? '') ? data : []
-  })
 }

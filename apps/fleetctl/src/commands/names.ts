@@ -1,8 +1,9 @@
 /** `fleetctl names`: lists the DNS names of the cluster, and sets a machine up to resolve them. Not in the original. */
 import { booleanFlag, type CommandGroup, exitCodes } from '@cluster/cli'
 import type { ClusterName } from '@cluster/fleet-api'
-import { type ResolvedName, resolveNames } from '@cluster/fleet-ops'
-import { compileName, machineLabel, readKnownMachines, unknownNameError } from '@cluster/fleet-ops/internal'
+import { compileName, type ResolvedName, readKnownMachines, resolveNames } from '@cluster/fleet-ops'
+import { unknownNameError } from '@cluster/fleet-ops/internal'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -71,8 +72,10 @@ const setup = defineLocalSubcommand('names', {
   },
   argsMax: 0,
   run: async (context, { flags }) => {
-    const { setUpNames, undoNames } = await import('../setup/name-server.ts')
-    return flags.undo ? await undoNames(context) : await setUpNames(context, flags.resolvConf ? 'resolv-conf' : 'auto')
+    const { runNameSetup, undoNameSetup } = await import('../setup/name-server.ts')
+    return flags.undo
+      ? await undoNameSetup(context)
+      : await runNameSetup(context, flags.resolvConf ? 'resolv-conf' : 'auto')
   },
 })
 

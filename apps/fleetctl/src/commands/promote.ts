@@ -1,7 +1,8 @@
 /** `fleetctl promote`: ends the pause of a canary, and watches the rest of the update. Not in the original. */
 
 import { confirm, confirmationFlags } from '@cluster/cli'
-import { instancesOf, joinTruncated, requireApplicationName } from '@cluster/fleet-ops/internal'
+import { instancesOf, requireApplicationName } from '@cluster/fleet-ops'
+import { joinTruncated } from '@cluster/fleet-ops/internal/text'
 import {
   applicationCompletionArgs,
   askToChange,

@@ -11,20 +11,23 @@ import {
   renderTable,
 } from '@cluster/cli'
 import type { FleetRebalancePlan } from '@cluster/fleet-api'
-import { type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
-  conflictReason,
   defaultRebalanceMoves,
+  findOpenRebalanceMoves,
   followRebalance,
-  machineLabel,
-  openRebalanceMoves,
-  pluralize,
+  type MachinesById,
   type RebalanceMoveOutcome,
   readKnownMachines,
+  runOperation,
+} from '@cluster/fleet-ops'
+import {
+  conflictReason,
+  machineLabel,
+  pluralize,
   renderFailureReasons,
   shellQuoted,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
@@ -86,7 +89,7 @@ export const command = defineFleetCommand({
     ])
     const run = { context, flags, machines }
     if (flags.cancel) return await cancel(run)
-    const open = openRebalanceMoves(steps)
+    const open = findOpenRebalanceMoves(steps)
     if (open.length === 0)
       return await start(run, await requireSupportedRoute('rebalance', fleet.planRebalance({ maxMoves }, signal)))
     say(run, `A rebalance is under way, with ${pluralize(open.length, 'move')} left.`)
@@ -177,12 +180,15 @@ async function follow(run: Run, plan: Omit<Report, 'outcome'>): Promise<number> 
   })
   const intent = 'the rebalance continues; to end it: fleetctl rebalance --cancel'
   try {
-    const isOver = await runOperation(followRebalance(context, plan.moves, timeoutMsOf(flags)), (event) => {
-      if (event.kind === 'moving') return progress.show(`${pluralize(event.left, 'move')} left`, event.waitsFor)
-      progress.clear()
-      outcomes.set(event.unit, event.outcome)
-      printOutcome(run, event)
-    }).finally(progress.clear)
+    const isOver = await runOperation(
+      followRebalance(context, plan.moves, { timeoutMs: timeoutMsOf(flags) }),
+      (event) => {
+        if (event.kind === 'moving') return progress.show(`${pluralize(event.left, 'move')} left`, event.waitsFor)
+        progress.clear()
+        outcomes.set(event.unit, event.outcome)
+        printOutcome(run, event)
+      },
+    ).finally(progress.clear)
     if (!isOver)
       return finish(run, report('under-way'), printErrorLines(context, `Not done after ${flags.timeout} s; ${intent}`))
   } catch (error) {

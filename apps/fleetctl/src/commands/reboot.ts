@@ -10,26 +10,32 @@ import {
   printJson,
 } from '@cluster/cli'
 import type { FleetReboot } from '@cluster/fleet-api'
-import { type MachineDetails, type MachinesById, readMirror, runOperation } from '@cluster/fleet-ops'
+import {
+  cancelReboots,
+  findMachines,
+  findUpMachine,
+  isMachineUp,
+  type MachineDetails,
+  type MachinesById,
+  predictReboots,
+  type RebootEvent,
+  readKnownMachines,
+  readMirror,
+  requestReboots,
+  runOperation,
+  waitForReboots,
+} from '@cluster/fleet-ops'
 import {
   conflictReason,
   describeReboots,
   describeRemedy,
-  findMachines,
-  findUpMachine,
   formatUtcMinute,
-  isMachineUp,
   joinTruncated,
   machineArgument,
   machineLabel,
-  predictReboots,
-  type RebootEvent,
-  readKnownMachines,
-  requestReboots,
-  waitForReboots,
   withMachineArguments,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, noBlockFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -140,15 +146,12 @@ function printQueue(call: Call, queue: readonly FleetReboot[]): number {
 
 async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly string[]): Promise<number> {
   const { context, flags, machines } = call
-  // The end of the queue goes first. Otherwise the leader would give a freed slot to a machine that is to be cancelled.
-  const queued = queue.filter(({ machineId }) => ids.includes(machineId)).reverse()
+  const queued = queue.filter(({ machineId }) => ids.includes(machineId))
   const cancelled: string[] = []
   const refusals: string[] = []
-  for (const { machineId, state, source } of queued) {
-    try {
-      await context.fleet.cancelReboot(machineId, flags.force ? { isForced: true } : {}, context.signal)
-    } catch (error) {
-      const reason = conflictReason(error).replaceAll(machineId, machineArgument(machineId, machines))
+  for await (const { machineId, state, source, refusal } of cancelReboots(context, queued, { isForced: flags.force })) {
+    if (refusal !== undefined) {
+      const reason = refusal.replaceAll(machineId, machineArgument(machineId, machines))
       refusals.push(`Not cancelled: ${reason.replace('\n', '\n  -> ')}`)
       continue
     }

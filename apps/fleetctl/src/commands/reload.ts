@@ -1,9 +1,7 @@
 /** `fleetctl reload`: runs the `ExecReload=` of units. Not in the original. */
 
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
-import { resolveNames } from '@cluster/fleet-ops'
-import { reloadUnits } from '@cluster/fleet-ops/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import { reloadUnits, resolveNames, selectUnitsToReload } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -24,16 +22,12 @@ export const command = defineUnitsCommand({
   run,
 })
 
-const isReloadSetting = ({ name, value }: UnitOption): boolean => name === 'ExecReload' || value === 'notify-reload'
-
 async function run(context: FleetContext, { args, flags }: Invocation<typeof reloadFlags>): Promise<number> {
   using results = createUnitResultCollector(context.io, flags.output)
   const labels = createMachineLabelCache(context)
   const named = await resolveNames(context, args)
   const exitCode = await printUnitsNotFound(context, results, named)
-  // Few units of an application can be reloaded. If none can, the first one says so.
-  const able = named.units.filter(({ name, options }) => !named.implied.has(name) || options.some(isReloadSetting))
-  const units = able.length > 0 ? able : named.units
+  const units = selectUnitsToReload(named)
   const options = { timeoutMs: timeoutMsOf(flags), onlyIfRunning: named.implied }
   const isDone = await runWithProgress(context, reloadUnits(context, units, options), async (event) => {
     if (event.kind === 'waiting') return

@@ -2,6 +2,9 @@
 
 import { booleanFlag, confirmationFlags, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
+  findOwners,
+  isRestartable,
+  localFileDiffers,
   parseUnitArguments,
   type RestartEvent,
   readUnitFiles,
@@ -9,7 +12,7 @@ import {
   restartUnits,
   selectUnitsToRun,
 } from '@cluster/fleet-ops'
-import { chooseUnitSource, findOwners, isRestartable, localFileDiffers } from '@cluster/fleet-ops/internal'
+import { chooseUnitSource } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

@@ -1,4 +1,5 @@
 /** `fleetctl secret`: the cluster's key, and the secrets of applications. No command prints a value. Not in the original. */
+
 import {
   booleanFlag,
   type CommandGroup,
@@ -12,17 +13,11 @@ import {
 } from '@cluster/cli'
 import type { FleetClient, FleetSecrets } from '@cluster/fleet-api'
 import { secretBytesMax } from '@cluster/fleet-api/internal'
-import {
-  formatUtcMinute,
-  joinTruncated,
-  machineLabel,
-  pluralize,
-  readKnownMachinesOrNone,
-  requireApplicationName,
-  requireNames,
-} from '@cluster/fleet-ops/internal'
+import { requireApplicationName, requireNames, runOperation, waitForReencryption } from '@cluster/fleet-ops'
+import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import { formatUtcMinute, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
 import { describeError } from '@cluster/prelude'
-import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file/internal'
+import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file'
 import {
   askAbout,
   askToChange,
@@ -40,9 +35,6 @@ import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printDone, printList, printStderr, printUsage, refusal, requireSupportedRoute } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { damagedIndexNote, keyRotationPreview } from '../shared/exposed-secrets.ts'
-
-/** How long `rotate-key` waits for the leader to encrypt one more value anew. */
-const rotationStallMs = 60_000
 
 /** Awaits a request, and gives its refusal as fleetd words it. */
 const ask = <Value>(context: FleetContext, request: Promise<Value>) =>
@@ -408,26 +400,13 @@ const rotateKey = defineFleetSubcommand('secret', {
 })
 
 /** Waits until all values are encrypted to the newest key. Resolves to what is left if the leader makes no progress. */
-async function awaitReencryption(
-  { io, fleet, clock, signal }: FleetContext,
-  timeoutMs = Infinity,
-): Promise<string | undefined> {
-  const deadlineMs = clock.monotonicMs() + timeoutMs
-  const progress = startProgress(io, clock)
-  try {
-    let best = { left: Infinity, untilMs: 0 }
-    for (; ; await clock.sleep(250, signal)) {
-      const { secrets } = await fleet.listSecrets(signal)
-      const left = secrets.filter(({ key }) => key === 'earlier').length
-      if (left === 0) return undefined
-      if (left < best.left) best = { left, untilMs: clock.monotonicMs() + rotationStallMs }
-      const text = `${pluralize(left, 'secret')} must still be encrypted to the new key`
-      if (clock.monotonicMs() > Math.min(best.untilMs, deadlineMs)) return text
-      progress.show(text)
-    }
-  } finally {
-    progress.clear()
-  }
+async function awaitReencryption(context: FleetContext, timeoutMs: number | undefined): Promise<string | undefined> {
+  const progress = startProgress(context.io, context.clock)
+  const textOf = (left: number): string => `${pluralize(left, 'secret')} must still be encrypted to the new key`
+  const left = await runOperation(waitForReencryption(context, { timeoutMs }), (count) =>
+    progress.show(textOf(count)),
+  ).finally(progress.clear)
+  return left === 0 ? undefined : textOf(left)
 }
 
 export const command: CommandGroup<CommandContext> = {

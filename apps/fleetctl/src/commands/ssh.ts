@@ -1,7 +1,8 @@
 /** `fleetctl ssh`: a shell or a command on a machine, or on a unit's machine. Source: docs/rules/fleet.md §10.4. */
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
-import { machineLabel, machinesById, resolveSshTarget } from '@cluster/fleet-ops/internal'
+import { machinesById, resolveSshTarget } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, sshPortFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -5,14 +5,9 @@
 
 import { exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
-import { readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
-import {
-  machineLabel,
-  machinesWithUnit,
-  readKnownMachines,
-  unknownNameError,
-  withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+import { findMachinesWithUnit, readKnownMachines, readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
+import { unknownNameError } from '@cluster/fleet-ops/internal'
+import { machineLabel, withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, textOrJsonFlag, unitCompletionArgs } from '../flags.ts'
@@ -72,7 +67,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   const printUnit = async (unit: FleetUnit): Promise<void> => {
     // Reading an unreadable unit again throws fleetd's reason.
     if (unit.options.length === 0) await context.fleet.getUnit(unit.name, context.signal)
-    const ids = await machinesWithUnit(context.fleet, unit, context.signal)
+    const ids = await findMachinesWithUnit(context.fleet, unit, context.signal)
     if (ids.length === 0) {
       if (implied.has(unit.name) && unit.targetState === 'inactive') return
       exits.push(await printNotLoaded(context, unit))

@@ -15,25 +15,33 @@ import {
   printJson,
   renderLines,
 } from '@cluster/cli'
-import { type FleetStoreMember, type FleetStoreMembership, isFleetApiError } from '@cluster/fleet-api'
-import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/internal'
+import {
+  canAcknowledge,
+  type FleetStoreMember,
+  type FleetStoreMembership,
+  failureTolerance,
+  isFleetApiError,
+} from '@cluster/fleet-api'
 import type { MachinesById } from '@cluster/fleet-ops'
 import {
   derivePeerUrl,
+  findStoreMembers,
+  pollStoreMembership,
+  removeStoreMember,
+  runOperation,
+} from '@cluster/fleet-ops'
+import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import {
   describeFaultTolerance,
   describeRemedy,
   describeStoreMember,
-  findStoreMembers,
-  pollStoreMembership,
-  readKnownMachinesOrNone,
   storeMemberAddress,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import { awaitCopies } from '../print/await-copies.ts'
 import {
   describeFailure,
   printErrorLines,
@@ -192,10 +200,9 @@ async function remove(context: StoreContext, { args: [wanted = ''], flags }: Inv
     return { effects, question: 'Remove it from the store?' }
   })
   if (ended !== undefined) return ended
-  await awaitCopies(
-    context,
-    () => fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal),
-    timeoutMsOf(flags),
+  await runOperation(
+    removeStoreMember(context, member.id, { isForced, timeoutMs: timeoutMsOf(flags) }),
+    ({ message }) => printStderr(context, `Waiting: ${message}`),
   )
   write(`${storeMemberAddress(member)} is no longer a member of the store.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.

@@ -9,7 +9,8 @@ import {
   integerFlag,
   stringFlag,
 } from '@cluster/cli'
-import { formatUtcMinute, machineLabel, readCertifiedMachines } from '@cluster/fleet-ops/internal'
+import { readCertifiedMachines } from '@cluster/fleet-ops'
+import { formatUtcMinute, machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'

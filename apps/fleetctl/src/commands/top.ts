@@ -1,6 +1,7 @@
 /** `fleetctl top`: what units and machines use, beside what they have reserved. Not in the original. */
 import { booleanFlag, exitCodes, type Table } from '@cluster/cli'
-import { byMemoryInUse, listUnitUsage, requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
+import { listUnitUsage, requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops'
+import { byMemoryInUse } from '@cluster/fleet-ops/internal/text'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { tableFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

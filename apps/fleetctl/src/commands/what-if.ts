@@ -11,39 +11,37 @@ import {
 } from '@cluster/cli'
 import {
   type ClusterMirror,
+  compareLosses,
+  expandFileGlobs,
   type FileReadResult,
+  findDataLeftBehind,
+  findMachines,
+  findUpMachine,
+  type LossSearch,
+  listPlannedUnits,
+  type PredictedLoss,
   type Prediction,
+  parseName,
   parseUnitArguments,
   planWhatIf,
   predict,
   readMirror,
   readUnitFiles,
+  resolveQuestionNames,
+  searchLosses,
   type WhatIfPlan,
   type WhatIfQuestion,
 } from '@cluster/fleet-ops'
+import { runCooperatively } from '@cluster/fleet-ops/internal'
 import {
-  compareLosses,
-  expandFileGlobs,
-  findDataLeftBehind,
-  findMachines,
-  findUpMachine,
-  ifSupported,
-  type LossSearch,
   machineLabel,
-  type PredictedLoss,
-  parseName,
   pluralize,
   renderWhatIfQuestion,
-  resolveQuestionNames,
-  runCooperatively,
-  searchLosses,
   submissionNoticeText,
   whatIfErrorLines,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { nearestWords } from '@cluster/prelude/internal'
-import { revisionInstances } from '@cluster/rollout/internal'
-import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { fleetSettingKeys, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { readDirectory } from '../applications/plan-directory.ts'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
@@ -138,27 +136,10 @@ async function isDirectory({ files, fleet, signal }: FleetContext, arg: string):
   return (await fleet.getUnit(parseName(arg).name, signal)) === undefined
 }
 
-/**
- * The units in the plan of `apply`, without the keys that a unit outside an application cannot have. A replica above the
- * count has no text. The units of deleted files are left out, because they stay until all others have passed.
- */
 async function readInstances(context: FleetContext, path: string) {
   const read = await readDirectory(context, path)
   if (!read.ok) throw refusal('No answer')
-  const { name, revision } = read.value
-  const plan = await ifSupported(context.fleet.planApplication(name, { revision }, context.signal))
-  const { groups = [], pruned = [], refusals = [] } = plan ?? {}
-  const foreign = refusals.find(({ kind }) => kind === 'other-directory' || kind === 'foreign-unit')
-  if (foreign !== undefined) throw refusal(`No answer: ${foreign.text}`)
-  const scale = groups.flatMap(({ name, scaled }) => (scaled?.isReset === false ? [[name, scaled.count]] : []))
-  const wanted = Array.from(revisionInstances(revision, Object.fromEntries(scale)).values(), ({ name, text }) => {
-    const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
-    return { unit: name, text: renderOptions(options) }
-  })
-  const surplus = groups
-    .flatMap(({ instances }) => instances)
-    .filter(({ unit, change }) => change === 'remove' && !pruned.includes(unit))
-  return [...wanted, ...surplus.map(({ unit }) => ({ unit, text: undefined }))]
+  return unwrapOrThrow('No answer: ', await listPlannedUnits(context, read.value))
 }
 
 function withMachineIds(question: WhatIfQuestion, { knownMachines }: ClusterMirror): WhatIfQuestion {

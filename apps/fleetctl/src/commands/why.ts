@@ -5,17 +5,14 @@
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
 import type { FleetSnapshot, PlacementDiagnosis, UnitExplanation } from '@cluster/fleet-ops'
+import { explainUnit, findUpMachine, parseName, requireOneUnit } from '@cluster/fleet-ops'
+import { unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   expandPlacementReasons,
-  explainUnit,
-  findUpMachine,
   formatFileLine,
   machineIdAndAddress,
-  parseName,
-  requireOneUnit,
   submissionErrorLines,
-  unknownNameError,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'

@@ -2,7 +2,8 @@
 
 import { exitCodes, isInterruption } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
-import { type LogLocation, locateLogs, machineLabel } from '@cluster/fleet-ops/internal'
+import { type LogLocation, locateLogs } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'

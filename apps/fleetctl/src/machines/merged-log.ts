@@ -1,7 +1,8 @@
 /** Prints the logs that fleetd has merged. */
 import { exitCodes } from '@cluster/cli'
 import type { LogStreamQuery } from '@cluster/fleet-api'
-import { findLogHost, type JournalFormat, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { readKnownMachines } from '@cluster/fleet-ops'
+import { findLogHost, type JournalFormat, machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'
 

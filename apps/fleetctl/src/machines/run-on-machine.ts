@@ -5,14 +5,8 @@
 
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import {
-  isMachineUp,
-  machineIdAndAddress,
-  machineLabel,
-  machinesById,
-  readKnownMachines,
-  shellQuoted,
-} from '@cluster/fleet-ops/internal'
+import { isMachineUp, machinesById, readKnownMachines } from '@cluster/fleet-ops'
+import { machineIdAndAddress, machineLabel, shellQuoted } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { printErrorLines } from '../print/messages.ts'
 import { knownHostsFile, sshCommandLine } from './ssh.ts'

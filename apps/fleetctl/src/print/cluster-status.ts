@@ -1,22 +1,27 @@
 /** `fleetctl status` without a unit: the health of the whole cluster on one screen. Not in the original. */
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
+import { isQuorumUnknown } from '@cluster/fleet-api'
 import { type FleetStoreMembership, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
-import { isQuorumUnknown } from '@cluster/fleet-api/internal'
-import { type ClusterStatus, type MachinesById, type Remedy, readClusterStatus } from '@cluster/fleet-ops'
+import {
+  type ClusterStatus,
+  type MachinesById,
+  machinesById,
+  problemKinds,
+  type Remedy,
+  readClusterStatus,
+} from '@cluster/fleet-ops'
 import {
   describeRemedy,
   explainedUnitsMax,
   formatUtcMinute,
   joinTruncated,
   machineLabel,
-  machinesById,
   pluralize,
-  problemKinds,
   remedySteps,
   withMachineArguments,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 
 const shownPerKindMax = explainedUnitsMax

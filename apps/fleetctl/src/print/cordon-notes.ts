@@ -1,6 +1,6 @@
 /** Says who cordoned machines, and when. */
 import type { MachinesById } from '@cluster/fleet-ops'
-import { machineLabel, pluralize } from '@cluster/fleet-ops/internal'
+import { machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
 
 const notesMax = 5
 

@@ -2,7 +2,7 @@
 
 import { wrapText } from '@cluster/cli'
 import type { MachinePlacementReason, PlacementReasonGroup } from '@cluster/fleet-ops'
-import { formatFileLine, pluralize } from '@cluster/fleet-ops/internal'
+import { formatFileLine, pluralize } from '@cluster/fleet-ops/internal/text'
 
 type ReasonStyle = {
   /** Returns the label of a machine. */

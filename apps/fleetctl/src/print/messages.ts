@@ -148,6 +148,3 @@ export function printLogLine(
 ): void {
   io.stderr.write(`${formatLocalTime(clock.nowMs()).replaceAll('-', '/')} ${level} fleetctl: ${text}\n`)
 }
-
-export const nothingChanged = (message: string, remedy: string) =>
-  settingsError(message, `nothing was changed; ${remedy}`)

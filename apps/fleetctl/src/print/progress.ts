@@ -2,19 +2,16 @@
 
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {
+  deriveUnitFailureReason,
   type MachinesById,
+  primaryUnitState,
   runOperation,
   type UnitWithStates,
   type WaitGoal,
   type WaitProgressEvent,
 } from '@cluster/fleet-ops'
-import {
-  deriveUnitFailureReason,
-  machineLabel,
-  pluralize,
-  primaryUnitState,
-  readKnownMachinesOrNone,
-} from '@cluster/fleet-ops/internal'
+import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import { machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { describeFailure, printErrorLines, printStderr } from './messages.ts'
 import { machineFormatFor } from './text-style.ts'

@@ -5,14 +5,13 @@
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import type { AwaitedUnit, StartEvent, StepEvent } from '@cluster/fleet-ops'
+import { deriveUnitFailureReason, primaryUnitState } from '@cluster/fleet-ops'
 import {
-  deriveUnitFailureReason,
   hasRestartJobFailed,
-  primaryUnitState,
   renderFailureReasons,
   targetStateByVerb,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptMs } from '../flags.ts'
 import { printHint, printStderr } from './messages.ts'

@@ -2,7 +2,7 @@
 import { startProgress } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import type { MachinesById, UnprotectedUnit } from '@cluster/fleet-ops'
-import { withMachineLabels } from '@cluster/fleet-ops/internal'
+import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 import { printStderr, withoutRepeats } from './messages.ts'
 

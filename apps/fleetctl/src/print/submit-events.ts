@@ -2,19 +2,15 @@
 
 import { type ConfirmationFlags, confirm, exitCodes, isInterruption } from '@cluster/cli'
 import {
+  findOwners,
   type SubmitCommandName,
   type SubmitEvent,
   type SubmitOptions,
   type SubmittedUnit,
   submitUnits,
 } from '@cluster/fleet-ops'
-import {
-  findOwners,
-  isTemplate,
-  submissionErrorText,
-  submissionNoticeText,
-  suggestArgumentFix,
-} from '@cluster/fleet-ops/internal'
+import { suggestArgumentFix } from '@cluster/fleet-ops/internal'
+import { isTemplate, submissionErrorText, submissionNoticeText } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { ownedText } from '../shared/confirm-units.ts'
 import { describeFailure, printErrorLines, printFailure, printHint, printLogLine, printStderr } from './messages.ts'

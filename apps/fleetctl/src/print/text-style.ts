@@ -2,7 +2,7 @@
 
 import { createTerminalColors, renderTable, type TerminalColors } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
-import { machineIdAndAddress, machineLabel } from '@cluster/fleet-ops/internal'
+import { machineIdAndAddress, machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 
 export type TextStyle = {

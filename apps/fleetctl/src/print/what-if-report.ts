@@ -2,17 +2,17 @@
 
 import { wrapText } from '@cluster/cli'
 import type { ClusterLoadSummary, MachinesById, Prediction, UnplacedUnit } from '@cluster/fleet-ops'
+import { groupBy } from '@cluster/fleet-ops/internal'
 import {
   describePrediction,
   formatFileLine,
-  groupBy,
   joinTruncated,
   machineLabel,
   pluralize,
   stickyRemedy,
   unprotectedText,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import { renderTruncatedTable, type TextStyle } from './text-style.ts'
 

@@ -10,15 +10,15 @@ import type {
   UnitHealth,
   VerifiedPlacementFix,
 } from '@cluster/fleet-ops'
+import { deriveUnitFailureReason } from '@cluster/fleet-ops'
 import {
-  deriveUnitFailureReason,
   groupPlacementReasons,
   joinTruncated,
   machineLabel,
   pluralize,
   renderFailureDetails,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { cordonNotes } from './cordon-notes.ts'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'

@@ -7,9 +7,9 @@ import {
   describeOutcome,
   describeStep,
   executeSetup,
-  type Host,
   prepareSetup,
   refusalError,
+  type SetupHost,
   type SetupRequest,
 } from '@cluster/machine-setup'
 import type { CommandContext } from '../context.ts'
@@ -55,7 +55,7 @@ export async function runSetup(context: CommandContext, flags: SetupFlags, reque
   return printDone(context, ...describeOutcome(outcome, token && joinLine(token)))
 }
 
-const hostOf = async (context: CommandContext, { timeout = 0, ...flags }: SetupFlags): Promise<Host> => ({
+const hostOf = async (context: CommandContext, { timeout = 0, ...flags }: SetupFlags): Promise<SetupHost> => ({
   configFile: flags.config,
   stateDirectory: flags.dir,
   machineId: { given: flags.machineId, own: await context.host.machineId() },

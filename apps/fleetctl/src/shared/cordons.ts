@@ -1,8 +1,8 @@
 /** `fleetctl cordon` and `uncordon`. Each machine's change is reported, even if a later one fails. */
 
 import { confirm, confirmationFlags, exitCodes, type Preview, printJson } from '@cluster/cli'
-import { predict, readMirror } from '@cluster/fleet-ops'
-import { findMachines, machineLabel, planQuestions, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { findMachines, planQuestions, predict, readKnownMachines, readMirror } from '@cluster/fleet-ops'
+import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -1,14 +1,16 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
 
 import { type Command, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
-import { resolveNames, type StopEvent, stopUnits } from '@cluster/fleet-ops'
 import {
   deriveUnitFailureReason,
   findUnitStates,
   isActiveOrChanging,
   planStop,
-  renderFailureReasons,
-} from '@cluster/fleet-ops/internal'
+  resolveNames,
+  type StopEvent,
+  stopUnits,
+} from '@cluster/fleet-ops'
+import { renderFailureReasons } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { blockFlags, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

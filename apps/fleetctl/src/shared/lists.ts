@@ -9,8 +9,9 @@ import {
   printUsageError,
   stringFlag,
 } from '@cluster/cli'
-import { type MachinesById, resolveNames } from '@cluster/fleet-ops'
-import { compileName, findMachines, parseName, suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
+import { compileName, findMachines, type MachinesById, parseName, resolveNames } from '@cluster/fleet-ops'
+import { suggestNames } from '@cluster/fleet-ops/internal'
+import { unknownNameText } from '@cluster/fleet-ops/internal/text'
 import { nearestWords } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, tableFlags, watchFlag } from '../flags.ts'

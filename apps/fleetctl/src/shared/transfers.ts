@@ -2,25 +2,24 @@
 import { type ConfirmationFlags, confirm, exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
 import {
+  findUpMachine,
   followTransfer,
+  hasLostItsHome,
   type MachinesById,
+  readKnownMachines,
+  requireOneUnit,
   runOperation,
   type TransferEvent,
   type TransferOutcome,
 } from '@cluster/fleet-ops'
+import { timeLeftMs, unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   conflictReason,
   describeTransfer,
   describeTransferPlan,
-  findUpMachine,
-  hasLostItsHome,
-  readKnownMachines,
   renderTransferOutcome,
-  requireOneUnit,
   shellQuoted,
-  timeLeftMs,
-  unknownNameError,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import {
   printDone,

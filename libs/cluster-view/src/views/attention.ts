@@ -4,9 +4,10 @@
  */
 
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
-import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import { joinTruncated } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { Cluster } from '../cluster.ts'
 import { showRemedy } from '../remedy.ts'
 import type { Tone } from '../status.ts'

@@ -7,8 +7,8 @@ import {
   joinTruncated,
   quadletSuffix,
   unprotectedText,
-} from '@cluster/fleet-ops/internal'
-import { groupOf } from '@cluster/rollout/internal'
+} from '@cluster/fleet-ops/internal/text'
+import { groupOf } from '@cluster/rollout'
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import { checkStandaloneUnit, classifyUnitChange, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { scenarioOf } from '../action-prediction.ts'

@@ -1,6 +1,6 @@
 /** The names that a reader can choose for a log or for usage, and the machines that have the units of one. */
 import { compareNames, resolveMirroredName } from '@cluster/fleet-ops/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { Cluster } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'
 import { backgroundView, computedView } from '../view.ts'

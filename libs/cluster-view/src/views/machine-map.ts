@@ -4,7 +4,9 @@
  */
 
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { compareNames, findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
+import { findStoreMembers, isMachineUp } from '@cluster/fleet-ops'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import { joinTruncated } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
 import { architectureKey } from '@cluster/scheduler/internal'
 import type { Cluster } from '../cluster.ts'

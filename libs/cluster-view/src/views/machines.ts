@@ -1,6 +1,8 @@
 /** The list of machines, with what can be done to a selection. */
 import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
-import { compareNames, formatAge, isMachineUp } from '@cluster/fleet-ops/internal'
+import { isMachineUp } from '@cluster/fleet-ops'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import { formatAge } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'

@@ -1,7 +1,8 @@
 /** The overview: whether a person must do something. Its verdict is that of `fleetctl status`. */
-import { isQuorumUnknown } from '@cluster/fleet-api/internal'
+import { isQuorumUnknown } from '@cluster/fleet-api/browser'
 import type { ClusterProblem } from '@cluster/fleet-ops'
-import { compareNames, formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import { formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal/text'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
 import { firstSteps } from '../first-steps.ts'

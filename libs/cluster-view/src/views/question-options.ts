@@ -1,6 +1,7 @@
 /** Completes what a person types into a what-if question. */
 import type { Question } from '@cluster/fleet-ops'
-import { compareNames, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import { isTemplate, parseQuestions } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import { countOf, labelTexts, shortUnitName } from '../text.ts'

@@ -1,6 +1,7 @@
 /** The moves that would even out the load, or those of the rebalance that is under way. fleetd makes the plan. */
 import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
-import { compareNames, defaultRebalanceMoves, isMachineUp, openRebalanceMoves } from '@cluster/fleet-ops/internal'
+import { defaultRebalanceMoves, findOpenRebalanceMoves, isMachineUp } from '@cluster/fleet-ops'
+import { compareNames } from '@cluster/fleet-ops/internal'
 import { inSteps } from '../action-effects.ts'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
@@ -16,7 +17,7 @@ const moveLimits = [1, defaultRebalanceMoves, 10, 25]
 /** Up to this many machines, those whose load does not change are listed too. */
 const machinesMax = 30
 
-const openMovesOf = ({ snapshot }: Cluster) => openRebalanceMoves(snapshot().steps)
+const openMovesOf = ({ snapshot }: Cluster) => findOpenRebalanceMoves(snapshot().steps)
 
 export const rebalanceView = joinedView(
   {

@@ -1,16 +1,15 @@
 /** The store: how many members may fail, and the certificates and backups that go with it. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/internal'
+import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/browser'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
+import { ifSupported, undefinedIfNotFound } from '@cluster/fleet-ops/internal'
 import {
   describeFaultTolerance,
   describeStoreMember,
   formatAge,
   formatUtcMinute,
-  ifSupported,
   storeMemberAddress,
-  undefinedIfNotFound,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import type { Cluster } from '../cluster.ts'
 import { showProblem, showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'

@@ -1,28 +1,17 @@
 /** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
 import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
 import {
-  compareNames,
-  describeTransfer,
-  failedBackup,
-  failedRestore,
+  findActiveTransfer,
   findBackup,
-  findSimilarUnitNames,
-  formatAge,
-  groupBy,
+  findBackupFailure,
+  findFailedRestore,
   isGlobalUnit,
   listTimers,
-  shellQuoted,
-  storedUnitSource,
-  transferUnderWay,
-} from '@cluster/fleet-ops/internal'
-import { hashOptions } from '@cluster/unit-file'
-import {
-  expandFleetSpecifiers,
-  parseFleetName,
-  shortHash,
-  triggeredUnitName,
-  withDefaultServiceSuffix,
-} from '@cluster/unit-file/internal'
+} from '@cluster/fleet-ops'
+import { compareNames, findSimilarUnitNames, groupBy } from '@cluster/fleet-ops/internal'
+import { describeTransfer, formatAge, shellQuoted, storedUnitSource } from '@cluster/fleet-ops/internal/text'
+import { hashOptions, triggeredUnitName } from '@cluster/unit-file'
+import { expandFleetSpecifiers, parseFleetName, shortHash, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
@@ -243,7 +232,7 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
   const [lastMs, result] = [timer?.lastMs ?? stored?.atMs, timer?.result ?? stored?.result]
   const partner = names[isTimer ? 1 : 0]
   const backup = findBackup(cluster.details.homes, unit.name)
-  const transfer = transferUnderWay(backup) ?? failedRestore(backup)
+  const transfer = findActiveTransfer(backup) ?? findFailedRestore(backup)
   const facts: readonly (Fact | false)[] = [
     timer?.nextMs !== undefined && { term: 'Next run', text: `in ${formatAge(timer.nextMs - nowMs)}` },
     lastMs !== undefined && {
@@ -252,7 +241,7 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
     },
     backup !== undefined && {
       term: 'Last backup',
-      text: `${backup.latest ? `${formatAge(nowMs - backup.latest.atMs)} ago` : 'none yet'}${failedBackup(backup) ? '; the last attempt has failed' : ''}`,
+      text: `${backup.latest ? `${formatAge(nowMs - backup.latest.atMs)} ago` : 'none yet'}${findBackupFailure(backup) ? '; the last attempt has failed' : ''}`,
     },
     transfer !== undefined && { term: 'Data', text: cluster.withLabels(describeTransfer(transfer)) },
     health !== undefined && { term: 'Health check', text: health.status },

@@ -1,8 +1,9 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
-import { compareNames, createLoadOnlyCheck, formatAge } from '@cluster/fleet-ops/internal'
+import { compareNames, createLoadOnlyCheck } from '@cluster/fleet-ops/internal'
+import { formatAge } from '@cluster/fleet-ops/internal/text'
 import { groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'

@@ -1,17 +1,14 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
-import { type Prediction, predict, type Question } from '@cluster/fleet-ops'
+import { type Prediction, planQuestions, predict, type Question } from '@cluster/fleet-ops'
+import { compareNames, predictMoves, type QuestionScenario } from '@cluster/fleet-ops/internal'
 import {
-  compareNames,
   joinTruncated,
   parseLabelChanges,
   parseQuestions,
-  planQuestions,
-  predictMoves,
-  type QuestionScenario,
   renderQuestions,
   shellQuoted,
   waitForRebootText,
-} from '@cluster/fleet-ops/internal'
+} from '@cluster/fleet-ops/internal/text'
 import { findRemedies } from '@cluster/scheduler'
 import { createPlannerYielding } from '@cluster/scheduler/internal'
 import type { Action } from '../actions.ts'

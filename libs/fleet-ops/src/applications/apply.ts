@@ -1,6 +1,8 @@
 /** `apply` of `FleetOps`: build, plan, commit and wait, with every failure as an error. */
+
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
+import type { SourceTree } from '@cluster/rollout'
 import { createSourceTree, type SourceEntry } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'
@@ -10,9 +12,9 @@ import { buildApplication } from '../files/build-application.ts'
 import { runOperation } from '../wait/poll.ts'
 import { type CommitOptions, commitRevision } from './commit-revision.ts'
 import { renderApplicationOutcome } from './outcome-text.ts'
-import { planRevision } from './plan-revision.ts'
+import type { PlanOptions } from './plan-revision.ts'
+import { type ApplicationPreview, previewApplication } from './preview.ts'
 import { readRevisionFacts } from './revision-facts.ts'
-import { findChangedSecrets } from './secret-values.ts'
 import { watchApplication } from './watch-application.ts'
 
 /**
@@ -21,17 +23,19 @@ import { watchApplication } from './watch-application.ts'
  */
 export type ApplicationFiles = Readonly<Record<string, string | Uint8Array | SourceEntry>>
 
-/** Builds a revision from `files` and commits it. Resolves to the committed plan. */
-export async function commitFiles(
+const isTree = (files: ApplicationFiles | SourceTree): files is SourceTree => typeof files.get === 'function'
+
+/** Builds a revision from `files`, and plans it. */
+export async function previewFiles(
   context: OpsContext,
   name: string,
-  files: ApplicationFiles,
-  options: CommitOptions,
-): Promise<ApplicationPlan> {
+  files: ApplicationFiles | SourceTree,
+  options: PlanOptions,
+): Promise<ApplicationPreview> {
   const built = await buildApplication({
     name,
     directoryName: name,
-    files: createSourceTree(files),
+    files: isTree(files) ? files : createSourceTree(files),
     ...(await readRevisionFacts(context, options.secrets)),
   })
   if (!built.ok) {
@@ -39,9 +43,17 @@ export async function commitFiles(
     const lines = errors.map(({ path, line, message }) => `${path === '' ? name : `${path}:${line}`}: ${message}`)
     throw new FleetOpsError('fleet-ops/invalid-unit', lines.join('\n'), { hint: errors[0]?.remedy })
   }
-  const { changed } = await findChangedSecrets(context, name, built.value.secrets)
-  const named = { ...options, isNamed: true, secrets: { ...changed, ...options.secrets } }
-  const plan = await planRevision(context, name, built.value.revision, named)
+  return await previewApplication(context, built.value, { ...options, isNamed: true })
+}
+
+/** Builds a revision from `files` and commits it. Resolves to the committed plan. */
+export async function commitFiles(
+  context: OpsContext,
+  name: string,
+  files: ApplicationFiles | SourceTree,
+  options: CommitOptions,
+): Promise<ApplicationPlan> {
+  const { plan, content, secrets } = await previewFiles(context, name, files, options)
   if (plan.refusals.length > 0) {
     const lines = plan.refusals.map(({ text, reasons = [] }) => [text, ...reasons].join('\n  '))
     throw new FleetOpsError('fleet-ops/refused', lines.join('\n'), { hint: plan.refusals[0]?.hint })
@@ -50,7 +62,7 @@ export async function commitFiles(
     const hint = 'pass mayPrune to do that'
     throw new FleetOpsError('fleet-ops/refused', `this would remove ${plan.pruned.join(', ')}`, { hint })
   }
-  return await commitRevision(context, plan, built.value, named)
+  return await commitRevision(context, plan, content, { ...options, isNamed: true, secrets })
 }
 
 /** Waits until the update of a committed plan is done or paused for a canary, and throws at any other outcome. */

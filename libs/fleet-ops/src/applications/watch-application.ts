@@ -2,7 +2,7 @@
 
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { failedRestore, transferUnderWay } from '../data/backups.ts'
+import { findActiveTransfer, findFailedRestore } from '../data/backups.ts'
 import {
   type ApplicationEvent,
   type ApplicationGoal,
@@ -49,10 +49,10 @@ export async function* watchApplication(
       if (outcome !== undefined || !isPaused || goal.kind !== 'revision') return outcome !== undefined
       const { backups = [] } = await fleet.listHomes(signal)
       for (const backup of backups.filter(({ application }) => application === name)) {
-        const transfer = transferUnderWay(backup)
+        const transfer = findActiveTransfer(backup)
         if (transfer !== undefined) yield { kind: 'transferring', unit: backup.unit, transfer, waitsFor: [] }
         // The update would wait for these units for ever.
-        if (failedRestore(backup) !== undefined) outcome ??= { kind: 'restore-failed', status, backup }
+        if (findFailedRestore(backup) !== undefined) outcome ??= { kind: 'restore-failed', status, backup }
       }
       return outcome !== undefined
     },

@@ -26,7 +26,7 @@ async function retryWhileUnavailable<Value>(context: OpsContext, request: () => 
   }
 }
 
-/** @throws FleetApiError */
+/** Lists the certificates with their machines. It retries for 20 s while members change theirs. @throws FleetApiError */
 export async function readCertifiedMachines(context: OpsContext): Promise<CertifiedMachines> {
   const read = () => Promise.all([context.fleet.authority(context.signal), readKnownMachines(context)])
   const [{ certificates }, known] = await retryWhileUnavailable(context, read)
@@ -78,6 +78,12 @@ async function waitForAuthority(
 /** The outcome of a wait for the CA. `pending` are the machines that have not done their part. */
 export type AuthorityOutcome = { readonly isDone: boolean; readonly pending: readonly string[] }
 
+/** The options of a wait for the CA. */
+export type AuthorityWaitOptions = {
+  /** Default: no limit. The change goes on after a timeout. */
+  readonly timeoutMs?: number | undefined
+}
+
 /** How long machines that are up get to confirm a revocation. */
 const confirmationMs = 10_000
 
@@ -98,12 +104,12 @@ export async function waitForRevocations(
   })
 }
 
-/** Renews all certificates, and waits for the machines that are up. The others get theirs when they return. */
+/** Renews all certificates, and waits for the machines that are up. The others get theirs when they return. @throws FleetApiError */
 export async function renewCertificates(
   context: OpsContext,
-  machines: MachinesById,
-  timeoutMs: number | undefined,
+  { timeoutMs }: AuthorityWaitOptions = {},
 ): Promise<AuthorityOutcome> {
+  const { machines } = await readCertifiedMachines(context)
   await context.fleet.renewCertificates(context.signal)
   const isPending = ({ isRenewing }: FleetCertificate) => isRenewing
   const isDone = (pending: readonly string[]) => !pending.some((id) => isMachineUp(machines.get(id)))
@@ -113,8 +119,13 @@ export async function renewCertificates(
 /**
  * Replaces the CA by one that is made now, and waits for the end. A rotation that is in progress is finished first: its
  * new CA may be known to a member that has been revoked since. After a timeout, the current rotation goes on by itself.
+ *
+ * @throws FleetApiError
  */
-export async function rotateAuthority(context: OpsContext, timeoutMs: number | undefined): Promise<AuthorityOutcome> {
+export async function rotateAuthority(
+  context: OpsContext,
+  { timeoutMs }: AuthorityWaitOptions = {},
+): Promise<AuthorityOutcome> {
   const { fleet, signal } = context
   const rotate = async (): Promise<AuthorityOutcome> => {
     const next = await retryWhileUnavailable(context, () => fleet.rotateAuthority(signal))

@@ -2,7 +2,7 @@
 
 import type { FleetBackup } from '@cluster/fleet-api/browser'
 import { conflictReason, type OpsContext } from '../context.ts'
-import { transferUnderWay } from '../data/backups.ts'
+import { findActiveTransfer } from '../data/backups.ts'
 import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'
 import { createDrainCheck, type DrainResult, type DrainState } from '../effects/drain.ts'
 import { type ClusterMirror, refreshMirror, toClusterMirror } from '../mirror/cluster-mirror.ts'
@@ -34,7 +34,7 @@ export type DrainOptions = {
 }
 
 /** The backup sets whose units are on these machines. */
-export const backupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
+export const findBackupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
   homes.backups?.filter(({ unit }) => machineIds.includes(units.get(unit)?.machineId ?? '')) ?? []
 
 /** The cluster as if these sets were not sticky, to predict where a drain with data takes them. */
@@ -61,7 +61,7 @@ export async function* drain(
     await fleet.cordon({ machineId, drain: true, ...(isForced && { isForced }) }, signal)
     yield { kind: 'cordoned', machineId }
   }
-  if (movesData) yield* moveData(context, backupsOn(before, machineIds), options)
+  if (movesData) yield* moveData(context, findBackupsOn(before, machineIds), options)
   const check = createDrainCheck(before, machineIds, { isForced: isForced === true })
   const read = async (elapsedMs: number) => check(await refreshMirror(context, before), elapsedMs)
   let latest: DrainResult | undefined
@@ -87,7 +87,7 @@ async function* moveData(
   for (const backup of backups) {
     const { unit } = backup
     try {
-      const isMoving = transferUnderWay(backup)?.kind === 'move'
+      const isMoving = findActiveTransfer(backup)?.kind === 'move'
       const reply = isMoving
         ? backup
         : await context.fleet.startTransfer(unit, { kind: 'move', isForced }, context.signal)

@@ -1,13 +1,19 @@
 /** Follows a rebalance, which the leader carries out by itself. */
 
 import type { OpsContext } from '../context.ts'
-import { judgeRebalanceMove, type Move, openRebalanceMoves, type RebalanceMoveOutcome } from '../effects/rebalance.ts'
+import {
+  findOpenRebalanceMoves,
+  judgeRebalanceMove,
+  type PlannedMove,
+  type RebalanceMoveOutcome,
+} from '../effects/rebalance.ts'
 import { poll } from '../wait/poll.ts'
 import { stepWaitsOf } from './step-progress.ts'
 
 /** How many units a rebalance moves at most, unless it is told otherwise. */
 export const defaultRebalanceMoves = 5
 
+/** The progress of `followRebalance`. */
 export type RebalanceEvent =
   | ({ readonly kind: 'ended' } & RebalanceMoveOutcome)
   /** `waitsFor`: why the next step has not begun. */
@@ -20,15 +26,15 @@ export type RebalanceEvent =
  */
 export function followRebalance(
   context: OpsContext,
-  moves: readonly Move[],
-  timeoutMs?: number,
+  moves: readonly PlannedMove[],
+  { timeoutMs }: { readonly timeoutMs?: number | undefined } = {},
 ): AsyncGenerator<RebalanceEvent, boolean> {
   const { fleet, signal } = context
   const left = new Set(moves)
   return poll<RebalanceEvent>(context, {
     async *attempt() {
       const steps = await fleet.listSteps(signal)
-      const open = new Set(openRebalanceMoves(steps).map(({ unit }) => unit))
+      const open = new Set(findOpenRebalanceMoves(steps).map(({ unit }) => unit))
       for (const move of left) {
         if (open.has(move.movesWith ?? move.unit)) continue
         const [unit, states] = await Promise.all([

@@ -1,6 +1,6 @@
 /** Tells which steps the leader has under way, and what the next ones wait for. */
 import type { FleetSteps } from '@cluster/fleet-api/browser'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 
 /** Why the next steps of these units' groups wait, one line for each group. */
 export function stepWaitsOf({ groups }: FleetSteps, units: readonly string[]): readonly string[] {

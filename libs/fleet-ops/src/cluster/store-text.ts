@@ -1,6 +1,6 @@
 /** The sentences about the store and its members. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { isQuorumUnknown } from '@cluster/fleet-api/internal'
+import { isQuorumUnknown } from '@cluster/fleet-api/browser'
 import type { Remedy } from '../health/remedy.ts'
 import { pluralize } from '../text.ts'
 

@@ -1,11 +1,14 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
+
 import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
+import { conflictReason } from '../context.ts'
 import { judgeReboot } from '../effects/reboot.ts'
 import type { ClusterProblem } from '../health/problem.ts'
 import { rebootProblem } from '../health/reboot-checks.ts'
 import { poll } from '../wait/poll.ts'
 
+/** The progress of `waitForReboots`. */
 export type RebootEvent =
   /** A reboot has another state, or waits for something else. */
   | { readonly kind: 'changed'; readonly reboot: FleetReboot }
@@ -13,6 +16,7 @@ export type RebootEvent =
   /** fleetd or the store does not answer, as while it reboots. The wait goes on. */
   | { readonly kind: 'unavailable' }
 
+/** The machines of `waitForReboots`, by what has become of their reboots. */
 export type RebootOutcome = {
   readonly rebooted: readonly string[]
   readonly cancelled: readonly string[]
@@ -24,6 +28,7 @@ export type RebootOutcome = {
   readonly problem?: ClusterProblem | undefined
 }
 
+/** When `waitForReboots` gives up. The reboots go on. */
 export type RebootWaitOptions = {
   readonly timeoutMs?: number | undefined
   /** Ends the wait when this machine gets its slot: for a caller that runs on it. */
@@ -96,14 +101,37 @@ export async function* waitForReboots(
   return { ...ended, pending: [...pending.keys()], hasReached, problem }
 }
 
-/** A role for one machine may use only the route for one machine. @throws FleetApiError */
+/**
+ * Queues machines, given by full ID. The leader drains and reboots one at a time. `isForced` ends running jobs.
+ *
+ * @throws FleetApiError `fleet-api/refused`; then no machine is queued
+ */
 export function requestReboots(
   { fleet, signal }: OpsContext,
   machineIds: readonly string[],
   options: { readonly isDryRun?: boolean; readonly isForced?: boolean } = {},
 ): Promise<{ readonly warnings: readonly string[] }> {
   const [first = '', second] = machineIds
+  // A role for one machine may use only the route for one machine.
   return second === undefined
     ? fleet.requestReboot(first, options, signal)
     : fleet.requestReboots({ machineIds, ...options }, signal)
+}
+
+/**
+ * Takes reboots from the client's `listReboots` out of the queue, and yields each with fleetd's `refusal`, if any. A machine
+ * that is shutting down needs `isForced`.
+ *
+ * @throws FleetApiError
+ */
+export async function* cancelReboots(
+  { fleet, signal }: OpsContext,
+  queued: readonly FleetReboot[],
+  { isForced }: { readonly isForced?: boolean | undefined } = {},
+): AsyncGenerator<FleetReboot & { readonly refusal: string | undefined }, void> {
+  // The end of the queue goes first. Otherwise the leader would give a freed slot to a machine that is to be cancelled.
+  for (const reboot of queued.toReversed()) {
+    const request = fleet.cancelReboot(reboot.machineId, isForced ? { isForced } : {}, signal)
+    yield { ...reboot, refusal: await request.then(() => undefined, conflictReason) }
+  }
 }

@@ -17,15 +17,15 @@ export const findBackup = (homes: FleetHomes | undefined, unit: string): FleetBa
   homes?.backups?.find(({ units }) => units.includes(unit))
 
 /** The transfer of a set, unless it has ended. */
-export const transferUnderWay = (backup: FleetBackup | undefined): DataTransfer | undefined =>
+export const findActiveTransfer = (backup: FleetBackup | undefined): DataTransfer | undefined =>
   backup?.transfer?.phase === 'done' || backup?.transfer?.phase === 'failed' ? undefined : backup?.transfer
 
 /** The restore of a set, if it has failed and has left the units without usable data. */
-export const failedRestore = (backup: FleetBackup | undefined): DataTransfer | undefined =>
+export const findFailedRestore = (backup: FleetBackup | undefined): DataTransfer | undefined =>
   backup?.transfer?.phase === 'failed' && backup.transfer.keepsStopped ? backup.transfer : undefined
 
 /** Why the last backup has failed, unless a move has made a good one since. */
-export const failedBackup = ({ lastRun, latest }: FleetBackup): BackupFailure | undefined =>
+export const findBackupFailure = ({ lastRun, latest }: FleetBackup): BackupFailure | undefined =>
   (latest?.atMs ?? 0) > (lastRun?.endedAtMs ?? 0) ? undefined : lastRun?.failure
 
 const command = (...words: readonly (string | undefined)[]): string => ['fleetctl', ...words].filter(Boolean).join(' ')
@@ -87,7 +87,7 @@ export const describeTransfer = ({ kind, to, phase, failure }: DataTransfer): st
 
 /** One line for `status`: the age of the newest copy, and the transfer that is under way. */
 export function describeBackup(backup: FleetBackup, nowMs: number): string {
-  const transfer = transferUnderWay(backup)
+  const transfer = findActiveTransfer(backup)
   return `${backup.unit}: ${describeNewestCopy(backup, nowMs)}${transfer ? `; ${describeTransfer(transfer)}` : ''}`
 }
 

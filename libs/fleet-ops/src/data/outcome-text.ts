@@ -1,6 +1,6 @@
 /** What a transfer will do, and how a backup or a transfer has ended, in words. Machines are named by their full ID. Pure. */
 import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser'
-import { isBackupUnit } from '@cluster/rollout/internal'
+import { isBackupUnit } from '@cluster/rollout'
 import { shellQuoted } from '../text.ts'
 import {
   type BackupEvent,

@@ -1,6 +1,7 @@
 /** Makes a backup now: starts the service of a backup set, and waits for the result of that run. */
 import type { ApplicationStatus, FleetBackup, FleetUnitState } from '@cluster/fleet-api/browser'
-import { destroyingRefusal, isBackupUnit } from '@cluster/rollout/internal'
+import { isBackupUnit } from '@cluster/rollout'
+import { destroyingRefusal } from '@cluster/rollout/internal'
 import { conflictReason, ifSupported, type OpsContext } from '../context.ts'
 import { instancesOf } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
@@ -13,10 +14,10 @@ import { deriveUnitFailureReason, isActiveOrChanging } from '../wait/unit-status
 import {
   type BackupEvent,
   type BackupOutcome,
-  failedRestore,
+  findActiveTransfer,
   findBackup,
+  findFailedRestore,
   restoreCommand,
-  transferUnderWay,
 } from './backups.ts'
 
 type Limit = { readonly timeoutMs?: number | undefined }
@@ -69,9 +70,9 @@ export async function* runBackup(
     const backup = findBackup(await fleet.listHomes(signal), job)
     const state = states.find(({ machineId }) => machineId === stored?.machineId)
     if (backup === undefined) return failed('it no longer has Backup=')
-    if (failedRestore(backup)) return failed('it has no complete data', `restore it: ${restoreCommand(unit)}`)
+    if (findFailedRestore(backup)) return failed('it has no complete data', `restore it: ${restoreCommand(unit)}`)
     const isRunning = state !== undefined && isActiveOrChanging(state)
-    const transfer = transferUnderWay(backup)
+    const transfer = findActiveTransfer(backup)
     if (transfer && !isRunning && run?.check === undefined)
       return failed(`a ${transfer.kind} is under way`, 'wait until "fleetctl data list" no longer shows it')
     if (state === undefined || (run !== undefined && state.machineId !== run.machine))

@@ -1,8 +1,7 @@
 /** Decides how far a drain has come, and whether it is done. */
 
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
-import { describeWait } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout/internal'
+import { describeWait, groupOf } from '@cluster/rollout'
 import { type FleetSnapshot, isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'

@@ -4,17 +4,18 @@ import { type FleetSteps, type FleetUnit, type FleetUnitState, isUnitReady } fro
 import { rebalanceCause } from '@cluster/rollout/internal'
 import type { RebalanceMove } from '@cluster/scheduler'
 
-export type Move = Pick<RebalanceMove, 'unit' | 'from' | 'to'> & { readonly movesWith?: string | undefined }
+/** One move of a rebalance. `from` and `to` are machine IDs; `movesWith` is the unit that takes a companion along. */
+export type PlannedMove = Pick<RebalanceMove, 'unit' | 'from' | 'to'> & { readonly movesWith?: string | undefined }
 
 /** How a move has ended. `dropped`: it no longer fitted, or was withdrawn. `failed`: the unit has moved, and is not ready. */
-export type RebalanceMoveOutcome = Move & {
+export type RebalanceMoveOutcome = PlannedMove & {
   readonly outcome: 'moved' | 'dropped' | 'failed'
   /** On the new machine. */
   readonly state?: FleetUnitState | undefined
 }
 
 /** The moves of a rebalance that are under way or still to come. */
-export function openRebalanceMoves({ groups, requests }: FleetSteps): readonly Move[] {
+export function findOpenRebalanceMoves({ groups, requests }: FleetSteps): readonly PlannedMove[] {
   const underWay = groups.flatMap(({ steps }) => steps).filter(({ cause }) => cause.kind === rebalanceCause)
   const open = [...underWay, ...requests.filter(({ cause }) => cause === rebalanceCause)]
   return [...new Map(open.map(({ unit, machineId = '', to = '' }) => [unit, { unit, from: machineId, to }])).values()]
@@ -22,7 +23,7 @@ export function openRebalanceMoves({ groups, requests }: FleetSteps): readonly M
 
 /** The outcome of a move that is no longer open. */
 export function judgeRebalanceMove(
-  move: Move,
+  move: PlannedMove,
   { unit, states }: { readonly unit: FleetUnit | undefined; readonly states: readonly FleetUnitState[] },
 ): RebalanceMoveOutcome {
   const state = states.find(({ machineId }) => machineId === move.to)

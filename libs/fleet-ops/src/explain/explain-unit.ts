@@ -2,7 +2,7 @@
 
 import { catchUnsupportedRoute } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'

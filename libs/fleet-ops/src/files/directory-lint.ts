@@ -28,7 +28,8 @@ import { readApplication } from './read-application.ts'
 import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
 
-type DirectoryLintInput = {
+/** The files to lint, and the means to read what lies beside them. */
+export type LintSources = {
   /** The files to report on. */
   readonly asked: readonly LintFile[]
   /** The arguments that are directories, normalized: with a slash at the end, or empty for `./`. */
@@ -78,7 +79,7 @@ export function listFilesToLint({ name, tree }: LocalDirectory) {
   return { paths: files.sort(), unusable, hidden, isDropInDirectory: isForDropIns(`/${name}/`) }
 }
 
-export async function readDirectoriesForLint(input: DirectoryLintInput): Promise<DirectoryLint> {
+export async function readDirectoriesForLint(input: LintSources): Promise<DirectoryLint> {
   const asked = input.asked.map(({ path, text }) => ({
     path,
     text: typeof text === 'string' ? text : decodeBytes(text),
@@ -108,7 +109,7 @@ export async function readDirectoriesForLint(input: DirectoryLintInput): Promise
       const moved = findings.flatMap((finding) => moveToSource(finding, units.get(finding.path), texts))
       const added = problems
         .filter(({ path }) => texts.has(path) || isInside(path))
-        .map((each) => toFinding(each, texts))
+        .map((each) => toLintFinding(each, texts))
       const keyOf = ({ path, range, message }: LintFinding): string =>
         `${path}:${range.start.line}:${range.start.column}:${message}`
       const said = new Set(moved.map(({ path, message }) => `${path}:${message}`))
@@ -132,7 +133,7 @@ const resolvedByStart: ReadonlySet<string> = new Set(['UF070', 'UF119', 'UF131']
  * A directory is an application, and so is a file with a key that only `apply` accepts. A directory without unit files of
  * its own may be a collection, so its subdirectories are tried.
  */
-async function findScopes(asked: readonly QuadletFile[], input: DirectoryLintInput): Promise<readonly Scope[]> {
+async function findScopes(asked: readonly QuadletFile[], input: LintSources): Promise<readonly Scope[]> {
   const { directories, files } = input
   const isForApply = ({ text }: QuadletFile): boolean =>
     text.includes('[X-Fleet]') && needsApply({ options: readOptionsOrEmpty(text) })
@@ -243,7 +244,7 @@ const wholeLine = (line: number, text = '') => ({
 })
 
 /** A problem of `apply` or `start` as a finding, which marks the whole line if `texts` has its file. */
-export function toFinding(
+export function toLintFinding(
   { path, line, severity, message, remedy }: SourceProblem,
   texts: ReadonlyMap<string, string>,
 ) {

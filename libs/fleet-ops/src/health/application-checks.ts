@@ -1,6 +1,6 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
 import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { isFailingLater } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'

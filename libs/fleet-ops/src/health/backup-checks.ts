@@ -1,14 +1,14 @@
 /** Reports backups that fail or are late, and tells a pause for a backup or a transfer from an outage. Pure. */
 import type { FleetBackup, UnitStatusKind } from '@cluster/fleet-api/browser'
-import { isBackupUnit } from '@cluster/rollout/internal'
+import { isBackupUnit } from '@cluster/rollout'
 import {
   backupCommand,
   describeNewestCopy,
   describeTransfer,
-  failedBackup,
-  failedRestore,
+  findActiveTransfer,
+  findBackupFailure,
+  findFailedRestore,
   restoreCommand,
-  transferUnderWay,
 } from '../data/backups.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -49,14 +49,14 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
   const isResuming = (backup: FleetBackup): boolean =>
     hasJustBackedUp(backup) && backup.units.some((unit) => isStarting(healthOf.get(unit)))
   const inProgress = backups.flatMap((backup): WorkInProgress | [] => {
-    const transfer = transferUnderWay(backup)
+    const transfer = findActiveTransfer(backup)
     if (transfer) return { about: backup.unit, cause: { kind: transfer.kind, message: describeTransfer(transfer) } }
     return isBackingUp(backup) || isResuming(backup)
       ? { about: backup.unit, cause: { kind: 'backup', message: 'backup' } }
       : []
   })
   const awaitsData = (backup: FleetBackup | undefined): boolean =>
-    backup?.transfer?.keepsStopped === true || transferUnderWay(backup)?.kind === 'restore'
+    backup?.transfer?.keepsStopped === true || findActiveTransfer(backup)?.kind === 'restore'
   return {
     problems,
     inProgress,
@@ -65,7 +65,7 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
       const backup = setOf.get(name)
       if (backup === undefined) return false
       if (reason?.kind === 'paused') return true
-      const phase = transferUnderWay(backup)?.phase
+      const phase = findActiveTransfer(backup)?.phase
       if (phase === 'final' || phase === 'install' || phase === 'switch') return pauseStates.includes(kind)
       if (isBackingUp(backup)) return kind === 'stopping' || isStarting(health)
       return hasJustBackedUp(backup) && isStarting(health)
@@ -93,7 +93,7 @@ export function backupProblem(
 ): ClusterProblem | undefined {
   const { unit: about, job, lateAtMs = Infinity } = backup
   const again = (command: string) => ({ text: 'to try again', command })
-  const restore = failedRestore(backup)
+  const restore = findFailedRestore(backup)
   if (restore !== undefined) {
     const { failure } = restore
     const summary = `stays stopped, because its restore has failed: ${failure?.text}`
@@ -113,11 +113,12 @@ export function backupProblem(
   const service = healthOf(job)
   // No backup can be made now, and no data is written. A lost home is a problem of its own.
   const isAway = service?.kind === 'inactive' || ['machine-lost', 'no-machine'].includes(service?.reason?.kind ?? '')
-  if (isAway || transferUnderWay(backup)) return undefined
+  if (isAway || findActiveTransfer(backup)) return undefined
   const age = describeNewestCopy(backup, nowMs)
   // A run that was killed has left no result.
   const ended = service?.kind === 'failed' ? { text: `${job} has failed`, ...service.reason } : undefined
-  const failure = failedBackup(backup) ?? (ended && { kind: 'failed' as const, text: ended.text, hint: ended.hint })
+  const failure =
+    findBackupFailure(backup) ?? (ended && { kind: 'failed' as const, text: ended.text, hint: ended.hint })
   if (failure !== undefined) {
     const reasons = [age, ...(failure.hint ? [failure.hint] : [])]
     const text = subjectText(

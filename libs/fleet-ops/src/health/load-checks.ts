@@ -4,7 +4,7 @@ import { fleetRankOnly } from '@cluster/scheduler'
 import { findExceededLimits, findExcesses } from '@cluster/scheduler/internal'
 import { toFleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
-import { openRebalanceMoves } from '../effects/rebalance.ts'
+import { findOpenRebalanceMoves } from '../effects/rebalance.ts'
 import { pluralize } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
@@ -29,7 +29,7 @@ export function limitProblems({ units, knownMachines }: ClusterFacts): readonly 
 
 /** A note on the rebalance that is under way, if there is one. */
 export function rebalanceNotes({ steps }: ClusterFacts): readonly string[] {
-  const units = steps === undefined ? [] : openRebalanceMoves(steps).map(({ unit }) => unit)
+  const units = steps === undefined ? [] : findOpenRebalanceMoves(steps).map(({ unit }) => unit)
   if (steps === undefined || units.length === 0) return []
   const waits = stepWaitsOf(steps, units).map((wait) => `; waiting for ${wait}`)
   return [

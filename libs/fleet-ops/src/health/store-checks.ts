@@ -3,7 +3,7 @@
  * member or survives the loss of one. Pure.
  */
 
-import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/internal'
+import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import { storeMemberAddress } from '../cluster/store-text.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'

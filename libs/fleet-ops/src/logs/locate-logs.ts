@@ -3,7 +3,7 @@
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import type { OpsContext } from '../context.ts'
-import { findUnits, machinesWithUnit } from '../units/lookup.ts'
+import { findMachinesWithUnit, findUnits } from '../units/lookup.ts'
 
 export type LogLocation = { readonly unit: string; readonly machineId: string }
 
@@ -28,7 +28,7 @@ export async function locateLogs(
   const machines = machinesById(listed)
   const places = await Promise.all(
     [...units.values()].map(async (unit) => {
-      const ids = await machinesWithUnit(fleet, unit, signal)
+      const ids = await findMachinesWithUnit(fleet, unit, signal)
       const own = ids.filter((id) => machines.has(id)).map((machineId) => ({ unit: unit.name, machineId }))
       // While a unit is being rescheduled, keep reading the old machine, which logs its shutdown.
       const isBetween = own.length === 0 && !isGlobalUnit(unit.name, unit.options)

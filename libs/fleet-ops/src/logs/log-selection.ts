@@ -12,7 +12,7 @@ export function parseLogPriority(text: string): number | undefined {
 }
 
 /** The units that a name selects in `streamLogs`. */
-export const logSubjectOf = ({ kind, name }: ParsedName): Pick<LogStreamQuery, 'unit' | 'application'> =>
+export const toLogSubject = ({ kind, name }: ParsedName): Pick<LogStreamQuery, 'unit' | 'application'> =>
   kind === 'application' ? { application: name } : { unit: name }
 
 /** Whether the log of a name may have lines of several units, so that each line must name its own. */

@@ -5,7 +5,8 @@
 
 import type { UnitStatusKind } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { fitsBudget, groupOf, instanceName } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
+import { fitsBudget, instanceName } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import { indexCompanions, leavesByStep } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'

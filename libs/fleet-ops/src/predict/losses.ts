@@ -1,5 +1,5 @@
 /** What the loss of machines would do to the store, the engine, the brake and spares. */
-import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/internal'
+import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { applyRescheduleBrake, type EngineTask } from '@cluster/scheduler'
 import { findStoreMembers } from '../cluster/store-members.ts'

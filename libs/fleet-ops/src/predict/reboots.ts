@@ -1,5 +1,5 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
-import { canAcknowledge } from '@cluster/fleet-api/internal'
+import { canAcknowledge } from '@cluster/fleet-api/browser'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'

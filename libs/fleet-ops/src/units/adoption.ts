@@ -1,9 +1,12 @@
 /** Decides which running units of a host the cluster can adopt, and compares adopted units with their local files. */
 
-import { checkUnit, type UnitOption } from '@cluster/unit-file'
+import { checkUnit, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { readAtMostOne, renderUnitProblem } from '@cluster/unit-file/internal'
-import type { HostUnit } from '@cluster/unit-manager/internal'
+import type { HostUnit } from '@cluster/unit-manager'
+import type { OpsContext } from '../context.ts'
+import type { OperationEvents } from '../events.ts'
 import { isTemplate } from '../files/unit-argument.ts'
+import { pollUnits, type WaitProgressEvent } from '../wait/poll-units.ts'
 
 /** The cluster depends on these services, so it must not manage them. */
 const neededByFleet = /^(fleetd|flanneld|kvd|etcd|cloudinit)(@.*)?\.service$/
@@ -31,6 +34,42 @@ export function planAdoption(
     const other = needed.neededBy.find(stays)
     verdicts.set(needed, `${other} needs it at boot, before fleetd runs; name both to take them over together`)
   }
+}
+
+/** The options of `adoptUnit`. */
+export type AdoptOptions = {
+  /** Replaces the host's files by this text: `takeOverHostUnit` of `@cluster/systemd`. */
+  readonly takeOver: (text: string) => Promise<void>
+  /** Limit of the wait for fleetd's report. Default: none. */
+  readonly timeoutMs?: number | undefined
+}
+
+/**
+ * Hands a running unit of this host to the cluster, without a restart.
+ *
+ * @returns false if fleetd has not reported the unit in time; it is adopted nevertheless
+ * @throws FleetApiError; the error of `takeOver`, after the unit has been removed from the cluster again
+ */
+export async function* adoptUnit(
+  context: OpsContext,
+  { own: { name }, options }: AdoptionCandidate,
+  { takeOver, timeoutMs }: AdoptOptions,
+): OperationEvents<WaitProgressEvent> {
+  // Submitting it as `launched` first is safe: the agent ignores a unit while the host has its own unit file for it.
+  await context.fleet.putUnit(name, { options, targetState: 'launched' }, context.signal)
+  try {
+    await takeOver(renderOptions(options))
+  } catch (error) {
+    await context.fleet.deleteUnit(name)
+    throw error
+  }
+  const timedOut = yield* pollUnits(context, {
+    names: [name],
+    goal: 'adopted',
+    check: (_, { unit }) => ({ isDone: unit?.currentState === 'launched' }),
+    timeoutMs,
+  })
+  return timedOut.length === 0
 }
 
 /** Checks that the cluster can take over a local unit, and adds `MachineID=`. Otherwise returns the reason as text. */

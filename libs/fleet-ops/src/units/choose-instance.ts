@@ -1,7 +1,8 @@
 /** Chooses the unit in which `exec` and `run` start a command. */
-import { type FleetUnit, type FleetUnitState, isUnitRunning, unitStatusOf } from '@cluster/fleet-api/browser'
+import { type FleetUnit, isHealthyStatus, isUnitRunning } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { findUnitStates } from './lookup.ts'
+import { readUnitStatuses } from '../health/status.ts'
+import type { UnitHealth } from '../health/unit-health.ts'
 import { requireOneUnit } from './require-name.ts'
 import { resolveName } from './resolve-names.ts'
 
@@ -10,21 +11,28 @@ import { resolveName } from './resolve-names.ts'
  *
  * @throws the errors of `requireOneUnit`
  */
-export async function chooseUnit(context: OpsContext, typed: string) {
+export async function chooseUnit(
+  context: OpsContext,
+  typed: string,
+): Promise<{ readonly name: string; readonly isChosen: boolean }> {
   const { kind, units } = await resolveName(context, typed)
-  const names = units.map(({ name }) => name)
-  const instance =
-    kind === 'template' ? bestInstance(units, await findUnitStates(context.fleet, names, context.signal)) : undefined
+  const instance = kind === 'template' ? bestInstance(units, await readUnitStatuses(context)) : undefined
   return { name: (instance ?? (await requireOneUnit(context, typed))).name, isChosen: instance !== undefined }
 }
 
-/** The first instance that serves; otherwise one that runs, one that is loaded, or any. */
-function bestInstance(units: readonly FleetUnit[], states: readonly FleetUnitState[]): FleetUnit | undefined {
-  const byName = new Map(units.map((unit) => [unit.name, unit]))
-  const placed = states.filter(({ name, machineId }) => (byName.get(name)?.machineId ?? machineId) === machineId)
-  const preferences = [(state: FleetUnitState) => unitStatusOf({ state }).isReady, isUnitRunning, () => true]
+const preferences: readonly ((health: UnitHealth) => boolean)[] = [
+  (health) => health.isReady && isHealthyStatus(health),
+  ({ isReady }) => isReady,
+  ({ state }) => state !== undefined && isUnitRunning(state),
+  ({ state }) => state !== undefined,
+]
+
+/** The first instance that is ready and healthy; otherwise one that is ready, one that runs, one that is loaded, or any. */
+function bestInstance(units: readonly FleetUnit[], healths: readonly UnitHealth[]): FleetUnit | undefined {
+  // A stray is a copy on a machine that should not have the unit, and an unknown one has an old state.
+  const current = healths.filter(({ kind }) => kind !== 'stray' && kind !== 'unknown')
   for (const isPreferred of preferences) {
-    const names = new Set(placed.filter(isPreferred).map(({ name }) => name))
+    const names = new Set(current.filter(isPreferred).map(({ name }) => name))
     const found = units.find(({ name }) => names.has(name))
     if (found !== undefined) return found
   }

@@ -1,8 +1,8 @@
 /** Keeps `start` and `restart` from running a job that the operator has not named by itself. */
 import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
 import { isPlainOneshot } from '@cluster/fleet-api/internal'
-import { groupOf } from '@cluster/rollout/internal'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { groupOf } from '@cluster/rollout'
+import { triggeredUnitName } from '@cluster/unit-file'
 import { ifSupported, type OpsContext } from '../context.ts'
 import type { UnitSelection } from './resolve-names.ts'
 

@@ -3,7 +3,7 @@
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { ifSupported, type OpsContext } from '../context.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'
@@ -79,7 +79,7 @@ export async function findUnitsToDestroy(
 }
 
 /** IDs of the machines that publish a state for the unit. For a non-global unit, only its assigned machine counts. */
-export async function machinesWithUnit(
+export async function findMachinesWithUnit(
   fleet: FleetClient,
   { name, options, machineId }: FleetUnit,
   signal?: AbortSignal,

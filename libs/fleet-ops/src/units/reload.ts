@@ -1,4 +1,5 @@
 /** Runs `ExecReload=`: one unit at a time, and a global unit one machine at a time. The first failure ends it. */
+
 import {
   catchUnsupportedRoute,
   type FleetUnit,
@@ -7,12 +8,14 @@ import {
   isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api/browser'
+import type { UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'
 import { pollUnits, type WaitProgressEvent } from '../wait/poll-units.ts'
 import { deriveUnitFailureReason } from '../wait/unit-status.ts'
 import { findUnitStates } from './lookup.ts'
+import type { UnitSelection } from './resolve-names.ts'
 
 /** What `reloadUnits` reports. `remaining` are the units, and `remainingMachines` the machines, that it has left alone. */
 export type ReloadEvent =
@@ -27,6 +30,7 @@ export type ReloadEvent =
       readonly remainingMachines: readonly string[]
     }
 
+/** The options of `reloadUnits`. */
 export type ReloadOptions = {
   /** Limit of each wait. Absent: no limit. */
   readonly timeoutMs?: number | undefined
@@ -34,7 +38,20 @@ export type ReloadOptions = {
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
 }
 
-/** Reloads the units in the order given, wherever they run, and waits for each reload before it begins the next. */
+const isReloadSetting = ({ name, value }: UnitOption): boolean => name === 'ExecReload' || value === 'notify-reload'
+
+/** The units that were named, and those of an application or a pattern that can reload. If none can, all: the first then fails. */
+export function selectUnitsToReload({ units, implied }: UnitSelection): readonly FleetUnit[] {
+  const able = units.filter(({ name, options }) => !implied.has(name) || options.some(isReloadSetting))
+  return able.length > 0 ? able : units
+}
+
+/**
+ * Reloads the units in the order given, wherever they run, and waits for each reload before it begins the next.
+ *
+ * @returns false after a `reload-failed` event
+ * @throws FleetApiError
+ */
 export async function* reloadUnits(
   context: OpsContext,
   units: readonly FleetUnit[],

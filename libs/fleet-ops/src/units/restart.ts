@@ -4,7 +4,7 @@
  */
 import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'

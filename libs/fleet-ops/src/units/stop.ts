@@ -3,7 +3,7 @@
  * units if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
 import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'

@@ -2,7 +2,7 @@
 
 import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { TargetState } from '@cluster/scheduler'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'

@@ -1,6 +1,6 @@
 /** Follows the leader while it restarts units, or gives them new texts, one instance at a time. Writes nothing. */
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { hashOptions, readFleetSettings } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'

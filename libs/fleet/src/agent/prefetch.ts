@@ -5,8 +5,7 @@
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
 import { isKvError } from '@cluster/kv'
 import { type Clock, describeError, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
-import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { isLoginSecret } from '@cluster/unit-file/internal'
+import { isLoginSecret, readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import {
   type ContainerImage,
   classifyActiveState,

@@ -5,9 +5,10 @@
 
 import type { UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { MachineTask } from '@cluster/scheduler'
-import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
+import { readAtMostOne } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { StoredUnitCommand } from '../registry/codec.ts'

@@ -8,6 +8,8 @@ import {
   type Application,
   commitProposal,
   describeRevisionCause,
+  groupOf,
+  isInstanceAffected,
   type Plan,
   type Proposal,
   proposeApply,
@@ -15,6 +17,7 @@ import {
   proposeScale,
   type Refusal,
   type Revision,
+  revisionInstances,
   type SecretVersions,
 } from '@cluster/rollout'
 import {
@@ -22,15 +25,12 @@ import {
   bindSecrets,
   encodeRevision,
   foreignUnitRefusals,
-  groupOf,
-  isInstanceAffected,
   isLargeFile,
   mayNeedSecrets,
   missingSecretRefusals,
   newestNumber,
   promoteApplication,
   proposeSecretChange,
-  revisionInstances,
   revisionSecrets,
   sha256Hex,
   sharedResourceRefusals,
@@ -38,8 +38,7 @@ import {
   wantedRevision,
   withGivenSecrets,
 } from '@cluster/rollout/internal'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { isLoginSecret } from '@cluster/unit-file/internal'
+import { isLoginSecret, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'

@@ -11,15 +11,8 @@ import {
   type Refusal,
   type StoredApplication,
 } from '@cluster/rollout'
-import {
-  createPredecessorFinder,
-  groupOf,
-  instanceName,
-  isInstanceAffected,
-  replicaCount,
-  revisionInstances,
-  tiedGroups,
-} from '@cluster/rollout/internal'
+import { createPredecessorFinder, instanceName, replicaCount, tiedGroups } from '@cluster/rollout/internal'
+import { groupOf, isInstanceAffected, revisionInstances } from '@cluster/rollout'
 import { type ExplainOptions, explain, fleetRankOnly, type Planner, type Unit } from '@cluster/scheduler'
 import {
   createPlannerYielding,

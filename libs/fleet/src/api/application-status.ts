@@ -7,18 +7,18 @@ import {
   type Application,
   describeRevisionCause,
   describeWait,
+  groupOf,
   type Revision,
   type RevisionGroup,
   type RevisionRecord,
+  revisionInstances,
   type StoredApplication,
 } from '@cluster/rollout'
 import {
   changedSources,
   findDowngrades,
-  groupOf,
   isLargeFile,
   keptAfterFailure,
-  revisionInstances,
   wantedRecord,
   wantedRevision,
 } from '@cluster/rollout/internal'

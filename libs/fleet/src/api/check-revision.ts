@@ -2,12 +2,13 @@
 import {
   type FileEntry,
   groupInstances,
+  groupOf,
   type Proposal,
   type Refusal,
   type Revision,
   type RevisionGroup,
 } from '@cluster/rollout'
-import { encodeRevision, groupOf, instanceName, isLargeFile, revisionLimits } from '@cluster/rollout/internal'
+import { encodeRevision, instanceName, isLargeFile, revisionLimits } from '@cluster/rollout/internal'
 import { checkUnit, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'

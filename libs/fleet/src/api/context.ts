@@ -111,7 +111,7 @@ export type ApiContext = {
   readonly trouble: () => unknown
   /** Renders the metrics for `/metrics` in Prometheus' text format. Absent if metrics are off. */
   readonly metricsText?: (() => Promise<string>) | undefined
-  /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
+  /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreClient`). */
   readonly openFeeds?: OpenFeeds | undefined
   readonly logs?: RemoteLogs | undefined
   /** Absent when the API runs without a daemon. */

@@ -5,7 +5,7 @@
  * @see docs/decisions/055-host-paths.md
  */
 import type { Application, GroupPlan } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { findHostPaths } from '@cluster/unit-file/internal'

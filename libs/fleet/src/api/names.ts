@@ -1,8 +1,8 @@
 /** `GET names`, an extension of fleet's API, and the refusal of a unit whose name is taken. */
 import { clusterDomain } from '@cluster/dns/internal/zone'
 import { isClusterError } from '@cluster/prelude'
-import { servesName } from '@cluster/rollout'
-import { findNameConflict, groupOf, hasName, nameOfUnit } from '@cluster/rollout/internal'
+import { groupOf, servesName } from '@cluster/rollout'
+import { findNameConflict, hasName, nameOfUnit } from '@cluster/rollout/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'

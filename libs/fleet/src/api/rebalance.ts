@@ -3,8 +3,8 @@
  * it. So the leader needs no other record, and the client may go away.
  */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { describeWait, type StepRequest } from '@cluster/rollout'
-import { groupOf, isUpdating, rebalanceCause } from '@cluster/rollout/internal'
+import { describeWait, groupOf, type StepRequest } from '@cluster/rollout'
+import { isUpdating, rebalanceCause } from '@cluster/rollout/internal'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
 import { schedulableClusterState } from '../leader/placement/incremental-plan.ts'
 import { companionsOf } from '../leader/placement/placement-queries.ts'

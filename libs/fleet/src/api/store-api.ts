@@ -1,8 +1,9 @@
 /** The API without a daemon, served directly from the store. `fleetctl --driver=etcd` uses it. */
 
-import type { Handler } from '@cluster/http/internal/portable'
+import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
+import { createFleetClient, createInProcessTransport, withRequestLog } from '@cluster/fleet-api/internal'
 import type { Kv } from '@cluster/kv'
-import { type Clock, silentLogger, silentMeter } from '@cluster/prelude'
+import { type Clock, isClusterError, silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'
 import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
@@ -22,7 +23,36 @@ export type StoreApiOptions = {
   readonly onFailure: (error: unknown) => void
 }
 
-export const createStoreApi = (options: StoreApiOptions): Handler => createApi(createStoreContext(options))
+/** The options of `createStoreClient`. */
+export type StoreClientOptions = Omit<StoreApiOptions, 'kv' | 'onFailure'> & {
+  /** The store's address in error messages. */
+  readonly endpoint: string
+  /** Gets a line before and after each request. */
+  readonly onRequestLog?: ((line: string) => void) | undefined
+}
+
+/**
+ * A client that runs the API's handlers in this process, with full access. The cluster's daemons see its writes. If the
+ * store fails, its methods reject with `fleet-api/unreachable`.
+ */
+export function createStoreClient(kv: Kv, { endpoint, onRequestLog, ...options }: StoreClientOptions): FleetClient {
+  let failure: unknown
+  const onFailure = (error: unknown): void => {
+    failure = error
+  }
+  const api = createInProcessTransport(createApi(createStoreContext({ ...options, kv, onFailure })))
+  const send = withRequestLog(api, '(on the store) ', onRequestLog)
+  const hint = /:(49153|2381)(\/|,|$)/.test(endpoint)
+    ? `${endpoint} looks like fleetd, not the store: leave out --driver=etcd`
+    : undefined
+  return createFleetClient(endpoint, async (request) => {
+    const answer = await send(request)
+    // Report the store's own error instead of an HTTP 5xx, since no fleetd is involved.
+    if (answer.status < 500 || !isClusterError(failure)) return answer
+    if (failure.code === 'kv/aborted') throw new FleetApiError('fleet-api/aborted', 'the request was aborted')
+    throw new FleetApiError('fleet-api/unreachable', 'the store cannot do it now', { cause: failure, hint })
+  })
+}
 
 /** The context of handlers that have only the store. */
 export function createStoreContext({ kv, prefix, version, clock, onFailure }: StoreApiOptions): ApiContext {

@@ -1,7 +1,7 @@
 /** Listing, reading and destroying units. Source: docs/rules/fleet.md §8. */
 
 import type { FleetUnit } from '@cluster/fleet-api'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { byteLength, parseFleetName } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import {

@@ -1,7 +1,15 @@
 /** `what-if`, an extension of fleet's API: the prediction of `@cluster/fleet-ops`, on a mirror of the registry. */
 import type { WhatIfQuestion } from '@cluster/fleet-api'
-import { type ClusterMirror, predict, toClusterMirror, toFleetSnapshot, type WhatIfScenario } from '@cluster/fleet-ops'
-import { describeReasonGroup, newMachineChange, parseQuestions, planQuestions } from '@cluster/fleet-ops/internal'
+import {
+  type ClusterMirror,
+  planQuestions,
+  predict,
+  toClusterMirror,
+  toFleetSnapshot,
+  type WhatIfScenario,
+} from '@cluster/fleet-ops'
+import { newMachineChange } from '@cluster/fleet-ops/internal'
+import { describeReasonGroup, parseQuestions } from '@cluster/fleet-ops/internal/text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { describeApplications } from './application-status.ts'
 import type { RouteHandler } from './context.ts'

@@ -1,7 +1,7 @@
 /** Gives `unitStatusOf` the facts of a view. Pure. */
 import { type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
 import { type ClusterView, type RegistryUnit, unitCurrentState } from './cluster-view.ts'
 
 const triggersByUnits = new WeakMap<object, ReadonlyMap<string | undefined, readonly RegistryUnit[]>>()

@@ -1,5 +1,5 @@
 /** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, preferred machines, drains and spares. Pure. */
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { type PlacementFacts, type Unit, unitFromText } from '@cluster/scheduler'
 import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
 import { isMachineLacking } from '@cluster/unit-file/internal'

@@ -12,10 +12,10 @@ import {
 } from '@cluster/trust/files'
 import { previewJoin } from '@cluster/trust/internal'
 import type { Admission, Application, Facts } from '../facts.ts'
-import type { Host } from '../host.ts'
+import type { SetupHost } from '../host.ts'
 
 /** Changes nothing: a key that the machine lacks is made in memory. */
-export function previewAdmission(host: Host, facts: Facts, application: Application): Promise<Admission> {
+export function previewAdmission(host: SetupHost, facts: Facts, application: Application): Promise<Admission> {
   const { id, hostName, paths } = facts.machine
   return askMembers(host, facts, application, async (target, isNewKey) => {
     const { request } = await (isNewKey ? peekNextMachineCsr : peekMachineCsr)(
@@ -28,7 +28,7 @@ export function previewAdmission(host: Host, facts: Facts, application: Applicat
 }
 
 /** Gets a certificate and stores it. */
-export function obtainCertificate(host: Host, facts: Facts, application: Application): Promise<Admission> {
+export function obtainCertificate(host: SetupHost, facts: Facts, application: Application): Promise<Admission> {
   const { id, hostName, paths } = facts.machine
   const files = resolveTrustDirectoryPaths(paths.trust)
   return askMembers(host, facts, application, async (target, isNewKey) => {
@@ -46,7 +46,7 @@ const retryMs = 1000
 
 /** The answer of the first member that gives one. The machine keeps its key, unless that was revoked or is another machine's. */
 async function askMembers(
-  { clock, signal, notify, timeoutMs = Infinity }: Host,
+  { clock, signal, notify, timeoutMs = Infinity }: SetupHost,
   { machine, token }: Facts,
   { urls, localAddress, needsNewKey, waitsFor }: Application,
   send: (target: JoinTarget, isNewKey: boolean) => Promise<Admission>,

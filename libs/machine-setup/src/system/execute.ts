@@ -12,7 +12,7 @@ import { systemRandom } from '@cluster/prelude/system'
 import { foundCluster, readdressMember, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { Facts } from '../facts.ts'
 import { type Settings, withSettings } from '../fleet-conf.ts'
-import type { Host } from '../host.ts'
+import type { SetupHost } from '../host.ts'
 import { asidePath, filesBesideStore, kvdDataDirectory } from '../layout.ts'
 import type { Outcome } from '../outcome.ts'
 import { refusalError } from '../refusal.ts'
@@ -36,7 +36,7 @@ type Learned = { readonly facts?: Facts; readonly token?: SetupResult['token'] }
  * @throws MachineSetupError; TrustError; KvError; errors of the file system
  */
 export async function executeSetup(
-  host: Host,
+  host: SetupHost,
   { request, facts, steps, outcome }: PreparedSetup,
 ): Promise<SetupResult> {
   let token: SetupResult['token']
@@ -52,7 +52,7 @@ export async function executeSetup(
   return { outcome, token }
 }
 
-async function perform(host: Host, facts: Facts, step: Step): Promise<Learned | undefined> {
+async function perform(host: SetupHost, facts: Facts, step: Step): Promise<Learned | undefined> {
   const { clock, signal } = host
   const { store, trust } = facts.machine.paths
   const files = resolveTrustDirectoryPaths(trust)

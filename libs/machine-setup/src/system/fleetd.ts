@@ -3,28 +3,30 @@ import { existsSync } from 'node:fs'
 import { readFile, readlink } from 'node:fs/promises'
 import { connectFleet, defaultEndpoint, type FleetClient, isFleetApiError } from '@cluster/fleet-api'
 import { match } from 'ts-pattern'
-import type { Host } from '../host.ts'
+import type { SetupHost } from '../host.ts'
 import { filesBesideStore } from '../layout.ts'
 import { MachineSetupError, refusalError } from '../refusal.ts'
 import type { Goal } from '../step.ts'
 
-export const systemctlSucceeds = async ({ runProgram, signal }: Host, ...args: readonly string[]): Promise<boolean> =>
-  (await runProgram(['systemctl', '--quiet', ...args], signal)) === 0
+export const systemctlSucceeds = async (
+  { runProgram, signal }: SetupHost,
+  ...args: readonly string[]
+): Promise<boolean> => (await runProgram(['systemctl', '--quiet', ...args], signal)) === 0
 
-export async function runSystemctl(host: Host, ...args: readonly string[]): Promise<void> {
+export async function runSystemctl(host: SetupHost, ...args: readonly string[]): Promise<void> {
   if (await systemctlSucceeds(host, ...args)) return
   const hint = 'see: journalctl -u fleetd'
   throw new MachineSetupError('machine-setup/systemctl-failed', `"systemctl ${args.join(' ')}" failed`, { hint })
 }
 
 /** The ID of fleetd's current run, which may still be starting; `''` if it is stopped. */
-export const readInvocation = ({ root = '' }: Host): Promise<string> =>
+export const readInvocation = ({ root = '' }: SetupHost): Promise<string> =>
   readlink(`${root}/run/systemd/units/invocation:fleetd.service`).catch(() => '')
 
 type Read<Value> = (fleet: FleetClient) => Promise<Value | undefined>
 
 /** The result of `read`; undefined if fleetd does not answer, or refuses. The socket starts a fleetd that is stopped. */
-export async function askFleetd<Value>({ root = '' }: Host, read: Read<Value>): Promise<Value | undefined> {
+export async function askFleetd<Value>({ root = '' }: SetupHost, read: Read<Value>): Promise<Value | undefined> {
   await using fleet = connectFleet({
     endpoint: `unix://${root}${new URL(defaultEndpoint).pathname}`,
     timeoutMs: 10_000,
@@ -39,7 +41,7 @@ export async function askFleetd<Value>({ root = '' }: Host, read: Read<Value>): 
  * Starts or restarts fleetd, also for later boots. It waits until the old process has ended, but not until the new one is
  * ready, because that may wait for other members.
  */
-export async function restartFleetd(host: Host): Promise<void> {
+export async function restartFleetd(host: SetupHost): Promise<void> {
   const { clock, signal } = host
   const old = await readInvocation(host)
   // A pattern matches only units that are loaded. For the name of one that is not, systemctl prints an error.
@@ -53,7 +55,7 @@ export async function restartFleetd(host: Host): Promise<void> {
 }
 
 /** Polls fleetd until `read` gives a value. @throws `machine-setup/timeout`; the errors of `read` that are not the API's */
-export async function pollFleetd<Value>(host: Host, what: string, read: Read<Value>): Promise<Value> {
+export async function pollFleetd<Value>(host: SetupHost, what: string, read: Read<Value>): Promise<Value> {
   const { clock, signal, timeoutMs = Infinity } = host
   const deadlineMs = clock.monotonicMs() + timeoutMs
   while (clock.monotonicMs() < deadlineMs) {
@@ -67,7 +69,7 @@ export async function pollFleetd<Value>(host: Host, what: string, read: Read<Val
 }
 
 /** @throws `machine-setup/timeout`; `machine-setup/refused` if fleetd refuses to continue alone */
-export async function waitForGoal(host: Host, store: string, goal: Goal): Promise<void> {
+export async function waitForGoal(host: SetupHost, store: string, goal: Goal): Promise<void> {
   const { signal } = host
   const isHealthy = async (fleet: FleetClient) => (await fleet.health(signal)) !== undefined
   const isReached = (fleet: FleetClient): Promise<boolean> =>

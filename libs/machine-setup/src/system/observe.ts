@@ -25,7 +25,7 @@ import { siblingUrl } from '@cluster/trust/internal/ports'
 import { match } from 'ts-pattern'
 import type { Answers, Facts, Machine, Question, RequestOf, SetupRequest } from '../facts.ts'
 import { parseSettings } from '../fleet-conf.ts'
-import type { Host } from '../host.ts'
+import type { SetupHost } from '../host.ts'
 import {
   defaultFirstPort,
   defaultPaths,
@@ -49,12 +49,12 @@ export type PreparedSetup = Procedure & { readonly request: SetupRequest; readon
  *
  * @throws TrustError if a member refuses or cannot be reached, or a backup cannot be used; errors of the file system
  */
-export const prepareSetup = async (host: Host, request: SetupRequest): Promise<PreparedSetup | Refused> =>
+export const prepareSetup = async (host: SetupHost, request: SetupRequest): Promise<PreparedSetup | Refused> =>
   await planWithAnswers(host, request, { machine: await observeMachine(host) })
 
 /** Plans, and answers the plan's questions until it has none. */
 export async function planWithAnswers(
-  host: Host,
+  host: SetupHost,
   request: SetupRequest,
   facts: Facts,
 ): Promise<PreparedSetup | Refused> {
@@ -71,7 +71,7 @@ export const readIfPresent = (path: string): Promise<string | undefined> =>
     error.code === 'ENOENT' ? undefined : Promise.reject(error),
   )
 
-export async function observeMachine(host: Host): Promise<Machine> {
+export async function observeMachine(host: SetupHost): Promise<Machine> {
   const { configFile, machineId, root = '' } = host
   const settings = parseSettings((await readIfPresent(configFile)) ?? '')
   const defaults = defaultPaths(host.stateDirectory)
@@ -123,7 +123,7 @@ export async function observeMachine(host: Host): Promise<Machine> {
   }
 }
 
-function observe(host: Host, facts: Facts, question: Question): Promise<Partial<Answers>> {
+function observe(host: SetupHost, facts: Facts, question: Question): Promise<Partial<Answers>> {
   const { machine } = facts
   const files = resolveTrustDirectoryPaths(machine.paths.trust)
   return match(question)
@@ -188,7 +188,7 @@ async function countKvdMembers(): Promise<number> {
   return (await api.members.list()).length
 }
 
-async function readKeptOut(host: Host): Promise<Answers['keptOut']> {
+async function readKeptOut(host: SetupHost): Promise<Answers['keptOut']> {
   const answer = await askFleetd(host, (fleet) =>
     fleet.engine(host.signal).then(
       () => undefined,
@@ -224,7 +224,7 @@ async function openBackup(path: string): Promise<BackupSource> {
 }
 
 async function readBackup(
-  { askSecret, clock }: Host,
+  { askSecret, clock }: SetupHost,
   { paths }: Machine,
   { backupFile, keyFile, allowsOldKey = false }: RequestOf<'restore'>,
 ): Promise<Answers['backup']> {
@@ -249,7 +249,7 @@ async function readBackup(
 
 const quorumReadMs = 5000
 
-async function observeQuorum(host: Host, machine: Machine, peers: readonly string[]): Promise<Answers['quorum']> {
+async function observeQuorum(host: SetupHost, machine: Machine, peers: readonly string[]): Promise<Answers['quorum']> {
   const { signal } = host
   const { settings, isManaged } = machine
   const readAt = async (peerUrl: string): Promise<boolean> => {

@@ -15,7 +15,13 @@ import {
   stickyLines,
   unitsNamedBy,
 } from '@cluster/quadlet/internal'
-import { type MaxUnavailable, readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
+import {
+  type MaxUnavailable,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  renderOptions,
+  triggeredUnitName,
+} from '@cluster/unit-file'
 import {
   containerNameAsPort,
   findFixedContainerNames,
@@ -24,7 +30,6 @@ import {
   matchGlob,
   parseFleetName,
   readRequirements,
-  triggeredUnitName,
 } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'

@@ -15,8 +15,8 @@ import {
   placeOf,
   selectUnitSources,
 } from '@cluster/quadlet/internal'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { decodeBytes, filesPlaceholder, parseFleetName, triggeredUnitName } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
+import { decodeBytes, filesPlaceholder, parseFleetName } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { readContent } from './blob-collector.ts'
 import { type Draft, withLines } from './draft.ts'

@@ -1,7 +1,6 @@
 /** Prepares the units that have `Secret=`. Their texts keep `${FLEET_SECRETS}`: the commit binds the versions. */
-import { readFleetSettings } from '@cluster/unit-file'
+import { isLoginSecret, readFleetSettings } from '@cluster/unit-file'
 import {
-  isLoginSecret,
   isPlainSecret,
   relaxedEscapeWordSyntax,
   secretSetsDirectory,

@@ -1,6 +1,7 @@
 /** A revision with its texts parsed and its groups ordered. It is computed once for each revision. */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { readRequirements, triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
+import { readRequirements } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Revision, RevisionGroup } from '../revision.ts'
 import { groupInstances, tiedGroups } from '../revision-instances.ts'

@@ -5,7 +5,7 @@
 
 import { SetMultimap } from '@cluster/prelude/internal'
 import type { UnitOption } from '@cluster/unit-file'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
 /** A unit with its parsed options. */

@@ -53,7 +53,7 @@ export const addressBugs: readonly PlantedBug[] = [
     name: 'name-leaves-network-unnoticed',
     about: "doctor does not look at other machines' addresses.",
     promise: ['docs/names.md', 'warns if a name leads out of the network'],
-    file: 'libs/fleet-ops/src/doctor/check-address.ts',
+    file: 'libs/machine-setup/src/doctor/check-address.ts',
     find: 'await joined.isRoutedAlike(published)',
     replace: 'true',
     test: ['apps/fleetctl/test/check-computer.test.ts', 'addresses in names'],

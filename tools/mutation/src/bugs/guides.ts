@@ -204,7 +204,7 @@ export const guideBugs: readonly PlantedBug[] = [
     name: 'doctor-skips-containers',
     about: 'doctor does not ask from containers',
     promise: ['docs/names.md', 'checks the setup, also from running containers'],
-    file: 'libs/fleet-ops/src/doctor/check-name-server.ts',
+    file: 'libs/machine-setup/src/doctor/check-name-server.ts',
     find: 'if (!probe.isRoot) return []',
     replace: 'if (probe.isRoot) return []',
     test: ['apps/fleetctl/test/check-computer.test.ts'],

@@ -5,7 +5,7 @@
  */
 import type { ClusterView, RegistryUnit } from '@cluster/fleet'
 import { type AgentUnitReport, isUnitReady } from '@cluster/fleet-api'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import { agentKeys } from '@cluster/scheduler/internal'
 import { keyspace, type Process, type SimMachine, textOn, versionOf, type World } from './world.ts'
 

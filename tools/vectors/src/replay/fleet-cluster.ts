@@ -2,12 +2,14 @@
  * A cluster like the recorded one: three fleetd on one store, each with its own listener, with a fake systemd and a
  * manual clock. Templates in the recordings (`{{m1}}`, `{{m2.ip}}`) are replaced with this cluster's values.
  */
+
 import { Agent } from 'node:http'
 import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
+import { createStoreClient } from '@cluster/fleet'
 import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
-import { type AnyWorld, createStoreBackedClient, openFleetClient } from '@cluster/fleetctl/in-process'
+import { type AnyWorld, openFleetClient } from '@cluster/fleetctl/in-process'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import type { ManualClock } from '@cluster/testing'
@@ -105,7 +107,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     const found =
       endpoint === `http://${storeAddress}`
         ? settings.driver === 'etcd' &&
-          createStoreBackedClient(cluster.store, { prefix: settings.etcdKeyPrefix, clock, endpoint })
+          createStoreClient(cluster.store, { version: 'replay', prefix: settings.etcdKeyPrefix, clock, endpoint })
         : /^unix:\/\/\/(?:var\/)?run\/fleet.sock$|^file:/.test(endpoint)
           ? settings.driver === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)

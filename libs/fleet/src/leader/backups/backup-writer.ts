@@ -1,10 +1,10 @@
 /** The leader keeps a record for each backup set, and carries out moves with data and restores. */
 import { isUnitReady } from '@cluster/fleet-api/browser'
 import { isExecuting } from '@cluster/fleet-api/internal'
+import { groupOf } from '@cluster/rollout'
 import {
   type BackupObservation,
   type BackupRecord,
-  groupOf,
   isTransferring,
   knowsRepository,
   planBackupRecord,

@@ -8,7 +8,8 @@
 
 import { isClusterError } from '@cluster/prelude'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { groupOf, isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
+import { isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'

@@ -3,7 +3,7 @@
  * has read, and those whose time has come. An idle cluster has none. Pure.
  */
 import { SetMultimap } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'

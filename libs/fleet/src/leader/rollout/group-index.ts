@@ -1,9 +1,10 @@
 /** Indexes of the registry by group and by application. They are updated for changed units only. Pure. */
 
 import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
-import { groupOf, unitsThatRestart } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
+import { unitsThatRestart } from '@cluster/rollout/internal'
 import { isReplacing } from '@cluster/scheduler/internal'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 

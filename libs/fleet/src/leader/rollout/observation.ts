@@ -4,7 +4,8 @@
  */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { Observation, ObservedMachine, StoredUnit } from '@cluster/rollout'
-import { groupOf, isTransferring } from '@cluster/rollout/internal'
+import { groupOf } from '@cluster/rollout'
+import { isTransferring } from '@cluster/rollout/internal'
 import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'

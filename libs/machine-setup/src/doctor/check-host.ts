@@ -2,10 +2,10 @@
 
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
+import { pluralize } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import { parseSubnetEnv } from '@cluster/subnet'
 import { defaultSubnetFile, findBridgeOutsideSubnet } from '@cluster/subnet/internal'
-import { pluralize } from '../text.ts'
 import { checkNameServer } from './check-name-server.ts'
 import { checkNetwork, enableNtpCommand } from './check-network.ts'
 import { type HostCheckResult, type HostProbe, resultsAbout } from './host-probe.ts'

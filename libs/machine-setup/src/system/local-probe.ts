@@ -13,21 +13,30 @@ import {
 } from '@cluster/daemon/system'
 import { nameServerName, statusName } from '@cluster/dns/internal/host'
 import { nameServerAddress } from '@cluster/dns/internal/zone'
-import type { FleetClient } from '@cluster/fleet-api'
+import { connectFleet, defaultEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
-import type { HostProbe } from '@cluster/fleet-ops/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
+import type { Clock } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import type { CommandContext } from '../context.ts'
+import type { HostProbe } from '../doctor/host-probe.ts'
+import { parseFleetConf } from '../fleet-conf.ts'
+
+/** The options of `createLocalHostProbe`. */
+export type LocalProbeOptions = {
+  /** Opens a client of this machine's fleetd, which the probe closes. Default: the one of its socket. */
+  readonly openFleet?: (() => Promise<FleetClient & AsyncDisposable>) | undefined
+  readonly clock?: Clock | undefined
+  readonly signal?: AbortSignal | undefined
+}
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 
 const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)))
 
-async function withFleet<T>(context: CommandContext, ask: (fleet: FleetClient) => Promise<T>): Promise<T> {
-  await using fleet = await context.openFleet(context)
+async function withFleet<T>({ openFleet }: LocalProbeOptions, ask: (fleet: FleetClient) => Promise<T>): Promise<T> {
+  await using fleet = (await openFleet?.()) ?? connectFleet({ endpoint: defaultEndpoint })
   return await ask(fleet)
 }
 
@@ -41,7 +50,7 @@ export const resolvesInContainer: HostProbe['resolvesInContainer'] = (pid, serve
   })
 
 /** Creates a probe of the local machine. */
-export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
+export const createLocalHostProbe = (options: LocalProbeOptions = {}): HostProbe => ({
   hostName: hostname(),
   isRoot: process.getuid?.() === 0,
   read: (path) => orUndefined(readFile(path, 'utf8')),
@@ -83,9 +92,9 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
     }
   },
   async publishedAddresses() {
-    const machines = await orUndefined(withFleet(context, (fleet) => fleet.listMachines(context.signal)))
+    const machines = await orUndefined(withFleet(options, (fleet) => fleet.listMachines(options.signal)))
     const conf = parseFleetConf((await orUndefined(readFile(defaultConfigFile, 'utf8'))) ?? '')
-    const ownId = conf('machine_id') || (await context.host.machineId())
+    const ownId = conf('machine_id') || (await orUndefined(readFile('/etc/machine-id', 'utf8')))?.trim()
     return (machines ?? []).flatMap(({ id, hostName, primaryIp }) =>
       primaryIp === '' ? [] : { name: hostName ?? id, address: primaryIp, isLocal: id === ownId },
     )
@@ -93,13 +102,16 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
   parseConfig: parseFleetConf,
   trustFilesIn: resolveTrustDirectoryPaths,
   checkTrustFiles: (directory, isMember) =>
-    checkTrustDirectory(resolveTrustDirectoryPaths(directory), { isMember, nowMs: context.clock.nowMs() }),
+    checkTrustDirectory(resolveTrustDirectoryPaths(directory), {
+      isMember,
+      nowMs: (options.clock ?? systemClock).nowMs(),
+    }),
   ownStoreProblem: async () =>
-    (await orUndefined(withFleet(context, (fleet) => fleet.store(context.signal))))?.localProblem,
+    (await orUndefined(withFleet(options, (fleet) => fleet.store(options.signal))))?.localProblem,
   askFleetd: () =>
-    withFleet(context, async (fleet) => (await fleet.listMachines(context.signal)).length).catch(asError),
+    withFleet(options, async (fleet) => (await fleet.listMachines(options.signal)).length).catch(asError),
   peerUrls: async () => {
-    const store = await orUndefined(withFleet(context, (fleet) => fleet.store(context.signal)))
+    const store = await orUndefined(withFleet(options, (fleet) => fleet.store(options.signal)))
     return store?.members.flatMap((member) => member.peerUrls)
   },
 })

@@ -2,10 +2,10 @@
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
-import { basename, dirname, join, resolve } from 'node:path'
-import { listFilesToLint } from '@cluster/fleet-ops/internal/quadlet'
+import { basename, dirname, join } from 'node:path'
 import { encodeText, type LintFile, type LintTargetFacts } from '@cluster/unit-file'
 import { systemSearchPath, unitTypes } from '@cluster/unit-file/internal'
+import { listFilesToLint } from '../files/directory-lint.ts'
 import { classifyFileError } from './file-error.ts'
 import { tooLarge, unitFileBytesMax } from './local-files.ts'
 import { openDirectory } from './source-tree.ts'
@@ -13,6 +13,7 @@ import { openDirectory } from './source-tree.ts'
 /** A path that cannot be linted, with the reason and the remedy. */
 type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
 
+/** What `findLintFiles` has read, and what it could not read. */
 export type FoundLintFiles = {
   readonly files: readonly LintFile[]
   /** The arguments that are directories, as the paths of their files start. */
@@ -26,7 +27,7 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
   const directories: string[] = []
   const unreadable: UnreadableFile[] = []
   for (const path of paths) {
-    const directory = openDirectory(resolve(path))
+    const directory = openDirectory(path)
     const listed = directory && listFilesToLint(directory)
     if (listed?.isDropInDirectory === false) directories.push(join(path, '_').slice(0, -1))
     if (listed?.paths.length === 0) {
@@ -59,7 +60,7 @@ export async function createLintContext(
   return { systemdVersion, unitExists: (name) => exists(name) || undefined }
 }
 
-/** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. */
+/** Replaces a file atomically. Keeps its mode and owner, and follows a symlink. @throws the errors of the file system */
 export async function writeLintFile({ path, text }: LintFile): Promise<void> {
   const target = await realpath(path)
   const before = await stat(target)

@@ -1,11 +1,13 @@
 /** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
+import { selectDropIns } from '@cluster/unit-file/internal'
+import type { UnitFileReader } from '../files/read-unit-files.ts'
+import type { FileReadResult, FoundDropIn } from '../files/unit-argument.ts'
 import { classifyFileError, unreadable } from './file-error.ts'
 
-/** Size limit of a unit file. By default the store's own limit is much lower. */
+/** Size limit of a unit file, in bytes. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
 
 /** Creates a reader that resolves relative paths against `folder`. */
@@ -16,7 +18,7 @@ export function createFileReader(folder: string): UnitFileReader {
     getOrCreate(listings, path, () => tryOrUndefined(() => readdirSync(path)) ?? [])
   return {
     read: async (path) => readUnit(resolve(folder, path)),
-    dropIns: (path) => readDropIns(resolve(folder, path), path, list),
+    dropIns: async (path) => readDropIns(resolve(folder, path), path, list),
     exists: async (path) => tryOrUndefined(() => statSync(resolve(folder, path))) !== undefined,
     openDirectory: async (path) => (await import('./source-tree.ts')).openDirectory(resolve(folder, path)),
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
@@ -24,17 +26,12 @@ export function createFileReader(folder: string): UnitFileReader {
 }
 
 /** @param asNamed the path as the user typed it, for messages */
-async function readDropIns(
-  path: string,
-  asNamed: string,
-  list: (path: string) => readonly string[],
-): Promise<readonly FoundDropIn[]> {
+function readDropIns(path: string, asNamed: string, list: (path: string) => readonly string[]): readonly FoundDropIn[] {
   const beside = dirname(path)
   const ofType = `${path.slice(path.lastIndexOf('.'))}.d`
   const folders = list(beside).filter((name) => `.${name}`.endsWith(ofType))
   if (folders.length === 0) return []
   const files = folders.flatMap((name) => list(join(beside, name)).map((file) => `${name}/${file}`))
-  const { selectDropIns } = await import('./drop-in-files.ts')
   return selectDropIns(files, basename(path)).map(({ path: place, isOwn }) => ({
     path: join(dirname(asNamed), place),
     isOwn,

@@ -3,8 +3,8 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { readApplication } from '../files/read-application.ts'
 import { createFileReader } from './local-files.ts'
-import { readApplication } from './quadlet-files.ts'
 
 const read = (path: string, name?: string) => readApplication(createFileReader('/'), path, { name })
 

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { resolvesInContainer } from './host-probe.ts'
+import { resolvesInContainer } from './local-probe.ts'
 
 it("Node in a container's network has the flags that keep its inspector from listening", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'host-probe-'))

@@ -14,20 +14,22 @@ import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { err, ok, type Result } from '@cluster/prelude'
 import { blobPathOf, type OciDescriptor, ociConfigSchema, readOciLayout } from '@cluster/rollout/internal'
 import * as v from 'valibot'
-import { refusal } from '../print/messages.ts'
+import { FleetOpsError } from '../errors.ts'
 import { openDirectory } from './source-tree.ts'
 
-type SaveRequest = {
+/** Which image to save, and where. */
+export type SaveImageRequest = {
   readonly image: string
   readonly directory: string
-  /** The engines to look in. */
+  /** The programs to look in: `podman`, `docker` or both. */
   readonly engines: readonly string[]
-  readonly env: NodeJS.ProcessEnv
-  readonly signal: AbortSignal
+  /** Their environment. Default: that of this process. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 /** `newLayers` and `newBytes` count the layers that the directory did not have. Sizes are compressed ones. */
-type SavedImage = {
+export type SavedImage = {
   readonly engine: string
   readonly platform: string
   readonly layers: number
@@ -40,12 +42,15 @@ const archiveSchema = v.strictTuple([v.object({ Config: v.string(), Layers: v.ar
 const oci = 'application/vnd.oci.image'
 const stagingName = '.saving'
 
+const refusal = (message: string, hint?: string) => new FleetOpsError('fleet-ops/refused', message, { hint })
+
 /**
+ * Writes a local image as an OCI directory, which a unit of an application runs without a registry.
  * The directory has the old image until `index.json` is replaced, and the new one from then on.
  *
- * @throws FleetctlError `fleetctl/refused`
+ * @throws FleetOpsError `fleet-ops/refused`
  */
-export const saveImage = (request: SaveRequest): Promise<SavedImage> =>
+export const saveImage = (request: SaveImageRequest): Promise<SavedImage> =>
   writeImage(request).catch((error: unknown) => {
     if (!(error instanceof Error && 'syscall' in error)) throw error
     throw refusal(
@@ -54,7 +59,7 @@ export const saveImage = (request: SaveRequest): Promise<SavedImage> =>
     )
   })
 
-async function writeImage(request: SaveRequest): Promise<SavedImage> {
+async function writeImage(request: SaveImageRequest): Promise<SavedImage> {
   const { image, directory } = request
   const isNew = !existsSync(directory)
   const names = isNew ? [] : await readdir(directory)
@@ -87,10 +92,10 @@ async function writeImage(request: SaveRequest): Promise<SavedImage> {
 }
 
 /** Resolves to a program's output, or to the last line of its errors. */
-const run = ([program = '', ...args]: readonly string[], { env, signal }: SaveRequest) =>
+const run = ([program = '', ...args]: readonly string[], { env, signal }: SaveImageRequest) =>
   new Promise<Result<string, string>>((done, fail) => {
     execFile(program, args, { env, signal }, (error, stdout, stderr) => {
-      if (signal.aborted) return fail(signal.reason)
+      if (signal?.aborted) return fail(signal.reason)
       if (error === null) return done(ok(stdout.trim()))
       const why = error.code === 'ENOENT' ? 'it is not installed' : stderr.trim().split('\n').at(-1) || error.message
       return done(err(`${program}: ${why}`))
@@ -98,7 +103,7 @@ const run = ([program = '', ...args]: readonly string[], { env, signal }: SaveRe
   })
 
 /** Refuses a name that means different images in two engines, because one of them is likely an old build. */
-async function findEngine(request: SaveRequest): Promise<string> {
+async function findEngine(request: SaveImageRequest): Promise<string> {
   const { image, engines } = request
   const answers = await Promise.all(
     engines.map((engine) => run([engine, 'image', 'inspect', '--format', '{{.Id}}', image], request)),
@@ -107,13 +112,16 @@ async function findEngine(request: SaveRequest): Promise<string> {
   const engine = engines.find((_, at) => answers[at]?.ok)
   if (engine === undefined) {
     const reasons = answers.flatMap((answer) => (answer.ok ? [] : `  ${answer.error}`))
-    throw refusal(`There is no image ${image} on this computer.`, ...reasons, 'Build or pull it first, as this user.')
+    throw refusal(
+      [`There is no image ${image} on this computer.`, ...reasons].join('\n'),
+      'Build or pull it first, as this user.',
+    )
   }
   if (ids.size > 1) throw refusal(`podman and docker have different images ${image}.`, 'Choose one with --engine.')
   return engine
 }
 
-async function convertArchive(staging: string, request: SaveRequest): Promise<Omit<SavedImage, 'engine'>> {
+async function convertArchive(staging: string, request: SaveImageRequest): Promise<Omit<SavedImage, 'engine'>> {
   const { image, directory } = request
   const listed = v.safeParse(archiveSchema, JSON.parse(await readFile(join(staging, 'manifest.json'), 'utf8')))
   if (!listed.success)
@@ -156,8 +164,8 @@ async function convertArchive(staging: string, request: SaveRequest): Promise<Om
  * The layers of the image that the directory has, by the digest of their uncompressed content. They are kept as they are,
  * because another version of gzip would give them other hashes, and they would be uploaded again.
  */
-async function readIntactLayers({ directory, signal }: SaveRequest): Promise<Map<string, OciDescriptor>> {
-  const layout = readOciLayout(openDirectory(resolve(directory))?.tree ?? new Map(), '')
+async function readIntactLayers({ directory, signal }: SaveImageRequest): Promise<Map<string, OciDescriptor>> {
+  const layout = readOciLayout(openDirectory(directory)?.tree ?? new Map(), '')
   const intact = new Map<string, OciDescriptor>()
   for (const { layers, diffIds } of layout.ok ? layout.value.images : []) {
     for (const [at, layer] of layers.entries()) {
@@ -172,7 +180,7 @@ async function readIntactLayers({ directory, signal }: SaveRequest): Promise<Map
 /** With containerd's image store, docker exports layers that are compressed already. */
 const compressionByMagic: Readonly<Record<string, string>> = { '1f8b08': 'gzip', '28b52f': 'zstd' }
 
-async function storeLayer(path: string, request: SaveRequest): Promise<OciDescriptor> {
+async function storeLayer(path: string, request: SaveImageRequest): Promise<OciDescriptor> {
   const file = await open(path)
   const { buffer } = await file.read(Buffer.alloc(3), 0, 3, 0).finally(() => file.close())
   const compression = compressionByMagic[buffer.toString('hex')]
@@ -181,7 +189,7 @@ async function storeLayer(path: string, request: SaveRequest): Promise<OciDescri
   return await storeBlob(`${oci}.layer.v1.tar+${compression ?? 'gzip'}`, content, request)
 }
 
-async function storeBlob(mediaType: string, content: Readable, request: SaveRequest): Promise<OciDescriptor> {
+async function storeBlob(mediaType: string, content: Readable, request: SaveImageRequest): Promise<OciDescriptor> {
   const { directory, signal } = request
   const [hash, temporary] = [createHash('sha256'), join(directory, stagingName, '.blob')]
   const file = createWriteStream(temporary, { flush: true })

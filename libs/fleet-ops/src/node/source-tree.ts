@@ -11,24 +11,28 @@ import {
   type Stats,
   statSync,
 } from 'node:fs'
-import { basename, join, relative } from 'node:path'
-import type { LocalDirectory } from '@cluster/fleet-ops'
+import { basename, join, relative, resolve } from 'node:path'
 import { err, ok } from '@cluster/prelude'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
 import { digestChunks, type FileContent, type FileStream, type SourceEntry } from '@cluster/rollout'
+import type { LocalDirectory } from '../files/read-unit-files.ts'
 import { classifyFileError } from './file-error.ts'
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
 
-/** Opens an absolute path. Each file is read at most once, so a revision is consistent with what was checked. */
-export function openDirectory(directory: string): LocalDirectory | undefined {
+/**
+ * Opens a directory; `undefined` if the path leads to none. Each file is read at most once, so a revision is consistent
+ * with what was checked. A link that leaves the directory is an `unusable` entry.
+ */
+export function openDirectory(path: string): LocalDirectory | undefined {
+  const directory = resolve(path)
   if (tryOrUndefined(() => statSync(directory))?.isDirectory() !== true) return undefined
   const root = realpathSync(directory)
   const entries = new Map<string, SourceEntry | undefined>()
   return {
     name: basename(directory),
     realPath: root,
-    tree: { get: (path) => getOrCreate(entries, path, () => readEntry(root, path)) },
+    tree: { get: (file) => getOrCreate(entries, file, () => readEntry(root, file)) },
   }
 }
 

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expandFileGlobs } from '@cluster/fleet-ops/internal'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { expandFileGlobs } from '../files/read-unit-files.ts'
 import { classifyFileError } from './file-error.ts'
 import { createFileReader, unitFileBytesMax } from './local-files.ts'
 

@@ -1,4 +1,4 @@
-import type { FileReadResult } from '@cluster/fleet-ops'
+import type { FileReadResult } from '../files/unit-argument.ts'
 
 /** Maps a file system error to `absent` or `unreadable`. Never throws. */
 export function classifyFileError(error: unknown): Exclude<FileReadResult, { readonly kind: 'text' }> {

@@ -1,0 +1,70 @@
+/** The verdict of `fleetctl status shop/`. */
+import {
+  type ApplicationInstance,
+  type ApplicationStatus,
+  type FleetBackup,
+  isHealthyStatus,
+} from '@cluster/fleet-api/browser'
+import { systemClock } from '@cluster/prelude/system'
+import { isBackupUnit } from '@cluster/rollout'
+import { countReady } from '../applications/outcome-text.ts'
+import { type OpsContext, undefinedIfNotFound } from '../context.ts'
+import { instancesOf } from '../effects/rollout.ts'
+import { largeFileProblems } from './application-checks.ts'
+import { backupProblem } from './backup-checks.ts'
+import { jobProblems } from './job-checks.ts'
+import type { ClusterProblem } from './problem.ts'
+
+/** The health of one application. */
+export type ApplicationHealth = {
+  /**
+   * False if there is a problem, if the last update has failed or is stuck, if a unit keeps restarting, or if an instance
+   * is not ready while no update is under way.
+   */
+  readonly isHealthy: boolean
+  /** Those of its backups, jobs and large files. */
+  readonly problems: readonly ClusterProblem[]
+  /** The part of `problems` that is about `backups`. */
+  readonly backupProblems: readonly ClusterProblem[]
+  /** `undefined` if no unit has `Backup=`. */
+  readonly backups: readonly FleetBackup[] | undefined
+}
+
+/** Judges a status from the client's `getApplication`, with its backups, jobs and large files. @throws FleetApiError */
+export async function readApplicationHealth(
+  { fleet, clock = systemClock, signal }: OpsContext,
+  status: ApplicationStatus,
+): Promise<ApplicationHealth> {
+  const { name, state, groups } = status
+  const { ready, size } = countReady(status)
+  const instances = instancesOf(status)
+  const hasBackups = groups.some((group) => isBackupUnit(group.name))
+  const backups = (hasBackups ? ((await fleet.listHomes(signal)).backups ?? []) : []).filter(
+    (each) => each.application === name,
+  )
+  const statusOf = (unit: string) => instances.find((each) => each.unit === unit)?.status
+  const backupProblems = backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? [])
+  const isPaused = ({ status: { reason } }: ApplicationInstance): boolean =>
+    reason?.kind === 'paused' || reason?.kind === 'job-runs'
+  const paused = instances.filter((each) => each.role === 'regular' && !each.isReady && isPaused(each))
+  // An instance goes on serving after a failed reload or fetch.
+  const hasProblem = instances.some(
+    (each) =>
+      each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined && !isPaused(each),
+  )
+  const isCrashing = instances.some((each) => each.status.kind === 'restarting')
+  const own = new Set(instances.map(({ unit }) => unit))
+  const units = (await fleet.listUnits(signal)).filter((unit) => own.has(unit.name) && unit.lastRuns !== undefined)
+  const states = units.length === 0 ? [] : await fleet.listStates({}, signal)
+  const badRuns = jobProblems({ units, states, applications: [status] })
+  const store = status.leastCopied && (await fleet.store(signal).catch(undefinedIfNotFound))
+  const ofFiles = largeFileProblems({ applications: [status], store })
+  const problems = [...backupProblems, ...badRuns, ...ofFiles]
+  const isHealthy =
+    !isCrashing &&
+    problems.length === 0 &&
+    (state === 'done'
+      ? ready + paused.length === size && !hasProblem
+      : state !== 'halted' && state !== 'rolled-back' && !status.isStuck)
+  return { isHealthy, problems, backupProblems, backups: hasBackups ? backups : undefined }
+}
