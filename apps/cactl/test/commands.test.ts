@@ -4,14 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, createServer } from 'node:tls'
-import {
-  createAuthority,
-  createIntermediate,
-  readCertificate,
-  readCfsslOutput,
-  readRevocationLists,
-  renderKey,
-} from '@cluster/pki'
+import { createAuthority, createIntermediate, readCertificate, readRevocationLists, renderKey } from '@cluster/pki'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { cactlIn } from './run-cactl.ts'
 
@@ -234,7 +227,7 @@ describe('files from other tools', () => {
     await cactl('init')
     await cactl(`new-cert --csr-json ${csr} web`)
     expect(await cactl(`sign --config ${config} --profile www web`)).toMatchObject({ exit: 0 })
-    const answer = readCfsslOutput((await cactl('export --output json --insecure web')).stdout)
+    const answer = JSON.parse((await cactl('export --output json --insecure web')).stdout)
     expect(answer.key).toContain('BEGIN PRIVATE KEY')
     expect(readCertificate(answer.cert).extensions).toMatchObject({
       extKeyUsage: ['server'],

@@ -60,6 +60,12 @@ describe('a Compose project', () => {
     const { run, world, cluster } = await open(project)
     expect(await run('apply --yes -f shop/compose.yaml', 1)).toContain('fleetctl secret init')
     await run('secret init')
+    expect(JSON.parse(await run('diff --output json shop/compose.yaml', 1)).newStorage).toContainEqual({
+      kind: 'volume',
+      name: 'shop_data',
+      at: { path: 'shop/compose.yaml', line: 17 },
+      isEmpty: true,
+    })
     expect(await run('apply --yes shop/compose.yaml')).toContain('volume shop_data starts empty (shop/compose.yaml:17)')
     const units: { unit: string; machine: string }[] = JSON.parse(await run('list-units --output json'))
     expect(units.map(({ unit }) => unit)).toEqual(

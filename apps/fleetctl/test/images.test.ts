@@ -79,6 +79,7 @@ describe('a revision', () => {
     const { registry, run, running } = await open()
     await run('apply shop/')
     expect(await run('apply --pull shop/')).toMatch(/has this content already.*No image tag has moved/s)
+    expect(JSON.parse(await run('apply --pull --output json shop/')).plan.areImagesCurrent).toBe(true)
     registry.version = 2
     const change = `image ${image}: sha256:111111111111 -> sha256:222222222222`
     expect([await run('diff --pull shop/', 1), running()]).toEqual([expect.stringContaining(change), '11'])

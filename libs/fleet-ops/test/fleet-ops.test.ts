@@ -1,5 +1,9 @@
 /** The promises against real engines, agents and the real API, in virtual time. */
-import { createFleetOps, type FleetOpsEvent, watchClusterChanges } from '@cluster/fleet-ops'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { chooseUnit, createFleetOps, type FleetOpsEvent, watchClusterChanges } from '@cluster/fleet-ops'
+import { openDirectory } from '@cluster/fleet-ops/node'
 import { createTestCluster } from '@cluster/testing'
 import { hashOptions } from '@cluster/unit-file'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -32,6 +36,18 @@ describe('apply', () => {
     await expect(wait(fleet.apply('shop', other))).rejects.toMatchObject({ hint: 'pass mayPrune to do that' })
     await wait(fleet.apply('shop', other, { mayPrune: true }))
     expect(cluster.runsOn('web@1.service')).toEqual([])
+  })
+
+  it('has a diff that names the volumes that start empty, for a Compose project on disk', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    const folder = mkdtempSync(join(tmpdir(), 'fleet-ops-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const compose =
+      'services:\n  db:\n    image: docker.io/library/redis:7\n    volumes: [data:/data]\nvolumes:\n  data:\n'
+    writeFileSync(join(folder, 'compose.yaml'), compose, { mode: 0o644 })
+    const plan = await wait(fleet.diff('shop', openDirectory(folder)?.tree ?? {}))
+    expect(plan.newStorage).toMatchObject([{ name: 'shop_data', at: { path: 'compose.yaml' }, isEmpty: true }])
+    expect(await cluster.client.getApplication('shop')).toBe('no-such-application')
   })
 
   it('commits nothing if a file is invalid or an instance fits nowhere', async () => {
@@ -169,4 +185,14 @@ it('watchClusterChanges yields after a change, and does not poll a quiet cluster
   expect(quietMs).toBeGreaterThan(10_000)
   await client.putUnit('web.service', { options: optionsOf('/bin/web') })
   expect(await msUntilNext()).toBeLessThan(10_000)
+})
+
+it('chooseUnit passes over an instance that is being stopped, although its machine still reports it as running', async () => {
+  const { cluster, fleet, wait } = await setUp()
+  await wait(fleet.submit('web@.service', service('/bin/web')))
+  for (const name of ['web@1', 'web@2']) await wait(fleet.start(name))
+  const states = await cluster.client.listStates({})
+  await cluster.client.putUnit('web@1.service', { targetState: 'inactive' })
+  const lagging = { ...cluster.client, listStates: async () => states }
+  expect(await chooseUnit({ fleet: lagging }, 'web@')).toEqual({ name: 'web@2.service', isChosen: true })
 })

@@ -1,10 +1,10 @@
-import { createHttpClient, jsonResponse, readText, serve } from '@cluster/http'
+import { createHttpClient, emptyResponse, jsonResponse, readText, serve } from '@cluster/http'
 
 const listener = await serve(
   async ({ method, path, body }) =>
     method === 'PUT'
       ? jsonResponse(201, { path, note: await readText(body, { sizeBytesMax: 1024 }) })
-      : jsonResponse(404, { path }),
+      : emptyResponse(404),
   { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } },
 )
 const client = createHttpClient()
@@ -14,7 +14,8 @@ const noted = await client.fetch({ url, method: 'PUT', body: 'moved to rack 7', 
 console.log(noted.status, await readText(noted.body))
 
 const unknown = await client.fetch({ url: `${listener.url}/nothing` })
-console.log(unknown.status, await readText(unknown.body))
+console.log(unknown.status)
+unknown.discard()
 
 await client[Symbol.asyncDispose]()
 await listener.close(1000)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { readCfsslOutput, readCfsslProfile, readCfsslRequest, renderCfsslOutput } from './cfssl.ts'
+import { readCfsslProfile, readCfsslRequest, renderCfsslOutput } from './cfssl.ts'
 
 const refusedWith = (code: string): unknown => expect.objectContaining({ code })
 
@@ -68,17 +68,17 @@ describe('a signing profile', () => {
 })
 
 describe('an answer', () => {
-  it('comes back as it was', () => {
+  it('is JSON with the keys that cfssljson reads', () => {
     const answer = { cert: 'c\n', csr: '', key: 'k\n' }
-    expect(readCfsslOutput(renderCfsslOutput(answer))).toEqual(answer)
+    expect(JSON.parse(renderCfsslOutput(answer))).toEqual(answer)
   })
 
-  it('that cannot be read shows nothing of the key in it', () => {
+  it('that is given in place of a request, and damaged, is refused without a trace of its key', () => {
     const broken = '{"key": "-----BEGIN PRIVATE KEY-----canary", oops'
-    expect(() => readCfsslOutput(broken)).toThrowError(refusedWith('pki/malformed'))
+    expect(() => readCfsslRequest(broken)).toThrowError(refusedWith('pki/malformed'))
     const thrown = ((): unknown => {
       try {
-        return readCfsslOutput(broken)
+        return readCfsslRequest(broken)
       } catch (error) {
         return error
       }

@@ -72,17 +72,8 @@ export function readCfsslProfile(json: string, name?: string | undefined): Profi
   return { purposes, lifetimeMs: durationOf(found.expiry || signing.default.expiry || '8760h') }
 }
 
-const answerSchema = v.object({ cert: text, key: text, csr: text })
-
 /** The output of `cfssl gencert` and `cfssl genkey`, as PEM texts. A missing field is an empty string. */
 export type CfsslOutput = { readonly cert: string; readonly key: string; readonly csr: string }
-
-/** Parses the JSON that `cfssl gencert` or `cfssl genkey` prints. @throws `pki/malformed` */
-export function readCfsslOutput(json: string): CfsslOutput {
-  const answer = read(answerSchema, json, 'an answer of cfssl')
-  if (answer.cert + answer.key + answer.csr === '') throw malformedError('it has none of cert, key and csr')
-  return answer
-}
 
 /** Renders JSON that `cfssljson -bare NAME` can split into files. */
 export const renderCfsslOutput = ({ cert, csr, key }: CfsslOutput): string => `${JSON.stringify({ cert, csr, key })}\n`

@@ -20,7 +20,6 @@ export { type Certificate, isIssuedBy, readCertificate, readCertificates } from 
 export {
   type CfsslOutput,
   type CfsslRequest,
-  readCfsslOutput,
   readCfsslProfile,
   readCfsslRequest,
   renderCfsslOutput,

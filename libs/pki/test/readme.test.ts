@@ -49,3 +49,6 @@ it.each(['root', 'intermediate'])('tlsOptionsOf accepts only unrevoked clients (
   expect(served).toEqual([true, false, false, false])
   expect(() => tlsOptionsOf(authority, own, root.key)).toThrow('not the private key of CN=own')
 })
+
+it('the example of an intermediate CA prints what the README says', () =>
+  expectReadmeExample(import.meta.url, 'readme-intermediate-example.ts'))

@@ -10,8 +10,3 @@ export class InvariantError extends Error {
 export function assert(condition: unknown, whatMustHold: string): asserts condition {
   if (!condition) throw new InvariantError(`invariant broken: ${whatMustHold}`)
 }
-
-/** Marks a place that the types say cannot be reached. */
-export const unreachable = (value: never): never => {
-  throw new InvariantError(`unreachable: ${JSON.stringify(value)}`)
-}

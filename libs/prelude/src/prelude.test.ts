@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { assert, InvariantError, unreachable } from './assert.ts'
+import { assert, InvariantError } from './assert.ts'
 import { silentLogger, silentMeter } from './ports.ts'
 import { err, map, ok } from './result.ts'
 import { seededRandom } from './seeded-random.ts'
@@ -11,8 +11,6 @@ describe('assert', () => {
     expect(() => assert(undefined, 'a leader is known')).toThrow(
       new InvariantError('invariant broken: a leader is known'),
     ))
-  it('names the value that cannot be', () =>
-    expect(() => unreachable({ kind: 'new' } as never)).toThrow('unreachable: {"kind":"new"}'))
 })
 
 describe('result', () => {

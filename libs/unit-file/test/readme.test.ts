@@ -27,3 +27,6 @@ it('the example of evaluation prints what the README says', () =>
 
 it('the example of specifiers prints what the README says', () =>
   expectReadmeExample(import.meta.url, 'readme-specifiers-example.ts'))
+
+it('the example of edits prints what the README says', () =>
+  expectReadmeExample(import.meta.url, 'readme-edit-example.ts'))

@@ -12,9 +12,7 @@ it('apps use the scheduler only to read settings and to ask for whole plans', ()
   expect([...new Set(imported)].sort(), 'a decision belongs in a library').toEqual([
     'architectureKey',
     'defaultBrakePolicy',
-    'indexCompanions',
     'metadataWarnings',
-    'readPlacementSettings',
     'targetStates',
   ])
 })

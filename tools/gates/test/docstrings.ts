@@ -90,9 +90,9 @@ function gap(node: Ts.Node, name: string, missing: string): string {
   return `${file.fileName}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1} ${name}: ${missing}`
 }
 
-const nameOf = ({ name }: Ts.NamedDeclaration): string => (name && ts.isIdentifier(name) ? name.text : '')
+export const nameOf = ({ name }: Ts.NamedDeclaration): string => (name && ts.isIdentifier(name) ? name.text : '')
 
-function declarationsOf(statement: Ts.Statement): readonly Ts.NamedDeclaration[] {
+export function declarationsOf(statement: Ts.Statement): readonly Ts.NamedDeclaration[] {
   if (ts.isVariableStatement(statement)) return statement.declarationList.declarations
   const isNamed =
     ts.isFunctionDeclaration(statement) ||
@@ -103,7 +103,7 @@ function declarationsOf(statement: Ts.Statement): readonly Ts.NamedDeclaration[]
 }
 
 /** The names in the braces of an import or export, and the module that they come from. */
-function bindingsOf(node: Ts.Statement): { from: string; specifiers: readonly Ts.ImportOrExportSpecifier[] } {
+export function bindingsOf(node: Ts.Statement): { from: string; specifiers: readonly Ts.ImportOrExportSpecifier[] } {
   if (!ts.isImportDeclaration(node) && !ts.isExportDeclaration(node)) return { from: '', specifiers: [] }
   const bindings = ts.isImportDeclaration(node) ? node.importClause?.namedBindings : node.exportClause
   return {

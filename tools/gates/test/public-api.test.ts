@@ -55,8 +55,8 @@ describe('installing a library', () => {
   })
 
   it.each([
-    ['@cluster/pki', ['pki', 'trust']],
-    ['@cluster/scheduler', ['fleet', 'fleet-ops', 'rollout', 'scheduler', 'testing']],
+    ['@cluster/pki', ['machine-setup', 'pki', 'trust']],
+    ['@cluster/scheduler', ['fleet', 'fleet-ops', 'machine-setup', 'rollout', 'scheduler', 'testing']],
     ['dbus-next', ['systemd']],
     ['dns-packet', ['dns']],
     ['koffi', ['flannel', 'linux-net']],

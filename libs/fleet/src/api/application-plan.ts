@@ -5,14 +5,16 @@ import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import {
   type GroupPlan,
+  groupOf,
+  isInstanceAffected,
   type Plan,
   type Proposal,
   planProposal,
   type Refusal,
+  revisionInstances,
   type StoredApplication,
 } from '@cluster/rollout'
 import { createPredecessorFinder, instanceName, replicaCount, tiedGroups } from '@cluster/rollout/internal'
-import { groupOf, isInstanceAffected, revisionInstances } from '@cluster/rollout'
 import { type ExplainOptions, explain, fleetRankOnly, type Planner, type Unit } from '@cluster/scheduler'
 import {
   createPlannerYielding,
