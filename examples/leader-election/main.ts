@@ -35,7 +35,7 @@ const observing = observe(stop.signal)
 await Promise.all(['a', 'b', 'c'].map(lead))
 stop.abort()
 await observing
-await kv[Symbol.asyncDispose]()
+await kv.close()
 await rm(dir, { recursive: true })
 assert.deepEqual(
   tokens,

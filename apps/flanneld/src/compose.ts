@@ -42,11 +42,11 @@ export async function runFlanneld(
   await refuseSecondDaemon(networks)
   const metrics = await createProcessMetrics()
   const kv = await connectStore(store, log, createEtcdApiVersionFile(networks))
-  onClose('store', async () => kv[Symbol.asyncDispose]())
+  onClose('store', () => kv.close())
   const kernels = await Promise.all(
     networks.map(async (network) => {
       const kernel = await openHostKernelAdapter(config)
-      onClose('kernel', async () => kernel[Symbol.asyncDispose]())
+      onClose('kernel', () => kernel.close())
       return { network, kernel }
     }),
   )

@@ -2,7 +2,7 @@
 
 import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
-import { isClusterError, type Random } from '@cluster/prelude'
+import { type Handle, isClusterError, type Random } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { parseEnvFile } from '@cluster/subnet/internal'
@@ -44,7 +44,7 @@ export async function queryDaemonOrStore<Answer>(
     io.stderr.write(`${error.message}; read from the store and the kernel instead\n`)
   }
   const config = configFor(context, invocation)
-  const open: AsyncDisposable[] = []
+  const open: Handle[] = []
   try {
     const kv = await context.machine.connectStore(config.store)
     open.push(kv)
@@ -73,7 +73,7 @@ export async function queryDaemonOrStore<Answer>(
     }
     return await read(toRead)
   } finally {
-    for (const one of open.reverse()) await one[Symbol.asyncDispose]()
+    for (const one of open.reverse()) await one.close()
   }
 }
 

@@ -3,7 +3,7 @@
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { UnitFileReader } from '@cluster/fleet-ops'
-import type { Clock, Result } from '@cluster/prelude'
+import type { Clock, Handle, Result } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
@@ -67,7 +67,7 @@ export type CommandContext = {
   /** Fires on SIGINT or SIGTERM. */
   readonly signal: AbortSignal
   /** Creates the client from the global flags. @throws FleetApiError, FleetctlError */
-  readonly openFleet: (context: CommandContext) => Promise<FleetClient & AsyncDisposable>
+  readonly openFleet: (context: CommandContext) => Promise<FleetClient & Handle>
 }
 
 /** The context of a command that talks to fleetd: the common dependencies, plus an open API client. */

@@ -2,7 +2,7 @@
 
 import type { ConnectionOptions, FleetClient } from '@cluster/fleet-api'
 import { connectSession } from '@cluster/fleet-api/remote'
-import { describeError } from '@cluster/prelude'
+import { describeError, type Handle } from '@cluster/prelude'
 import { contextsPath, isClusterMachine, localContextName } from './choose-context.ts'
 import type { CommandContext } from './context.ts'
 import { isExposed, type NamedContext, readContexts, requireContext, updateContexts } from './files/contexts-file.ts'
@@ -21,7 +21,7 @@ export function findContext(surroundings: Surroundings): NamedContext | undefine
 export function openContext(
   surroundings: Surroundings,
   options: ConnectionOptions,
-): (FleetClient & AsyncDisposable) | undefined {
+): (FleetClient & Handle) | undefined {
   const session = findContext(surroundings)
   if (session === undefined) return undefined
   const path = contextsPath(surroundings)

@@ -4,6 +4,7 @@ import type { FleetClient } from '@cluster/fleet-api'
 import { defaultStoreEndpoint } from '@cluster/fleet-api/internal'
 import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import type { ClientTls } from '@cluster/http'
+import type { Handle } from '@cluster/prelude'
 import { mayUseContext } from './choose-context.ts'
 import type { CommandContext } from './context.ts'
 import type { GlobalFlagValues } from './global-flags.ts'
@@ -13,7 +14,7 @@ type OpenContext = Pick<
   CommandContext,
   'io' | 'clock' | 'settings' | 'settingSources' | 'host' | 'signal' | 'askPassword'
 >
-type Client = FleetClient & AsyncDisposable
+type Client = FleetClient & Handle
 
 /**
  * Creates the client of the chosen context, or else of `--endpoint`, through `--tunnel` if given. No request is sent yet.

@@ -1,4 +1,5 @@
 /** Three real daemons in this process, each with the API on a TLS port, and a laptop with its own configuration directory. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +13,7 @@ import {
   renderKey,
 } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
+import { createHandle } from '@cluster/prelude'
 import { createTestCluster } from '@cluster/testing'
 import { onTestFinished } from 'vitest'
 import { openFleetClient } from '../src/open-fleet.ts'
@@ -48,7 +50,7 @@ export async function openRemoteCluster(idPrefix = 'a') {
   const listeners: HttpListener[] = []
   onTestFinished(async () => {
     await Promise.all(listeners.map((listener) => listener.close(0)))
-    await cluster[Symbol.asyncDispose]()
+    await cluster.close()
   })
 
   /** Serves a machine's API with a certificate from `issuer`. The chain presents `shown`. */
@@ -80,7 +82,7 @@ export async function openRemoteCluster(idPrefix = 'a') {
   const passTime = (ms: number) => cluster.clock.advance(ms)
   /** Runs fleetctl as root on a member. */
   const onMember = (...argv: string[]) => {
-    const openFleet = async () => ({ ...cluster.client, [Symbol.asyncDispose]: async () => undefined })
+    const openFleet = async () => ({ ...cluster.client, ...createHandle(() => undefined) })
     return fleetctlWith({ ...createComputer(), openFleet }, argv, { passTime })
   }
   const loginLine = async (...argv: string[]) => (await onMember('auth', 'login-line', ...argv)).stdout

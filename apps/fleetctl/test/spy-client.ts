@@ -1,10 +1,12 @@
 /** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
+
 import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
+import { createHandle, type Handle } from '@cluster/prelude'
 
 type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch' | 'streamLogs' | 'backup'>
 
 export type ClientSpy = {
-  readonly client: FleetClient & AsyncDisposable
+  readonly client: FleetClient & Handle
   /** Every request so far, such as `PUT a.service options launched`. */
   readonly requests: string[]
   /** Called before each request. If it returns an error, the request fails with it. */
@@ -65,7 +67,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
       backup: (signal) => (spy.isOriginal ? unsupported() : backup(signal)),
       watch: (options) => (spy.isOriginal ? unsupported() : watch(options)),
       streamLogs: (...args) => (spy.isOriginal || spy.lacksLogStream ? unsupported() : streamLogs(...args)),
-      [Symbol.asyncDispose]: async () => undefined,
+      ...createHandle(async () => undefined),
     },
     requests: [],
     failWith: undefined,

@@ -119,7 +119,7 @@ async function startFleetd(
   const isAgent = await hasAgentRole(config)
 
   const units = await openUnits(config, id, process, log)
-  onClose('units', async () => units[Symbol.asyncDispose]())
+  onClose('units', () => units.close())
   // A member that is fenced while it runs exits, and comes here at its next start.
   if (fenced?.aborted) {
     await serveApi(sockets, listeners, config, wiring)
@@ -375,7 +375,7 @@ async function openKv(
     onMemberChange,
     log,
   })
-  onClose('store', async () => kv[Symbol.asyncDispose]())
+  onClose('store', () => kv.close())
   return {
     kv,
     id: kv.clusterId,

@@ -51,7 +51,7 @@ export async function openMachineHistory(
   const urls = storeDir === '' ? config.etcdServers : [peerAddress]
   if (!urls.every((url) => url.startsWith('https://'))) return undefined
   const transport = createHistoryTransport(sourceAddress)
-  onClose('connections for histories', async () => await transport[Symbol.asyncDispose]())
+  onClose('connections for histories', () => transport.close())
   const prefix = createKeyspace(config.etcdKeyPrefix).trust
   const storage = createFileCredentialStorage(resolveTrustDirectoryPaths(trustDir))
   const onObstacle = (reason: Error | undefined): void => {

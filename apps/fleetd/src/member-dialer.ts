@@ -24,7 +24,7 @@ export async function openMemberDialer(
       tls: { ...(await readReloadableTlsFiles({ certFile, keyFile, caFile, crlFile })), sourceAddress },
     })
   const client = await openClient()
-  onClose('streams', async () => client[Symbol.asyncDispose]())
+  onClose('streams', () => client.close())
   const changedAtMs = async () => (await stat(certFile)).mtimeMs
   let presentedMs = await changedAtMs()
   /** A member ends a link when its certificate expires, unless it has seen the renewed one on any connection. */

@@ -39,8 +39,8 @@ export async function connectOtherMembers(
     log,
   })
   onClose('connections to members', async () => {
-    await kv[Symbol.asyncDispose]()
-    await client[Symbol.asyncDispose]()
+    await kv.close()
+    await client.close()
   })
 
   const changeMembers = async (change: (members: V2Members) => Promise<unknown>): Promise<void> => {

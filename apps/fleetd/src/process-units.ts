@@ -39,7 +39,7 @@ export async function openProcessSupervisor(
   try {
     await writeFile(path, `${id}\n`, { mode: 0o600 })
   } catch (cause) {
-    await units[Symbol.asyncDispose]()
+    await units.close()
     throw new FleetError('fleet/local-record', `${path} cannot be written`, {
       hint: 'check the free space, and that process_dir belongs to this user',
       cause,

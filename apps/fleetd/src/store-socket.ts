@@ -19,7 +19,7 @@ export async function serveStoreSocket(
   const { openLocalProxy } = await import('@cluster/kv-server/internal/local-proxy')
   try {
     const proxy = await openLocalProxy({ ...upstream, path, log })
-    onClose('store socket', async () => await proxy[Symbol.asyncDispose]())
+    onClose('store socket', () => proxy.close())
     log.info('local programs can reach the store', { socket: path })
   } catch (error) {
     log.error('local programs cannot reach the store', { socket: path, error: describeError(error).join(': ') })

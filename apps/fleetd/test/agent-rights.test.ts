@@ -309,8 +309,8 @@ it('fleetd and flanneld run on v3 with the certificate of an agent', async () =>
   await expect.poll(() => stored(`states/web.service/${agentId}`), patiently).toBeUndefined()
 
   stopping.abort()
-  await Promise.all([running, worker.stop()])
-  await leader.stop()
+  await Promise.all([running, worker.close()])
+  await leader.close()
   // Each client finds out once that it may not read the ancestors of a key.
   expect(new Set(store.refusals)).toEqual(
     new Set(['/v3/keys/_coreos.com', '/v3/keys/coreos.com', `/v3/keys${subnet(1)}`]),

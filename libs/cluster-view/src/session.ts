@@ -1,6 +1,6 @@
 /** One connection to fleetd, with a replica of the cluster and any number of subscriptions to views. */
 import type { FleetClient } from '@cluster/fleet-api/browser'
-import type { Clock, Trigger } from '@cluster/prelude'
+import { type Clock, createHandle, type Handle, type Trigger } from '@cluster/prelude'
 import { createTrigger, escapeControlCharacters } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import type { Action, ActionResult } from './actions.ts'
@@ -20,7 +20,7 @@ export type SessionOptions = {
 /** A new value of a view, or why there is none. In a value, control and direction characters are escaped. */
 export type ViewUpdate<Value> = { readonly value: Value } | { readonly error: readonly string[] }
 
-export type Session = AsyncDisposable & {
+export type Session = Handle & {
   /** Calls the listener with each new value of a view. Returns the function that ends the subscription. */
   readonly subscribe: <Name extends ViewName>(
     name: Name,
@@ -129,10 +129,10 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
       else if (pausing.signal.aborted) pausing = new AbortController()
       follower.setPaused(isPaused)
     },
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       for (const each of [closing, ...subscriptions]) each.abort()
       await following
-    },
+    }),
   }
 }
 

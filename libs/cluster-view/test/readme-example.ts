@@ -12,5 +12,5 @@ await new Promise((resolve) => {
     resolve(update)
   })
 })
-await session[Symbol.asyncDispose]()
-await cluster[Symbol.asyncDispose]()
+await session.close()
+await cluster.close()

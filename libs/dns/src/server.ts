@@ -2,7 +2,16 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
-import { type Clock, ClusterError, type Logger, type Meter, type Random, silentLogger } from '@cluster/prelude'
+import {
+  type Clock,
+  ClusterError,
+  createHandle,
+  type Handle,
+  type Logger,
+  type Meter,
+  type Random,
+  silentLogger,
+} from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { exchange } from './exchange.ts'
 import { createForwarder } from './forwarder.ts'
@@ -35,11 +44,11 @@ export type NameServerOptions = {
   readonly meter?: Meter | undefined
 }
 
-/** A running name server, with the address and port on which it answers over UDP and TCP. */
-export type NameServer = Endpoint & {
-  /** Answers the queries that wait for an upstream server with SERVFAIL, and closes the sockets. */
-  readonly close: () => Promise<void>
-}
+/**
+ * A running name server, with the address and port on which it answers over UDP and TCP. `close` answers the queries
+ * that wait for an upstream server with SERVFAIL, and closes the sockets.
+ */
+export type NameServer = Endpoint & Handle
 
 export const connectionsMax = { total: 512, perClient: 128 }
 /** A connection is closed after this time without a complete query (RFC 7766 §6.2.3). */
@@ -94,13 +103,13 @@ export async function openNameServer({
   return {
     address,
     port,
-    async close() {
+    ...createHandle(async () => {
       udp.removeAllListeners('message')
       forwarder.close()
       await Promise.all(sending)
       for (const socket of connections) socket.destroy()
       await Promise.all([once(udp.close(), 'close'), once(tcp.close(), 'close')])
-    },
+    }),
   }
 }
 

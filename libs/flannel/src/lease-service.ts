@@ -4,6 +4,7 @@
  */
 
 import type { OwnershipRules } from '@cluster/linux-net/state'
+import { createHandle } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
@@ -121,7 +122,7 @@ export async function createLeaseService(
     ownership,
     writeSubnetFile,
     updateSubnetFile,
-    [Symbol.asyncDispose]: async () => tunnel?.[Symbol.asyncDispose](),
+    ...createHandle(async () => tunnel?.close()),
   }
 }
 

@@ -19,4 +19,4 @@ console.log(phase, network, device, mtu)
 
 stop.abort()
 console.log(await running)
-await kv[Symbol.asyncDispose]()
+await kv.close()

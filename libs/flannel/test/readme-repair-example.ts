@@ -47,4 +47,4 @@ console.log('broken after a second:', (await flannel.check('10.5.71.9')).broken 
 // The machine ends its service. Packets go on: only cleanup takes anything away.
 stop.abort()
 console.log(await running, '- routes left:', kernel.state().routes.length)
-await kv[Symbol.asyncDispose]()
+await kv.close()

@@ -7,7 +7,15 @@ import {
   type UdpTunnelCounters,
   type UdpTunnelPeer,
 } from '@cluster/linux-net/state'
-import { type Clock, isClusterError, type LogFields, type Logger, seededRandom, silentMeter } from '@cluster/prelude'
+import {
+  type Clock,
+  createHandle,
+  isClusterError,
+  type LogFields,
+  type Logger,
+  seededRandom,
+  silentMeter,
+} from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
 import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
@@ -90,9 +98,9 @@ export function createTestTunnels(kernel: ModelKernel) {
       },
       counters: () => someTraffic,
       failed,
-      async [Symbol.asyncDispose]() {
+      ...createHandle(async () => {
         kernel.disturb({ kind: 'delete-link', device: 'flannel0' })
-      },
+      }),
     }
   }
   return {
@@ -244,7 +252,7 @@ export function createTestNetwork(): TestNetwork {
     },
     stopAll: async () => {
       await Promise.all(machines.map((machine) => machine.stop()))
-      await kv[Symbol.asyncDispose]()
+      await kv.close()
     },
   }
 }

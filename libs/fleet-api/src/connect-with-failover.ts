@@ -1,6 +1,7 @@
 /** The client of a fixed list of daemons. */
 
 import { createHttpClient } from '@cluster/http'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectFleetOptions, createHttpTransport } from './connect.ts'
@@ -19,7 +20,7 @@ export type ConnectWithFailoverOptions = Omit<ConnectFleetOptions, 'endpoint' | 
  *
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
-export function connectWithFailover(options: ConnectWithFailoverOptions): FleetClient & AsyncDisposable {
+export function connectWithFailover(options: ConnectWithFailoverOptions): FleetClient & Handle {
   const endpoints = [...new Set(options.endpoints.map((text) => parseEndpoint(text).text))]
   const http = createHttpClient({ tls: options.tls })
   const closing = new AbortController()
@@ -33,9 +34,9 @@ export function connectWithFailover(options: ConnectWithFailoverOptions): FleetC
   })
   return {
     ...createFleetClient(endpoints.join(), transport, options),
-    [Symbol.asyncDispose]() {
+    ...createHandle(() => {
       closing.abort()
-      return http[Symbol.asyncDispose]()
-    },
+      return http.close()
+    }),
   }
 }

@@ -10,6 +10,7 @@ import {
   readText,
 } from '@cluster/http'
 import { systemErrorCode } from '@cluster/http/internal'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { defaultEndpoint } from './defaults.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
@@ -42,16 +43,16 @@ export type ConnectFleetOptions = ConnectionOptions & {
 }
 
 /**
- * A client of the daemon at `endpoint`. Nothing is sent before the first call; dispose of it to close its connections.
+ * A client of the daemon at `endpoint`. Nothing is sent before the first call; `close` ends its connections.
  *
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
-export function connectFleet(options: ConnectFleetOptions): FleetClient & AsyncDisposable {
+export function connectFleet(options: ConnectFleetOptions): FleetClient & Handle {
   const parsed = parseEndpoint(options.endpoint)
   const endpoint = { ...parsed, text: options.shownAs ?? parsed.text }
   const http = createHttpClient({ tls: options.tls })
   const client = createFleetClient(endpoint.text, createHttpTransport(http, endpoint, options), options)
-  return { ...client, [Symbol.asyncDispose]: () => http[Symbol.asyncDispose]() }
+  return { ...client, ...createHandle(http.close) }
 }
 
 /** fleetd sends a keep-alive comment every 15 s; a stream that misses three of them is dead. */

@@ -4,6 +4,7 @@ import { createHttpClient, type HttpClient } from '@cluster/http'
 import { systemErrorCode } from '@cluster/http/internal'
 import { type Certificate, readCertificates, readRevocationLists } from '@cluster/pki'
 import { isCrlIssuedBy, joinPem } from '@cluster/pki/internal'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectionOptions, createHttpTransport } from './connect.ts'
@@ -30,10 +31,10 @@ export type ConnectSessionOptions = ConnectionOptions & {
 }
 
 /**
- * Creates the client. Nothing is sent before the first call; dispose of it to close its connections. Its methods also
+ * Creates the client. Nothing is sent before the first call; `close` ends its connections. Its methods also
  * throw `fleet-api/session-ended` and `fleet-api/unknown-authority`.
  */
-export function connectSession(options: ConnectSessionOptions): FleetClient & AsyncDisposable {
+export function connectSession(options: ConnectSessionOptions): FleetClient & Handle {
   const { onChange, onWarning, clock } = options
   let { session } = options
   const endpoints = (): readonly string[] => options.endpoints ?? session.members.map(({ url }) => url)
@@ -87,10 +88,10 @@ export function connectSession(options: ConnectSessionOptions): FleetClient & As
   const transport = createFailoverTransport({ ...failover, clock: systemClock, closed: closing.signal })
   return {
     ...createFleetClient(endpoints().join(), transport, { onWarning, clock }),
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       closing.abort()
-      await Promise.all(opened.map((client) => client[Symbol.asyncDispose]()))
-    },
+      await Promise.all(opened.map((client) => client.close()))
+    }),
   }
 }
 

@@ -11,4 +11,4 @@ for (const { name, targetState, machineId } of await fleet.listUnits()) {
 }
 const why = await fleet.why('hello.service')
 console.log(typeof why === 'string' ? why : why.lines.join('\n'))
-await fleet[Symbol.asyncDispose]()
+await fleet.close()

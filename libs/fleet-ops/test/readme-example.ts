@@ -18,4 +18,4 @@ async function deploy(program = '') {
 // `wait` advances the virtual time of the test cluster.
 await cluster.wait(deploy('/usr/bin/web'))
 await cluster.wait(deploy('/nonexistent/web'))
-await cluster[Symbol.asyncDispose]()
+await cluster.close()

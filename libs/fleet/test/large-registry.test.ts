@@ -14,7 +14,7 @@ it('fleetd runs a unit although the registry is too large with its long values',
       : range(key, signal, options)
   const systemd = createFakeSystemd()
   const daemon = await startTestDaemon({ kv, clock, units: systemd.open(), machine: { id: testMachineId(0) } })
-  onTestFinished(() => daemon.stop())
+  onTestFinished(() => daemon.close())
   await clock.advance(10_000)
   const unit = { options: parseUnitOptions(sleepServiceText()), desiredState: 'launched' }
   await daemon.fleet.api(createApiRequest('PUT', '/fleet/v1/units/web.service', unit))

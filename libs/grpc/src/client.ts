@@ -1,6 +1,7 @@
 /** A gRPC client for one server, with unary and streaming calls. */
 
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { type ReceiveOptions, receiveResponse } from './call.ts'
 import { Connection, type GrpcClientOptions, setTimeoutAfterPendingIo } from './connection.ts'
 import { GrpcError } from './errors.ts'
@@ -63,7 +64,7 @@ export type GrpcChannel = {
 
 /** A channel to one server on the network. */
 export type GrpcClient = GrpcChannel &
-  AsyncDisposable & {
+  Handle & {
     /** The IP address of the server; `undefined` before the first connection. */
     readonly address: () => string | undefined
   }
@@ -82,7 +83,7 @@ export function createGrpcClient(options: GrpcClientOptions): GrpcClient {
 
   return {
     address: () => connection.address(),
-    [Symbol.asyncDispose]: () => connection[Symbol.asyncDispose](),
+    ...createHandle(() => connection.close()),
 
     async call(method, request, options = {}) {
       const headers = headersFor(method.path, options.metadata)

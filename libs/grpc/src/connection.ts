@@ -84,7 +84,7 @@ export class Connection {
     this.#session?.then((session) => this.#checkAlive(session)).catch(() => undefined)
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true
     const session = await this.#session?.catch(() => undefined)
     session?.destroy()

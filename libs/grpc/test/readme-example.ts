@@ -10,4 +10,4 @@ const { status } = await client.call(check, { service: '' }, { timeoutMs: 5000 }
 console.log(status === 1 ? 'the server serves' : 'the server does not serve')
 
 await client.call(check, { service: 'bakery' }).catch(({ code, details }) => console.log(code, '-', details))
-await client[Symbol.asyncDispose]()
+await client.close()

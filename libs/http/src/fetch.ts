@@ -6,7 +6,7 @@
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Agent as HttpsAgent } from 'node:https'
 import { isIP, type Socket } from 'node:net'
-import type { Logger } from '@cluster/prelude'
+import { createHandle, type Handle, type Logger } from '@cluster/prelude'
 import { urlHostname } from './address.ts'
 import { collectBodyGarbage } from './body-garbage.ts'
 import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
@@ -60,8 +60,8 @@ export type FetchResponse = {
   readonly socket?: MessageSocket
 }
 
-/** A client that reuses its connections, from `createHttpClient`. Dispose of it to close them. */
-export type HttpClient = AsyncDisposable & {
+/** A client that reuses its connections, from `createHttpClient`. `close` ends them. */
+export type HttpClient = Handle & {
   /**
    * Sends one request. Redirects are not followed, and error statuses do not throw. A GET or HEAD is retried once if a
    * reused connection turns out to be closed.
@@ -84,7 +84,7 @@ export type HttpClientOptions = {
 
 /**
  * Creates a client for HTTP and HTTPS, over TCP or unix sockets. It connects at the first request, and its `fetch`
- * throws `HttpError`. Dispose of it to close its keep-alive connections.
+ * throws `HttpError`. `close` ends its keep-alive connections.
  */
 export function createHttpClient({ tls = {}, log, serverOwners }: HttpClientOptions = {}): HttpClient {
   // Without `servername`, Node derives one even for plain HTTP, and spends 5 ms compiling a regular expression for
@@ -112,10 +112,10 @@ export function createHttpClient({ tls = {}, log, serverOwners }: HttpClientOpti
       return sent.response
     },
     addresses: () => [...new Set([...lookedUp.values()].flat())],
-    [Symbol.asyncDispose]: async () => {
+    ...createHandle(async () => {
       http.agent.destroy()
       ;(await https?.catch(() => undefined))?.close()
-    },
+    }),
   }
 }
 

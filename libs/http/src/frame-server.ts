@@ -6,7 +6,7 @@ import { createServer, request as httpRequest, type IncomingMessage } from 'node
 import { request as httpsRequest } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, type PeerCertificate, TLSSocket } from 'node:tls'
-import { type Logger, silentLogger } from '@cluster/prelude'
+import { createHandle, type Logger, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress, urlHostname } from './address.ts'
 import { processConnectionLimiter } from './capacity.ts'
 import { createTlsConnector, type TlsConnector } from './connection-tls.ts'
@@ -102,7 +102,7 @@ export async function serveFrameStreams(options: FrameServerOptions): Promise<Ht
     refusals.stop()
     await closed
   }
-  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: close }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), ...createHandle(close) }
 }
 
 export type FrameClientOptions = {

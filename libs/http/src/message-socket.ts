@@ -1,11 +1,12 @@
 /** A two-way stream of messages with back pressure: a WebSocket, or its equivalent within one process. */
+import type { SyncHandle } from '@cluster/prelude'
 import { createChannel } from '@cluster/prelude/internal'
 
 /** A text message or a binary one. */
 export type SocketMessage = string | Uint8Array
 
 /** One end of a WebSocket. */
-export type MessageSocket = {
+export type MessageSocket = SyncHandle & {
   /** The next message; `undefined` after the last. One call at a time. The peer is slowed down until it is called. */
   readonly receive: () => Promise<SocketMessage | undefined>
   /** Resolves when the message is on its way, or the socket has closed. Await it, so that no buffer grows. */
@@ -29,7 +30,14 @@ export function createMessageSocketPair(): readonly [MessageSocket, MessageSocke
   const endOf = (incoming: 0 | 1, outgoing: 0 | 1): MessageSocket => {
     const messages = channels[incoming][Symbol.asyncIterator]()
     const receive = async () => (await messages.next()).value
-    return { receive, send: channels[outgoing].send, close, closed: closing.signal, stopPings: () => undefined }
+    return {
+      receive,
+      send: channels[outgoing].send,
+      close,
+      [Symbol.dispose]: close,
+      closed: closing.signal,
+      stopPings: () => undefined,
+    }
   }
   return [endOf(0, 1), endOf(1, 0)]
 }

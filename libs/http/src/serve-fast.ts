@@ -1,7 +1,7 @@
 /** An HTTP/1.1 server written directly on TCP and TLS sockets, which is faster than Node's HTTP server. */
 
 import { createServer, type Socket } from 'node:net'
-import { silentLogger } from '@cluster/prelude'
+import { createHandle, silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from './address.ts'
 import { createHostOriginCheck } from './browser-guard.ts'
 import { evictOldestIdleConnection, processConnectionLimiter } from './capacity.ts'
@@ -84,7 +84,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     for (const connection of context.open) connection.closeAfterIdleChecks(idleChecksPerTimeout)
   }, limits.idleTimeoutMs / idleChecksPerTimeout).unref()
 
-  const close = async (graceMs: number): Promise<void> => {
+  const close = async (graceMs = 1000): Promise<void> => {
     context.isClosing = true
     clearInterval(lookForSilent)
     refusals.stop()
@@ -98,5 +98,5 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     await closed
     clearTimeout(timer)
   }
-  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), ...createHandle(close) }
 }

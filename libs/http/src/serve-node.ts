@@ -4,7 +4,7 @@ import { createServer as createHttpServer, IncomingMessage, type Server, ServerR
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { isClusterError, silentLogger } from '@cluster/prelude'
+import { createHandle, type Handle, isClusterError, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
 import { collectBodyGarbage } from './body-garbage.ts'
 import { createHostOriginCheck, type HostOriginCheck } from './browser-guard.ts'
@@ -42,14 +42,15 @@ export type ServeOptions = Omit<ExchangeServeOptions, 'limits'> & {
   readonly onError?: (error: unknown, request: HttpRequest) => HttpResponse
 }
 
-/** A running listener. Disposing of it calls `close` with a grace period of one second. */
-export type HttpListener = AsyncDisposable & {
+/**
+ * A running listener. `close` stops accepting requests, waits up to `graceMs` (default 1000) for those in flight, and
+ * then closes their connections.
+ */
+export type HttpListener = Handle<[graceMs?: number]> & {
   /** The bound address, with the actual port if port 0 was requested. */
   readonly address: ListenAddress
   /** The base URL for clients on this machine, such as `http://127.0.0.1:4711`, or `unix://PATH`. */
   readonly url: string
-  /** Stops accepting requests, waits up to `graceMs` for those in flight, and then closes their connections. */
-  readonly close: (graceMs: number) => Promise<void>
 }
 
 /**
@@ -151,7 +152,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   const address = await startListening(server, listen, log)
   context = contextAt(address)
 
-  const close = async (graceMs: number): Promise<void> => {
+  const close = async (graceMs = 1000): Promise<void> => {
     isClosing = true
     refusals.stop()
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
@@ -165,7 +166,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     clearTimeout(timer)
     abortRequests()
   }
-  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), ...createHandle(close) }
 }
 
 /**

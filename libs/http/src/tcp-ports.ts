@@ -1,6 +1,8 @@
 /** Plain TCP for checking a firewall: one side holds its ports open, and the other dials them. */
+
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { systemErrorCode } from './errors.ts'
 
 export type TcpProbeOptions = {
@@ -32,11 +34,11 @@ export async function probeTcpPort(
   }
 }
 
-/** Accepts and drops connections on these ports until disposed. `failures` has the system's error code by port. */
+/** Accepts and drops connections on these ports until it is closed. `failures` has the system's error code by port. */
 export async function holdTcpPorts(
   host: string,
   ports: readonly number[],
-): Promise<AsyncDisposable & { readonly failures: ReadonlyMap<number, string> }> {
+): Promise<Handle & { readonly failures: ReadonlyMap<number, string> }> {
   const failures = new Map<number, string>()
   const servers = await Promise.all(
     ports.map(async (port) => {
@@ -50,5 +52,5 @@ export async function holdTcpPorts(
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
   }
-  return { failures, [Symbol.asyncDispose]: close }
+  return { failures, ...createHandle(close) }
 }

@@ -71,6 +71,12 @@ function toMessageSocket(webSocket: WebSocket, connection: Socket): MessageSocke
     if (++unreadCount === 1) webSocket.pause()
     void incoming.send(isBinary ? data : data.toString()).then(() => --unreadCount === 0 && webSocket.resume())
   })
+  const close = (): void => {
+    onClosed()
+    // The peer's close frame must be read, whatever is in front of it.
+    webSocket.resume()
+    webSocket.close(1000)
+  }
   return {
     receive: async () => (await messages.next()).value,
     send: (message) =>
@@ -83,12 +89,8 @@ function toMessageSocket(webSocket: WebSocket, connection: Socket): MessageSocke
         senders.add(release)
         webSocket.send(message, release)
       }),
-    close() {
-      onClosed()
-      // The peer's close frame must be read, whatever is in front of it.
-      webSocket.resume()
-      webSocket.close(1000)
-    },
+    close,
+    [Symbol.dispose]: close,
     closed: closing.signal,
     stopPings,
   }

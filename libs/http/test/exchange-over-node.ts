@@ -1,7 +1,7 @@
 /** Exchanges over node's own HTTP server: the first listener, and what the fast one is held to. */
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { type Logger, silentLogger } from '@cluster/prelude'
+import { createHandle, type Logger, silentLogger } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { renderListenAddress } from '../src/address.ts'
 import { createHostOriginCheck } from '../src/browser-guard.ts'
@@ -141,7 +141,7 @@ export async function serveExchangesOverNode(
   address = boundAddress(server, listen)
   guard = createHostOriginCheck(listen, address, tls !== undefined, access)
 
-  const close = async (graceMs: number): Promise<void> => {
+  const close = async (graceMs = 1000): Promise<void> => {
     isClosing = true
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     server.closeIdleConnections()
@@ -149,7 +149,7 @@ export async function serveExchangesOverNode(
     await closed
     clearTimeout(timer)
   }
-  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), ...createHandle(close) }
 }
 
 const ignore = (): void => undefined

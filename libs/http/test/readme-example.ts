@@ -17,5 +17,5 @@ const unknown = await client.fetch({ url: `${listener.url}/nothing` })
 console.log(unknown.status)
 unknown.discard()
 
-await client[Symbol.asyncDispose]()
+await client.close()
 await listener.close(1000)

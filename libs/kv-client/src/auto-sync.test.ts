@@ -1,5 +1,5 @@
 import type { HttpClient } from '@cluster/http'
-import { seededRandom, silentLogger } from '@cluster/prelude'
+import { createHandle, seededRandom, silentLogger } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
@@ -65,7 +65,7 @@ it('a new index, a server error and a failed request count as changes of the sto
     const headers = index === undefined ? [] : [['X-Etcd-Index', index] as const]
     return { status, headers, body: (async function* () {})(), discard: () => undefined }
   }
-  const client = withChangeNotice({ fetch, addresses: () => [], async [Symbol.asyncDispose]() {} }, () =>
+  const client = withChangeNotice({ fetch, addresses: () => [], ...createHandle(() => undefined) }, () =>
     noticed.push(at),
   )
   for (; at < answers.length; at++) await client.fetch({ url: a }).catch(() => undefined)

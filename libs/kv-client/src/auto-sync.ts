@@ -4,7 +4,7 @@
  */
 
 import { getHeader, type HttpClient } from '@cluster/http'
-import { describeError, type Trigger } from '@cluster/prelude'
+import { createHandle, describeError, type Trigger } from '@cluster/prelude'
 import type { EtcdClientState, SavedMemberList } from './connect-options.ts'
 import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
@@ -57,7 +57,7 @@ export function withChangeNotice(client: HttpClient, onChange: () => void): Http
   let last: string | undefined
   return {
     addresses: client.addresses,
-    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    ...createHandle(client.close),
     async fetch(request) {
       const response = await client.fetch(request).catch((error: unknown) => {
         onChange()

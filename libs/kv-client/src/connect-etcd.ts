@@ -2,7 +2,7 @@
 
 import { type Kv, KvError } from '@cluster/kv'
 import { validateAbortSignal } from '@cluster/kv/internal'
-import { describeError, isClusterError } from '@cluster/prelude'
+import { createHandle, describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
@@ -122,11 +122,11 @@ export function connectEtcd({ memory, onMemberChange, ...given }: ConnectEtcdOpt
     endpoints: () => (found ?? v2).endpoints(),
     check: async (endpoint) => (await store(undefined)).check(endpoint),
     addresses: () => (found ?? v2).addresses(),
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       closing.abort()
-      await v2[Symbol.asyncDispose]()
-      await v3?.[Symbol.asyncDispose]()
-    },
+      await v2.close()
+      await v3?.close()
+    }),
   }
 }
 

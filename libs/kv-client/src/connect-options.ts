@@ -2,7 +2,7 @@
 import type { ClientTls, HttpClient } from '@cluster/http'
 import type { Key, Kv } from '@cluster/kv'
 import { checkPrefix } from '@cluster/kv/internal'
-import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
+import { type Clock, type Handle, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createEndpointPool } from './endpoints.ts'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint } from './local-store.ts'
@@ -52,9 +52,9 @@ export type EtcdConnectOptions = {
   readonly log?: Logger | undefined
 }
 
-/** A `Kv` backed by etcd. Dispose of it to close its connections. */
+/** A `Kv` backed by etcd. `close` ends its connections. */
 export type EtcdStore = Kv &
-  AsyncDisposable &
+  Handle &
   Pick<HttpClient, 'addresses'> & {
     /** The etcd API in use, so that error hints can suggest the right command. `v2` until detection has finished. */
     readonly api: () => 'v2' | 'v3'

@@ -1,6 +1,7 @@
 /** Connects to an etcd by its v2 API. */
 
 import { createHttpClient } from '@cluster/http'
+import { createHandle } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { autoSyncEndpoints, listClientUrls, withChangeNotice } from './auto-sync.ts'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
@@ -34,9 +35,9 @@ export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembe
     check: (endpoint) => checkEndpointHealth(connection, endpoint),
     addresses: client.addresses,
     memberStates: () => readEtcdMemberStates(connection),
-    [Symbol.asyncDispose]: () => {
+    ...createHandle(() => {
       closing.abort()
-      return client[Symbol.asyncDispose]()
-    },
+      return client.close()
+    }),
   }
 }

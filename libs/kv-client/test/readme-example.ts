@@ -12,4 +12,4 @@ for await (const update of follow(kv, '/services')) {
   for (const { key, value } of update.entries.values()) console.log(`${key} at ${value}`)
   break
 }
-await kv[Symbol.asyncDispose]()
+await kv.close()

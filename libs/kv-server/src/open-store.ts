@@ -2,7 +2,7 @@
 import type { EtcdApi } from '@cluster/etcd-api'
 import type { ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
-import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/prelude'
+import { byteStringOf, createHandle, decodeUtf8ByteString, type Handle, isClusterError } from '@cluster/prelude'
 import { type MembershipChangeOptions, systemTimers } from '@cluster/replica/internal/parts'
 import { WalError } from '@cluster/wal'
 import { dumpStore, type StoreDump } from './dump.ts'
@@ -35,8 +35,8 @@ export type StoreMembersApi = {
   readonly remove: (id: string, options?: MembershipChangeOptions) => Promise<void>
 }
 
-/** An open store. Disposing of it calls `close` with a grace period of one second. */
-export interface EmbeddedStore extends Kv, AsyncDisposable {
+/** An open store, which keeps its process alive. `close` waits up to `graceMs` (default 1000) for pending requests. */
+export interface EmbeddedStore extends Kv, Handle<[graceMs?: number]> {
   /** As in `Kv`; without a revision it starts now. Ends when the signal fires or the store is closed. */
   watch(prefix: Key, after?: Revision, signal?: AbortSignal): AsyncIterable<readonly KvEvent[]>
   /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
@@ -66,8 +66,6 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly snapshot: () => Promise<void>
   /** The whole content as this member has it now, for `restoreStoreDirectory`. Writes go on while the parts are read. */
   readonly dump: () => StoreDump
-  /** Waits up to `graceMs` (default 1 s) for pending requests, then closes. An open store keeps its process alive. */
-  readonly close: (graceMs?: number) => Promise<void>
 }
 
 /** The default WAL segment size: small, as an empty log takes two segments, but enough for the largest request. */
@@ -89,7 +87,6 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
     rethrowWithSharingHint,
   )
   const { kv, replica, snapshot } = server
-  const close = (graceMs = 1000): Promise<void> => server.close(graceMs)
   return {
     ...kv,
     watch: (prefix, after = toRevision(replica.store.index), signal = new AbortController().signal) =>
@@ -106,8 +103,7 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
     resetClock: () => resetClock(replica),
     snapshot,
     dump: () => dumpStore(replica),
-    close,
-    [Symbol.asyncDispose]: () => close(),
+    ...createHandle(server.close),
   }
 }
 

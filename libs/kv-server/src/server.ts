@@ -22,7 +22,9 @@ import type { Kv } from '@cluster/kv'
 import {
   byteStringOf,
   type Clock,
+  createHandle,
   describeError,
+  type Handle,
   type Logger,
   type Meter,
   silentLogger,
@@ -149,8 +151,11 @@ export type ServerOptions = {
   readonly onFatal?: (error: Error) => void
 }
 
-/** A running server. Disposing of it calls `close` with a grace period of one second. */
-export interface Server extends AsyncDisposable {
+/**
+ * A running server. `close` waits up to `graceMs` (default 1000) for pending requests and writes, then closes the log
+ * and ends the threads.
+ */
+export interface Server extends Handle<[graceMs?: number]> {
   readonly replica: Replica
   /** The last entry in the snapshot from which this member started; 0 if it had none. */
   readonly restoredIndex: number
@@ -162,8 +167,6 @@ export interface Server extends AsyncDisposable {
   readonly listeners: readonly HttpListener[]
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
-  /** Waits up to `graceMs` for pending requests and writes, then closes the log and ends the threads. */
-  readonly close: (graceMs: number) => Promise<void>
 }
 
 /**
@@ -271,12 +274,10 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       listeners.push(await serveExchanges(serve, { ...shared, http2: only === 'http' ? undefined : http2 }))
     }
     probed = handler
-    let closing: Promise<void> | undefined
-    const close = (withinMs: number): Promise<void> => {
+    const close = (withinMs = 1000): Promise<void> => {
       graceMs = withinMs
       closed.abort()
-      closing ??= closeAll()
-      return closing
+      return closeAll()
     }
     return {
       replica,
@@ -285,8 +286,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       v3: loadV3,
       listeners: [...listeners, ...metricsListeners],
       snapshot: () => replica.snapshot(),
-      close,
-      [Symbol.asyncDispose]: () => close(1000),
+      ...createHandle(close),
     }
   } catch (error) {
     closed.abort()
@@ -442,7 +442,7 @@ function openHasher(options: ServerOptions, onClose: (close: () => PromiseLike<v
   const file = workerFileOf(options)
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
   const hasher = createWorkerHasher({ spawn })
-  onClose(() => hasher[Symbol.asyncDispose]())
+  onClose(() => hasher.close())
   return hasher
 }
 

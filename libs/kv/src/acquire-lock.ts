@@ -144,10 +144,6 @@ function keepAlive(lock: LockKey, lease: Lease, abandon: () => void): AcquiredLo
   void watchDeadline()
   void renew()
 
-  let released: Promise<void> | undefined
-  const release = (): Promise<void> => {
-    released ??= lease.release().catch(warnOfRelease(lock)).finally(abandon)
-    return released
-  }
+  const release = (): Promise<void> => lease.close().catch(warnOfRelease(lock)).finally(abandon)
   return { token: lease.token, signal: lease.signal, abandon, release }
 }

@@ -1,4 +1,5 @@
 /** Leader election on any `Kv`: a lock whose holder publishes a value that others can observe. */
+import { createHandle, type Handle } from '@cluster/prelude'
 import { acquireLock } from './acquire-lock.ts'
 import { invalidArgument, refuseUnknownOptions, validateAbortSignal } from './arguments.ts'
 import type { KvError } from './errors.ts'
@@ -14,12 +15,11 @@ export type Leader = {
   readonly token: Revision
 }
 
-/** One term as the leader. It lasts until `signal` fires; campaign again for another one. */
-export type Leadership = HeldLock &
-  AsyncDisposable & {
-    /** Fires `signal`, then deletes the key. Never rejects: a key that cannot be deleted expires. */
-    readonly resign: () => Promise<void>
-  }
+/**
+ * One term as the leader. It lasts until `signal` fires; campaign again for another one. `close` resigns: it fires
+ * `signal`, then deletes the key. It never rejects, because a key that cannot be deleted expires.
+ */
+export type Leadership = HeldLock & Handle
 
 /** A change that {@link Election.observe} reports. */
 export type ElectionUpdate =
@@ -63,7 +63,7 @@ export function createElection(kv: Kv, key: Key, settings: LockSettings = {}): E
       // A lost key is not deleted: the rest of its TTL is the old leader's time to stop.
       if (signal.aborted) abandon()
       else signal.addEventListener('abort', abandon, { once: true })
-      return { token, signal, resign: release, [Symbol.asyncDispose]: release }
+      return { token, signal, ...createHandle(release) }
     },
 
     async leader(options = {}) {

@@ -2,7 +2,7 @@
  * One holder's claim on a key with a TTL: the conditional writes, the fencing token, and the local deadline. It starts
  * no timer and no watch. Locks and elections add those; fleet's engine calls it from its own loop.
  */
-import type { Clock } from '@cluster/prelude'
+import { type Clock, createHandle, type Handle } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { KvError } from './errors.ts'
 import type { Key, Kv, Precondition, Revision } from './kv.ts'
@@ -30,8 +30,11 @@ export type LeaseOptions = {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A lease that was acquired. Once its signal has fired, it is never held again. */
-export type Lease = {
+/**
+ * A lease that was acquired. Once its signal has fired, it is never held again. `close` fires the signal, then deletes
+ * the key unless it has another holder; it rejects with the store's `KvError`.
+ */
+export type Lease = Handle<[signal?: AbortSignal]> & {
   /** The fencing token: the revision of the first write, which is above the token of every earlier holder. */
   readonly token: Revision
   /**
@@ -51,8 +54,6 @@ export type Lease = {
    * @throws KvError of the store; the old deadline then still applies
    */
   readonly renew: (signal?: AbortSignal, options?: { readonly wakesWatchers?: boolean }) => Promise<boolean>
-  /** Fires the signal, then deletes the key unless it has another holder. @throws KvError of the store */
-  readonly release: (signal?: AbortSignal) => Promise<void>
 }
 
 /**
@@ -117,10 +118,10 @@ export async function tryAcquireLease(
       if (!held.signal.aborted) sentMs = Math.max(sentMs, askedMs)
       return true
     },
-    async release(signal) {
+    ...createHandle(async (signal?: AbortSignal) => {
       // The signal fires first, because the next holder may start before the answer to the delete arrives.
       held.abort(new KvError('kv/aborted', `the lock ${key} was released`))
       await kv.delete(key, { onlyIf: isOurs(), signal })
-    },
+    }),
   }
 }

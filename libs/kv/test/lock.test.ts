@@ -242,10 +242,10 @@ it('an election reports each leader and an outage, and tells candidates with equ
   const second = await waiting
   expect([first.signal.aborted, second.signal.aborted]).toEqual([true, false])
   dying.resume()
-  await first.resign()
+  await first.close()
   observer.connection.setUnavailable(false)
   await time.advance(5000)
-  await second.resign()
+  await second.close()
   await time.advance(0)
   stop.abort()
   await observing
@@ -291,7 +291,7 @@ async function simulate(seed: number) {
         else {
           const leadership = await createElection(kv, key, settings).campaign('same')
           if (!leadership.signal.aborted) await work(leadership)
-          await leadership.resign()
+          await leadership.close()
         }
         await clock.sleep(upTo(300))
       }

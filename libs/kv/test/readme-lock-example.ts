@@ -16,6 +16,6 @@ const leadership = await election.campaign('10.0.0.7:8080') // Has a signal and 
 for await (const update of election.observe()) {
   console.log(update.kind === 'leader' ? `${update.value} leads` : update.kind)
   if (update.kind !== 'leader') break
-  await leadership.resign()
+  await leadership.close()
 }
-await kv[Symbol.asyncDispose]()
+await kv.close()

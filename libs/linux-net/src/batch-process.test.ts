@@ -2,7 +2,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Clock } from '@cluster/prelude'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { IpBatchProcess } from './batch-process.ts'
 
 /** Says what `ip -force -batch -` says: nothing, a complaint with the number of the line, or a fatal error. */
@@ -53,7 +53,7 @@ describe('a program in batch mode', () => {
 
   it('names the lines that failed, run after run', async () => {
     const { batch } = open()
-    await using _ = batch
+    onTestFinished(() => batch.close())
     const first = await batch.run(['ok', 'fail File exists', 'ok', 'fail No such device'])
     expect(first).toMatchObject({ kind: 'done' })
     expect([...first.errors]).toEqual([
@@ -65,7 +65,7 @@ describe('a program in batch mode', () => {
   })
   it('keeps the last stderr output of a process that died, and restarts it', async () => {
     const { batch } = open()
-    await using _ = batch
+    onTestFinished(() => batch.close())
     const outcome = await batch.run(['fail one', 'ok', 'die RTNETLINK answers: No such file or directory', 'ok'])
     expect(outcome).toMatchObject({ kind: 'died', stderrTail: 'RTNETLINK answers: No such file or directory' })
     expect([...outcome.errors.keys()]).toEqual([0])
@@ -73,7 +73,7 @@ describe('a program in batch mode', () => {
   })
   it('ends one that does not answer', async () => {
     const { batch, pass } = open()
-    await using _ = batch
+    onTestFinished(() => batch.close())
     const late = batch.run(['hang'])
     pass()
     await expect(late).rejects.toMatchObject({ code: 'linux-net/timeout' })
@@ -81,7 +81,7 @@ describe('a program in batch mode', () => {
   })
   it('ends a run in progress when it is stopped', async () => {
     const { batch } = open()
-    await using _ = batch
+    onTestFinished(() => batch.close())
     const cut = batch.run(['hang'])
     batch.stop()
     expect(await cut).toMatchObject({ kind: 'died' })

@@ -40,7 +40,7 @@ type Run = {
 }
 
 /** A long-lived `ip -batch` or `bridge -batch` process. The caller must await each `run` before it starts the next. */
-export class IpBatchProcess implements AsyncDisposable {
+export class IpBatchProcess {
   readonly #words: readonly string[]
   readonly #host: ProgramExecOptions
   #child: ChildProcessWithoutNullStreams | undefined
@@ -107,7 +107,7 @@ export class IpBatchProcess implements AsyncDisposable {
     run?.resolve({ kind: 'died', errors: run.errors, stderrTail: 'it was stopped' })
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async close(): Promise<void> {
     const child = this.#child
     if (child === undefined) return
     const closed = new Promise<void>((resolve) => child.once('close', () => resolve()))

@@ -8,7 +8,7 @@ import type { CommandFailure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
 /** Runs commands through one `ip -batch` and one `bridge -batch` process. Only one `apply` may run at a time. */
-export class IpBatchRunner implements AsyncDisposable {
+export class IpBatchRunner {
   readonly #programs: Readonly<Record<'ip' | 'bridge', IpBatchProcess>>
   /** The device names used since `ip -batch` and `bridge -batch` started. Both cache each name's interface index. */
   readonly #named = new Set<string>()
@@ -30,8 +30,8 @@ export class IpBatchRunner implements AsyncDisposable {
     this.#programs.bridge.warm()
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#programs.ip[Symbol.asyncDispose](), this.#programs.bridge[Symbol.asyncDispose]()])
+  async close(): Promise<void> {
+    await Promise.all([this.#programs.ip.close(), this.#programs.bridge.close()])
   }
 
   /** Records the current links. `#` starts a comment in a batch, so a device like `a#b` must be named by its index. */

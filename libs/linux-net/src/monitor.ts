@@ -1,6 +1,7 @@
 /** A long-lived `ip monitor`: one line for each change of the machine's network. Starts again when it ends. */
 
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { type ProgramExecOptions, spawnError, startProgram } from './run-program.ts'
 
 /** Receives the monitor's lines, and is told when some may have been lost. */
@@ -16,7 +17,7 @@ export type IpMonitorListener = {
 const restartMs = 1000
 
 /** Starts the monitor; it runs until it is disposed of. */
-export function startIpMonitor(host: ProgramExecOptions, listener: IpMonitorListener): AsyncDisposable {
+export function startIpMonitor(host: ProgramExecOptions, listener: IpMonitorListener): Handle {
   const stopped = new AbortController()
   let child: ChildProcessWithoutNullStreams | undefined
 
@@ -49,10 +50,10 @@ export function startIpMonitor(host: ProgramExecOptions, listener: IpMonitorList
   })()
 
   return {
-    [Symbol.asyncDispose]: async () => {
+    ...createHandle(async () => {
       stopped.abort()
       child?.kill('SIGTERM')
       await done
-    },
+    }),
   }
 }

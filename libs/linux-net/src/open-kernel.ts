@@ -1,5 +1,6 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
 
+import { createHandle, type Handle } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import { IpBatchRunner } from './batches.ts'
 import { HostPacketFilter } from './kernel-filter.ts'
@@ -36,7 +37,7 @@ export async function openIprouteAdapter(options: IprouteAdapterOptions): Promis
   try {
     await batches.start()
   } catch (error) {
-    await batches[Symbol.asyncDispose]()
+    await batches.close()
     throw error
   }
   return new SystemKernel(options, batches)
@@ -55,7 +56,9 @@ class SystemKernel implements Kernel {
   /** The last value of `#known`, kept after that is discarded, to decide which `ip monitor` events are relevant. */
   #before: NetworkStateCache | undefined
   #devicesChanged = false
-  #monitor: AsyncDisposable | undefined
+  #monitor: Handle | undefined
+  readonly close = createHandle(() => this.#close()).close
+  readonly [Symbol.asyncDispose] = this.close
   #monitorError: { readonly error: unknown } | undefined
 
   constructor(options: IprouteAdapterOptions, batches: IpBatchRunner) {
@@ -144,13 +147,9 @@ class SystemKernel implements Kernel {
     return failures
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async #close(): Promise<void> {
     await this.#enqueue(() => undefined)
-    await Promise.all([
-      this.#batches[Symbol.asyncDispose](),
-
-      this.#monitor?.[Symbol.asyncDispose](),
-    ])
+    await Promise.all([this.#batches.close(), this.#monitor?.close()])
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Basics that all libraries share: results, brands, byte strings, errors, assertions, backoff, and the ports for time,
+ * Basics that all libraries share: results, brands, byte strings, errors, handles, backoff, and the ports for time,
  * randomness, logs and metrics.
  * @packageDocumentation
  */
@@ -8,6 +8,7 @@ export { type Backoff, backoffMs, jitteredBackoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
 export { type ByteString, byteStringOf, decodeUtf8ByteString, type Text } from './byte-string.ts'
 export { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from './cluster-error.ts'
+export { createHandle, type Handle, type SyncHandle } from './handle.ts'
 export type { JsonObject, JsonValue } from './json.ts'
 export type { Latin1Codec } from './latin1.ts'
 export {

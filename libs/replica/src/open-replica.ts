@@ -1,7 +1,7 @@
 /** Starts a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
 
 import { existsSync } from 'node:fs'
-import { type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
+import { createHandle, type Handle, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
@@ -68,8 +68,11 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   readonly onFatal?: ((error: Error) => void) | undefined
 }
 
-/** A running member. A call that times out or is refused rejects with `NotCommitted`. */
-export interface Replica<Command, Outcome> extends AsyncDisposable {
+/**
+ * A running member. A call that times out or is refused rejects with `NotCommitted`. `close` waits up to `graceMs`
+ * (default 2000) for pending commands, transfers leadership, and closes the port and the log.
+ */
+export interface Replica<Command, Outcome> extends Handle<[graceMs?: number]> {
   /**
    * Resolves when the command is on the disks of a majority, and applied here. Any member takes commands. When `signal`
    * fires, the call rejects with the failure `aborted`, and the command is no longer sent to a leader.
@@ -89,8 +92,6 @@ export interface Replica<Command, Outcome> extends AsyncDisposable {
   readonly removeMember: (id: string, options?: MembershipChangeOptions) => Promise<void>
   /** Writes a snapshot now. A failure is logged. */
   readonly snapshot: () => Promise<void>
-  /** Waits up to `graceMs` (default 2000) for pending commands, transfers leadership, and closes port and log. */
-  readonly close: (graceMs?: number) => Promise<void>
 }
 
 /**
@@ -109,18 +110,14 @@ export async function openReplica<Command, Outcome>(
     new Promise((resolve, reject) => {
       running.readIndex((failure) => (failure === undefined ? resolve() : reject(new NotCommitted('a read', failure))))
     })
-  let closing: Promise<void> | undefined
-  const close = (graceMs = 2000): Promise<void> => {
-    closing ??= running.close(graceMs)
-    return closing
-  }
+  const handle = createHandle((graceMs: number = 2000) => running.close(graceMs))
   try {
     const self: Member = { id: options.id, url: place.url, hasStarted: true }
     const known = state.members().find(({ id }) => id === self.id)
     if (known?.hasStarted !== true || known.url !== self.url)
       await commit(running, { kind: commandEnvelopeKind.started, content: jsonCodec.encode(self) })
   } catch (error) {
-    await close()
+    await handle.close()
     throw error
   }
   return {
@@ -146,8 +143,7 @@ export async function openReplica<Command, Outcome>(
       await running.changeMembers({ kind: 'remove', id }, changeOptions)
     },
     snapshot: () => running.snapshot(),
-    close,
-    [Symbol.asyncDispose]: () => close(),
+    ...handle,
   }
 }
 

@@ -10,7 +10,7 @@ import { connect as connectSocket, type Socket } from 'node:net'
 import { join, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ensureDirectory } from '@cluster/fs'
-import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { backoffMs, type Clock, createHandle, type Logger, silentLogger } from '@cluster/prelude'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { imageRemovalCommand, secretSetsDirectory } from '@cluster/unit-file/internal'
@@ -201,12 +201,12 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     probeExec: async ({ unit: name, command, timeoutMs }) =>
       (await ask({ method: 'probe', name, command, timeoutMs })).probeFailure,
     changes: (signal) => hub.listen(signal),
-    [Symbol.asyncDispose]: async () => {
+    ...createHandle(async () => {
       closing.abort()
       connection?.close()
       connection = undefined
       hub.close()
-    },
+    }),
   }
 }
 

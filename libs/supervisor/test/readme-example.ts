@@ -14,7 +14,7 @@ for await (const _names of changes) {
   console.log(`hello.service is ${hello.activeState} (${hello.subState})`)
   break
 }
-await units[Symbol.asyncDispose]()
+await units.close()
 
 // The unit keeps running when this program ends. This stops it and the supervisor:
 await endProcessSupervisor({ directory })

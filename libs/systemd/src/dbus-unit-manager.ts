@@ -7,7 +7,7 @@
 
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
+import { type Clock, createHandle, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { imageRemovalCommand } from '@cluster/unit-file/internal'
 import {
@@ -283,11 +283,11 @@ export async function openDbusUnitManager({
     },
     probeExec: createExecProber(resolve(unitsDirectory, '..', 'checks'), systemd),
     changes: (signal) => hub.listen(signal),
-    [Symbol.asyncDispose]: async () => {
+    ...createHandle(async () => {
       closed.abort()
       systemd.close()
       reloadJobs.onConnectionLost()
       hub.close()
-    },
+    }),
   }
 }

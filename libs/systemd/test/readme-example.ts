@@ -13,4 +13,4 @@ for await (const _names of changes) {
   break
 }
 await units.unload('hello.service')
-await units[Symbol.asyncDispose]()
+await units.close()

@@ -4,6 +4,7 @@ import type { FleetConfig } from '@cluster/fleet'
 import { importWhatIf } from '@cluster/fleet/internal'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
 import { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
@@ -30,10 +31,10 @@ export type TestClusterOptions = {
 }
 
 /**
- * Real fleetd code on fake machines, in virtual time. Change something, `await settle()`, then assert. Dispose of it to
+ * Real fleetd code on fake machines, in virtual time. Change something, `await settle()`, then assert. Close it to
  * stop the daemons.
  */
-export type TestCluster = AsyncDisposable & {
+export type TestCluster = Handle & {
   readonly clock: ManualClock
   /** A connection to the store that is never cut. */
   readonly store: ModelKv
@@ -148,10 +149,10 @@ export async function createTestCluster({
     },
     settle: (quietMs = 30_000 + 2 * ttlMs) => advanceUntilStable(clock, observe, quietMs),
     wait: (work) => advanceUntilSettled(clock, work),
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       await Promise.all(machines.map((one) => one.kill()))
-      await store[Symbol.asyncDispose]()
-    },
+      await store.close()
+    }),
   }
 }
 

@@ -1,17 +1,16 @@
 /** One fleetd inside this process, with defaults for every port that a test does not care about. */
 import { createFleet, type Fleet, type FleetMachine, type FleetOptions } from '@cluster/fleet'
-import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createHandle, type Handle, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 
 /** The options of `createFleet`. By default, logs and metrics are discarded, health checks pass, and randomness is seeded. */
 export type TestDaemonOptions = Pick<FleetOptions, 'kv' | 'units' | 'clock'> &
   Partial<Omit<FleetOptions, 'machine'>> & { readonly machine: Pick<FleetMachine, 'id'> & Partial<FleetMachine> }
 
-/** A running fleetd, from `startTestDaemon`. */
-export type TestDaemon = {
-  readonly fleet: Fleet
-  /** Shuts the daemon down gracefully. The shutdown may sleep: with a manual clock, advance it meanwhile. */
-  readonly stop: () => Promise<void>
-}
+/**
+ * A running fleetd, from `startTestDaemon`. `close` shuts it down gracefully. The shutdown may sleep: with a manual
+ * clock, advance it meanwhile.
+ */
+export type TestDaemon = Handle & { readonly fleet: Fleet }
 
 /** Starts a fleetd on any store and any clock. It registers its machine in the background. */
 export async function startTestDaemon({ machine, ...options }: TestDaemonOptions): Promise<TestDaemon> {
@@ -28,9 +27,9 @@ export async function startTestDaemon({ machine, ...options }: TestDaemonOptions
   const ended = fleet.run(abort.signal)
   return {
     fleet,
-    stop() {
+    ...createHandle(() => {
       abort.abort()
       return ended
-    },
+    }),
   }
 }

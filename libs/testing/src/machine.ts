@@ -177,7 +177,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   }
   const stop = async (): Promise<void> => {
     rebooting?.abort()
-    const stopping = daemon?.stop()
+    const stopping = daemon?.close()
     daemon = undefined
     if (stopping !== undefined) await advanceUntilSettled(clock, stopping)
   }
@@ -267,7 +267,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     },
     async shutDown() {
       isShuttingDown = true
-      await daemon?.stop()
+      await daemon?.close()
       daemon = undefined
       isShuttingDown = false
       systemd.reboot()

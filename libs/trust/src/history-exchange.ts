@@ -1,7 +1,7 @@
 /** `POST /join/history`: two machines exchange signed statements about their stores. See docs/formats/authority.md. */
 import { randomBytes } from 'node:crypto'
 import { createHttpClient, type HttpClient, readText } from '@cluster/http'
-import { isClusterError } from '@cluster/prelude'
+import { createHandle, type Handle, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { readMachineCredentials, readMachineKey } from './machine-trust.ts'
 import { parseRecord } from './records.ts'
@@ -44,7 +44,7 @@ export type HistoryTransport = (joinUrl: string, body: string, signal?: AbortSig
 /** The transport over HTTPS. The signatures authenticate both sides, so it accepts any server certificate. */
 export function createHistoryTransport(
   sourceAddress: string | undefined,
-): AsyncDisposable & { readonly send: HistoryTransport } {
+): Handle & { readonly send: HistoryTransport } {
   const client: HttpClient = createHttpClient({ tls: { insecureSkipVerify: true, sourceAddress } })
   const post: HistoryTransport = async (joinUrl, body, signal) => {
     const response = await client.fetch({
@@ -61,7 +61,7 @@ export function createHistoryTransport(
   }
   return {
     send: (...args) => post(...args).catch((error) => (isClusterError(error) ? undefined : Promise.reject(error))),
-    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    ...createHandle(client.close),
   }
 }
 

@@ -3,7 +3,7 @@ import type { HttpClient } from '@cluster/http'
 import { type KvEntry, toRevision } from '@cluster/kv'
 import { createCsr, createKey, type MachineRole, renderKey } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
-import { ok, silentLogger } from '@cluster/prelude'
+import { createHandle, ok, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { openAgentHistory } from './agent-history.ts'
@@ -130,7 +130,7 @@ function createNetwork() {
   const connected = new WeakSet<object>()
   const client: HttpClient = {
     addresses: () => [],
-    [Symbol.asyncDispose]: async () => undefined,
+    ...createHandle(async () => undefined),
     async fetch({ url, onNewConnection }) {
       const { hostname, pathname } = new URL(url)
       const host = hosts.get(hostname) ?? expect.unreachable(url)
@@ -431,7 +431,7 @@ it('a check that another one of the same member has overtaken is not judged', as
   const judged: number[] = []
   const client: HttpClient = {
     addresses: () => [],
-    [Symbol.asyncDispose]: async () => undefined,
+    ...createHandle(async () => undefined),
     async fetch({ url }) {
       const index = url.endsWith('/history') ? await new Promise<number>((resolve) => answers.push(resolve)) : 0
       const body = (async function* () {
@@ -461,7 +461,7 @@ it('the history is read again only if the index has moved, and is judged in any 
   const counts = { index: 7, reads: 0, judged: 0 }
   const client: HttpClient = {
     addresses: () => [],
-    async [Symbol.asyncDispose]() {},
+    ...createHandle(() => undefined),
     async fetch({ url }) {
       if (url.endsWith('/history')) counts.reads += 1
       const body = (async function* () {

@@ -13,7 +13,7 @@ import {
   readText,
 } from '@cluster/http'
 import type { Key } from '@cluster/kv'
-import { type Clock, isClusterError } from '@cluster/prelude'
+import { type Clock, createHandle, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { positionOf } from './history-record.ts'
 import { parseRecord } from './records.ts'
@@ -116,7 +116,7 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
 
   return (client) => ({
     addresses: client.addresses,
-    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    ...createHandle(client.close),
     async fetch(request) {
       const { origin, pathname } = new URL(request.url)
       const admit = async (isNewConnection: boolean): Promise<void> => {

@@ -3,6 +3,7 @@
  * through it, never the host's own.
  */
 
+import type { Handle } from '@cluster/prelude'
 import type { HealthCheck } from '@cluster/unit-file'
 import type { ContainerImage } from './unit-images.ts'
 
@@ -124,7 +125,7 @@ export type StoppedRequirement = { readonly unit: string; readonly isActive: boo
  * Runs units on one machine: `load` a unit, `reload`, `start` it, and call `list` whenever `changes` names it. Units
  * keep running when the manager is disposed of.
  */
-export interface UnitManager extends AsyncDisposable {
+export interface UnitManager extends Handle {
   /**
    * The current state of every unit loaded through this manager, including those loaded before a restart of the
    * process. A file that is not a unit is logged and skipped; it never fails the whole list.

@@ -2,6 +2,7 @@
  * The public interfaces of the log and its snapshots. The log is synchronous and meant for a dedicated thread.
  * Snapshots are asynchronous, so that writing a large one never delays a flush.
  */
+import type { SyncHandle } from '@cluster/prelude'
 
 /** One entry of the replicated log. `data` is opaque to this library. */
 export type LogEntry = {
@@ -32,7 +33,7 @@ export type RecoveredLogState = {
 }
 
 /** An open write-ahead log, from `openLog`. Its methods block, so call them from a dedicated thread. */
-export interface Log {
+export interface Log extends SyncHandle {
   readonly lastIndex: number
   /**
    * Writes entries and a changed hard state as one batch, which is durable after `sync`. The entries continue the log

@@ -233,6 +233,10 @@ export class DurableLog implements Log {
     return isMarkWaiting || !this.#spare.isReady
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true

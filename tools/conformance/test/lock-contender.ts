@@ -41,6 +41,6 @@ for (;;) {
   } else {
     const leadership = await createElection(kv, '/locks/contended', settings).campaign('same')
     await work(leadership)
-    await leadership.resign()
+    await leadership.close()
   }
 }

@@ -7,6 +7,7 @@ import { createStoreClient } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd } from '@cluster/kv-client'
+import { createHandle, type Handle } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 import { createRequestLog } from '../print/messages.ts'
 import { version } from '../version.ts'
@@ -23,7 +24,7 @@ type StoreAddress = {
 export function createEtcdDriverClient(
   context: Pick<CommandContext, 'io' | 'settings' | 'clock'>,
   { endpoints, ...access }: StoreAddress,
-): FleetClient & AsyncDisposable {
+): FleetClient & Handle {
   const { settings, clock } = context
   const options = { endpoints, ...access, requestTimeoutMs: settings.requestTimeout * 1000, clock }
   const kv = connectEtcd(options)
@@ -34,5 +35,5 @@ export function createEtcdDriverClient(
     endpoint: endpoints.join(','),
     onRequestLog: createRequestLog(context),
   })
-  return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }
+  return { ...client, ...createHandle(kv.close) }
 }

@@ -6,6 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FleetClient, type FleetEndpoint, parseEndpoint } from '@cluster/fleet-api'
+import { createHandle, type Handle } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 import { FleetctlError, settingsError } from '../print/messages.ts'
 import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
@@ -19,8 +20,8 @@ import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
 export async function connectThroughTunnel(
   context: Pick<CommandContext, 'settings' | 'host' | 'signal'>,
   endpoint: string,
-  connect: (socketPath: string) => FleetClient & AsyncDisposable,
-): Promise<FleetClient & AsyncDisposable> {
+  connect: (socketPath: string) => FleetClient & Handle,
+): Promise<FleetClient & Handle> {
   const { settings, signal } = context
   const { user = settings.sshUsername, address, port } = parseTunnel(settings.tunnel)
   const place = placeOf(parseEndpoint(endpoint))
@@ -49,7 +50,7 @@ export async function connectThroughTunnel(
     if (first === 'open') {
       ended.catch(() => undefined)
       const client = connect(socket)
-      return { ...client, [Symbol.asyncDispose]: async () => await client[Symbol.asyncDispose]().then(close) }
+      return { ...client, ...createHandle(async () => await client.close().then(close)) }
     }
     throw failed('ssh exited; see its output above', `check that "ssh ${user}@${address}" works`)
   } catch (error) {

@@ -5,7 +5,7 @@ import { type CallOptions, createGrpcClient, type GrpcChannel, type GrpcClient, 
 import { readTlsFiles } from '@cluster/http'
 import { defaultCrlFileForCa } from '@cluster/http/internal'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import { describeError, isClusterError } from '@cluster/prelude'
+import { createHandle, describeError, type Handle, isClusterError } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { parseEndpoint } from '../endpoints.ts'
 import { splitCredentials } from '../open-api.ts'
@@ -14,7 +14,7 @@ import { defaultEndpoint } from './flags.ts'
 import { checkFormat, type Output, print } from './output.ts'
 
 /** A call without `timeoutMs` has the deadline `--command-timeout`; pass `Infinity` for none. */
-export type Connection = EtcdApi & AsyncDisposable
+export type Connection = EtcdApi & Handle
 
 export const retryDelayMs = 200
 
@@ -94,8 +94,8 @@ export async function connect(context: V3Context, endpoints = endpointsOf(contex
       return send(options, (client, all) => client.open(method, all))
     },
   }
-  const dispose = async (): Promise<void> => void (await Promise.all(clients.map((one) => one[Symbol.asyncDispose]())))
-  return { ...createEtcdApi(channel), [Symbol.asyncDispose]: dispose }
+  const dispose = async (): Promise<void> => void (await Promise.all(clients.map((one) => one.close())))
+  return { ...createEtcdApi(channel), ...createHandle(dispose) }
 }
 
 /** Checks the output format, connects, and prints the result of `call`. */

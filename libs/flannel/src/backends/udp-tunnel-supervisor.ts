@@ -1,7 +1,7 @@
 /** Supervises the udp tunnel: if it fails, reopens it with the same peers. */
 
 import type { UdpTunnel } from '@cluster/linux-net/state'
-import { backoffMs, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
+import { backoffMs, createHandle, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import { formatIp4, type Net4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
@@ -57,7 +57,7 @@ export async function openUdpTunnelSupervisor(
     const error = await Promise.race([old.failed, stopped])
     tunnel = undefined
     if (error !== undefined) events.tunnelEnded(error, backoff.initialMs)
-    await old[Symbol.asyncDispose]()
+    await old.close()
   }
 
   return {
@@ -88,9 +88,9 @@ export async function openUdpTunnelSupervisor(
         }
       }
     },
-    async [Symbol.asyncDispose]() {
-      await tunnel?.[Symbol.asyncDispose]()
+    ...createHandle(async () => {
+      await tunnel?.close()
       tunnel = undefined
-    },
+    }),
   }
 }

@@ -3,7 +3,7 @@
  * may take the same subnet. This looks for leases in the API that this daemon does not use.
  */
 import { type Kv, KvError } from '@cluster/kv'
-import { type Clock, describeError, isClusterError, type Logger } from '@cluster/prelude'
+import { type Clock, describeError, type Handle, isClusterError, type Logger } from '@cluster/prelude'
 
 type EtcdApiVersion = 'v2' | 'v3'
 
@@ -14,7 +14,7 @@ export type OtherApiOptions = {
   /** Whether the operator has chosen that API with a prefix of the endpoints. */
   readonly isApiNamed: boolean
   /** Opens a client of the same store for an API. */
-  readonly connect: (api: EtcdApiVersion) => Promise<Pick<Kv, 'range'> & AsyncDisposable>
+  readonly connect: (api: EtcdApiVersion) => Promise<Pick<Kv, 'range'> & Handle>
   /** The prefix of the network's keys. */
   readonly prefix: string
   /** The name of the option that has the endpoints, for hints. */

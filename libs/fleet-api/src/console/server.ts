@@ -3,7 +3,7 @@
  * fleetd that has served it: there is no failover under an open page. Another fleetd gets a new listener and new keys.
  */
 import { HttpError, type HttpListener, readText, serve } from '@cluster/http'
-import { type Clock, isClusterError } from '@cluster/prelude'
+import { type Clock, createHandle, type Handle, isClusterError } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetClient } from '../client.ts'
 import { FleetApiError, isTransientError } from '../errors.ts'
@@ -12,7 +12,7 @@ import { consolePath } from './headers.ts'
 import { type ConsoleProxyOptions, createConsoleProxy } from './proxy.ts'
 import { type ConsoleSessions, createConsoleSessions } from './sessions.ts'
 
-type Client = FleetClient & AsyncDisposable
+type Client = FleetClient & Handle
 
 export type ConsoleServerOptions = Pick<ConsoleProxyOptions, 'isReadOnly' | 'onCodeReused'> & {
   /** Creates a client, which the server disposes of. It is called again by `reconnect`. */
@@ -23,7 +23,7 @@ export type ConsoleServerOptions = Pick<ConsoleProxyOptions, 'isReadOnly' | 'onC
   readonly signal: AbortSignal
 }
 
-export type ConsoleServer = AsyncDisposable & {
+export type ConsoleServer = Handle & {
   /** The current client, and the endpoint of the fleetd behind the proxy. */
   readonly upstream: () => { readonly fleet: FleetClient; readonly endpoint: string }
   /** A link that works once, for two minutes. @param screen the address of a screen, such as `/units/web.service` */
@@ -50,7 +50,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
   const listenFor = (endpoint: string) =>
     listen(options, (request) => upstream.fleet.transport({ ...request, isRaw: true, endpoint }))
   let listening = await listenFor(upstream.endpoint).catch(async (error: unknown) => {
-    await upstream.fleet[Symbol.asyncDispose]()
+    await upstream.fleet.close()
     throw error
   })
   let listensFor: string | undefined = upstream.endpoint
@@ -70,14 +70,14 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
         await listening.listener.close(0)
       }
       upstream = next
-      if (next !== before) await before.fleet[Symbol.asyncDispose]()
+      if (next !== before) await before.fleet.close()
       if (listensFor === undefined) listening = await listenFor(next.endpoint)
       listensFor = next.endpoint
     },
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       await listening.listener.close(0)
-      await upstream.fleet[Symbol.asyncDispose]()
-    },
+      await upstream.fleet.close()
+    }),
   }
 }
 
@@ -101,7 +101,7 @@ async function openUpstream({ connect, signal }: ConsoleServerOptions): Promise<
   try {
     return { fleet, endpoint: await probe(fleet, undefined, signal) }
   } catch (error) {
-    await fleet[Symbol.asyncDispose]()
+    await fleet.close()
     throw error
   }
 }

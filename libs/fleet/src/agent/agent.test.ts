@@ -1,5 +1,5 @@
 import { toRevision } from '@cluster/kv'
-import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createHandle, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultPolicy } from '@cluster/scheduler'
 import { createFakeSystemd, createManualClock } from '@cluster/testing'
 import { SystemdError, type UnitManager } from '@cluster/unit-manager'
@@ -60,7 +60,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     advanceTimerStamp: (...given) => manager.advanceTimerStamp(...given),
     lastLines: (...given) => manager.lastLines(...given),
     changes: (signal) => manager.changes(signal),
-    [Symbol.asyncDispose]: () => manager[Symbol.asyncDispose](),
+    ...createHandle(() => manager.close()),
   }
   let wanted: readonly string[] = []
   let elsewhere: readonly string[] = []
@@ -122,12 +122,12 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
         listener({ units: new Set(), machines: new Set(), keys: [], resync: true }, viewOf(wanted, revision, elsewhere))
       await clock.advance(20_000)
     },
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       stop.abort()
       await clock.advance(0)
       await ended
-      await real[Symbol.asyncDispose]()
-    },
+      await real.close()
+    }),
   }
 }
 

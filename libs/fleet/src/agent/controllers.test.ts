@@ -19,7 +19,7 @@ async function startMachine(config: FleetConfig = {}) {
   const units = systemd.open()
   const permits: { stopInMs: number; killInMs: number }[] = []
   const host = { isShuttingDown: false, timeoutExtensions: 0, isHealthy: true, probes: 0 }
-  const { stop, fleet } = await startTestDaemon({
+  const { close: stop, fleet } = await startTestDaemon({
     kv,
     units: {
       ...units,

@@ -98,7 +98,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
     async release(signal: AbortSignal): Promise<void> {
       const lease = held
       held = undefined
-      await lease?.release(signal)
+      await lease?.close(signal)
     },
   }
 }

@@ -1,6 +1,7 @@
 /** A typed client for etcd's whole v2 API, for tools like etcdctl that need more than the `Kv` port. */
 
 import { createHttpClient } from '@cluster/http'
+import { createHandle, type Handle } from '@cluster/prelude'
 import * as v from 'valibot'
 import { invalidEndpointHint, isSocketEndpoint, parseEndpointUrl } from '../endpoints.ts'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint } from '../local-store.ts'
@@ -18,8 +19,8 @@ export type V2Health =
   /** `reason` is set if the server gives one, as kvd and newer etcd releases do. */
   | { readonly kind: 'unhealthy'; readonly reason?: string }
 
-/** A client of etcd's whole v2 API, from `createV2Api`, for administration tools. Dispose of it to disconnect. */
-export type V2Api = AsyncDisposable & {
+/** A client of etcd's whole v2 API, from `createV2Api`, for administration tools. */
+export type V2Api = Handle & {
   /** The endpoints in use. */
   readonly endpoints: () => readonly string[]
   /**
@@ -47,7 +48,7 @@ export type V2Api = AsyncDisposable & {
 }
 
 /**
- * Creates a v2 API client. Connections open with the first request; dispose of the client to close them. Requests fail
+ * Creates a v2 API client. Connections open with the first request; `close` ends them. Requests fail
  * with `V2ApiError`.
  * @throws V2ApiError `kv-client/invalid-endpoint`
  */
@@ -97,7 +98,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       const { member, problems = [], isForked = false } = tryParseBody(statusSchema, text) ?? {}
       return { memberId: member, problems, isForked }
     },
-    [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+    ...createHandle(client.close),
   }
 }
 

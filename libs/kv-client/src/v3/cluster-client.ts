@@ -6,7 +6,7 @@
 import { etcdMethods, isEtcdError } from '@cluster/etcd-api'
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
 import { abortedError } from '@cluster/kv/internal'
-import { isClusterError } from '@cluster/prelude'
+import { createHandle, isClusterError } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { EtcdClientState } from '../connect-options.ts'
 import { type Endpoint, resolveEndpoint } from '../endpoints.ts'
@@ -31,7 +31,7 @@ const keepAliveMs = 6000
 
 export type ClusterClient = ReturnType<typeof createClusterClient>
 
-/** Creates the gRPC clients of a cluster's members on demand. Dispose of the result to close them. */
+/** Creates the gRPC clients of a cluster's members on demand. `close` closes them all. */
 export function createClusterClient(context: EtcdClientState) {
   const { endpoints, username, password, requestTimeoutMs, clock, random, log } = context
   const clients = new Map<Endpoint, GrpcClient>()
@@ -71,9 +71,9 @@ export function createClusterClient(context: EtcdClientState) {
     logOut: () => {
       token = undefined
     },
-    [Symbol.asyncDispose]: async () => {
-      await Promise.all([...clients.values()].map((client) => client[Symbol.asyncDispose]()))
-    },
+    ...createHandle(async () => {
+      await Promise.all([...clients.values()].map((client) => client.close()))
+    }),
 
     /** @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/compacted`, `kv/aborted` */
     async call<In, Out>(method: Method<In, Out>, request: In, { isIdempotent, ...options }: MemberCallOptions) {

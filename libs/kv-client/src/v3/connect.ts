@@ -1,4 +1,5 @@
 /** Connects to an etcd by its v3 API. */
+import { createHandle } from '@cluster/prelude'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
 import { createClusterClient } from './cluster-client.ts'
 import { createEtcd3Kv } from './etcd3.ts'
@@ -24,6 +25,6 @@ export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
     endpoints: context.endpoints.inOrder,
     check: members.check,
     addresses: members.addresses,
-    [Symbol.asyncDispose]: () => members[Symbol.asyncDispose](),
+    ...createHandle(members.close),
   }
 }

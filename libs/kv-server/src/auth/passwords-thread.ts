@@ -1,5 +1,7 @@
 /** Hashes passwords in one worker thread, so that bcrypt does not block the event loop. The queue is bounded. */
+
 import type { Worker } from 'node:worker_threads'
+import { createHandle, type Handle } from '@cluster/prelude'
 import { systemTimers, type Timers } from '@cluster/replica/internal/parts'
 import { KvServerError } from '../errors.ts'
 import type { PasswordHasher } from './passwords.ts'
@@ -19,8 +21,8 @@ const idleMs = 30_000
 type Waiter = { readonly resolve: (result: string | boolean) => void; readonly reject: (error: Error) => void }
 type Thread = { readonly worker: Worker; readonly waiters: Map<number, Waiter> }
 
-/** Creates a hasher whose thread runs only while passwords arrive. Disposal ends it, and rejects the pending tasks. */
-export function createWorkerHasher(options: WorkerHasherOptions): PasswordHasher & AsyncDisposable {
+/** Creates a hasher whose thread runs only while passwords arrive. `close` ends it, and rejects the pending tasks. */
+export function createWorkerHasher(options: WorkerHasherOptions): PasswordHasher & Handle {
   const { spawn, queueMax = 512, timers = systemTimers } = options
   let thread: Thread | undefined
   let cancelIdleEnd: (() => void) | undefined
@@ -79,10 +81,10 @@ export function createWorkerHasher(options: WorkerHasherOptions): PasswordHasher
   return {
     hash: async (password) => String(await ask((id) => ({ id, kind: 'hash', password }))),
     verify: async (password, hash) => (await ask((id) => ({ id, kind: 'verify', password, hash }))) === true,
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       isClosed = true
       cancelIdleEnd?.()
       await thread?.worker.terminate()
-    },
+    }),
   }
 }

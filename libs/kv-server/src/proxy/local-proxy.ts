@@ -3,7 +3,7 @@
  * this machine's certificate, so the members apply this machine's rights to it.
  */
 import { type ClientTls, createHttpClient, type Exchange, type HttpClient, serveExchanges } from '@cluster/http'
-import { type Logger, silentMeter } from '@cluster/prelude'
+import { createHandle, type Handle, type Logger, silentMeter } from '@cluster/prelude'
 import { createForwarder } from './forward.ts'
 import { createProxyHandler } from './open-proxy.ts'
 
@@ -24,7 +24,7 @@ export type LocalProxyOptions = {
  *
  * @throws HttpError when the socket cannot be listened on
  */
-export async function openLocalProxy(options: LocalProxyOptions): Promise<AsyncDisposable> {
+export async function openLocalProxy(options: LocalProxyOptions): Promise<Handle> {
   const { path, endpoints, tls, guard = (plain) => plain, log } = options
   const client = guard(createHttpClient({ tls }))
   const available = (exchange?: Pick<Exchange, 'header'>): string[] => {
@@ -40,9 +40,9 @@ export async function openLocalProxy(options: LocalProxyOptions): Promise<AsyncD
   const listen = { kind: 'unix', path, mode: 'as-directory' } as const
   const listener = await serveExchanges(createProxyHandler({}, pool, forward), { listen, log })
   return {
-    async [Symbol.asyncDispose]() {
+    ...createHandle(async () => {
       await listener.close(200)
-      await client[Symbol.asyncDispose]()
-    },
+      await client.close()
+    }),
   }
 }

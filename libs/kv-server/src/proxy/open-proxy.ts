@@ -12,7 +12,7 @@ import {
   type HttpListener,
   serveExchanges,
 } from '@cluster/http'
-import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
+import { createHandle, describeError, type Handle, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
 import { writeClusterFile } from '../discovery/cluster-files.ts'
 import { createCors } from '../http/cors.ts'
@@ -50,12 +50,10 @@ export type ProxyOptions = ProxySettings &
     readonly peerTls?: ClientTls | undefined
   }
 
-/** A running proxy. Disposing of it calls `close` with a grace period of 0. */
-export interface StoreProxy extends AsyncDisposable {
+/** A running proxy. `close` stops listening, and gives open requests `graceMs` (default 0) to finish. */
+export interface StoreProxy extends Handle<[graceMs?: number]> {
   /** In the order of `listen`. */
   readonly listeners: readonly HttpListener[]
-  /** Stops listening, and gives open requests `graceMs` to finish before their connections are closed. */
-  readonly close: (graceMs: number) => Promise<void>
 }
 
 /** How often the member list is refreshed while no member is available. */
@@ -95,10 +93,10 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
   }
   const handler = createProxyHandler(options, endpoints, createForwarder({ endpoints, client, timeouts, log, meter }))
   const listeners: HttpListener[] = []
-  const close = async (graceMs: number): Promise<void> => {
+  const close = async (graceMs = 0): Promise<void> => {
     closed.abort()
     await Promise.all(listeners.map((listener) => listener.close(graceMs)))
-    await client[Symbol.asyncDispose]()
+    await client.close()
     await following
   }
   try {
@@ -110,7 +108,7 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
     await close(0)
     throw error
   }
-  return { listeners, close, [Symbol.asyncDispose]: () => close(0) }
+  return { listeners, ...createHandle(close) }
 }
 
 const orNever = (ms: number): number => (ms === 0 || ms > timerMsMax ? Number.POSITIVE_INFINITY : ms)

@@ -173,7 +173,12 @@ describe('Watch', () => {
     let wake = (): void => undefined
     vi.spyOn(store, 'watch').mockImplementationOnce((_, onEvents) => {
       wake = onEvents
-      return { isSynced: true, take: () => ({ kind: 'events', events, revision: 2 }), close: () => undefined }
+      return {
+        isSynced: true,
+        take: () => ({ kind: 'events', events, revision: 2 }),
+        close() {},
+        [Symbol.dispose]() {},
+      }
     })
     const [huge, other] = [await watch(api, all), await watch(api, all)]
     wake()

@@ -215,7 +215,7 @@ describe('a Watch stream', () => {
     const events = [{ type: 'put', revision: 2, kv: keyValue.encode({ key }), prevKv: undefined }] as const
     const batches: WatchBatch[] = [{ kind: 'events', events, revision: 2 }]
     const take = (): WatchBatch => batches.shift() ?? { kind: 'compacted', compactRevision: 9 }
-    vi.spyOn(store, 'watch').mockReturnValue({ isSynced: false, take, close: () => undefined })
+    vi.spyOn(store, 'watch').mockReturnValue({ isSynced: false, take, close() {}, [Symbol.dispose]() {} })
     send({ createRequest: { key } })
     await settle()
     expect(responses.slice(1)).toMatchObject([

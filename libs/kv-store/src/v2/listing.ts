@@ -50,6 +50,7 @@ export function startNodeListing(
       return slice.value
     },
     close,
+    [Symbol.dispose]: close,
   }
 }
 

@@ -2,7 +2,7 @@
  * The public interface of the store. All calls are synchronous. Work that could take more than a few milliseconds is
  * returned in chunks, and the caller yields to the event loop between them.
  */
-import type { ByteString } from '@cluster/prelude'
+import type { ByteString, SyncHandle } from '@cluster/prelude'
 import type { DeadlineMs, StoreCommand, StoreErrorResult, StorePath } from './command.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 import type { KeyLease } from './lease.ts'
@@ -29,7 +29,7 @@ export type ListedNode = StoreNode & {
 export type ListedValueChunk = { readonly more: ByteString; readonly bytesLeft: number }
 
 /** An incremental read of a directory or a large value. It shows the tree as of `index`, despite later commands. */
-export interface Listing {
+export interface Listing extends SyncHandle {
   readonly kind: 'listing'
   readonly index: number
   readonly isDirectory: boolean
@@ -69,7 +69,7 @@ export type WatchOptions = {
  * A registered watcher. The store queues events as it applies commands, and the caller removes them with `take`. The
  * `wake` callback is called at most once between two calls of `take`.
  */
-export interface Watcher {
+export interface Watcher extends SyncHandle {
   /** X-Etcd-Index of the answer: the index when the watch began. */
   readonly startIndex: number
   /** Removes and returns the queued events, oldest first. */
@@ -138,7 +138,7 @@ export interface Store {
 }
 
 /** The parts of a snapshot in progress. `createSnapshotRestorer` rebuilds a store from them. */
-export interface SnapshotChunkIterator {
+export interface SnapshotChunkIterator extends SyncHandle {
   /** Returns the next part (at most 256 KiB), or undefined at the end. The buffer is reused by the following call. */
   next(): Uint8Array | undefined
   /** Abandons the snapshot, and releases the nodes that it keeps. */

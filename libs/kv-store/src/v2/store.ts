@@ -286,7 +286,7 @@ export class TreeStore implements Store {
       close()
       return undefined
     }
-    return { next, close }
+    return { next, close, [Symbol.dispose]: close }
   }
 
   skipTo(later: Store): void {

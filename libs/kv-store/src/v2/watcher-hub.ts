@@ -46,6 +46,10 @@ export class QueuedWatcher implements Watcher {
     this.#hub.remove(this)
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   /** Closes the watcher, and marks it as having missed events. */
   end(): void {
     this.isOver = true

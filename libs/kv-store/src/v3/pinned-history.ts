@@ -30,6 +30,7 @@ export function pinHistory(state: State): PinnedHistory {
     return sorted
   }
 
+  const close = (): void => void state.readers.delete(reader)
   return {
     revision,
     compactRevision,
@@ -40,7 +41,8 @@ export function pinHistory(state: State): PinnedHistory {
       const end = state.positionOf(revision + 1)
       for (let at = state.positionOf(compactRevision); at < end; at++) yield table.encodedOf(state.changeAt(at))
     },
-    close: () => void state.readers.delete(reader),
+    close,
+    [Symbol.dispose]: close,
   }
 }
 

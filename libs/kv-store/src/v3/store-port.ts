@@ -1,5 +1,5 @@
 /** The interface of the MVCC store. All calls are synchronous; long work is done in slices that the caller asks for. */
-import type { ByteString } from '@cluster/prelude'
+import type { ByteString, SyncHandle } from '@cluster/prelude'
 import type {
   Alarm,
   KeyRange,
@@ -52,7 +52,7 @@ export type WatchBatch =
   | { readonly kind: 'compacted'; readonly compactRevision: number }
 
 /** A watcher queues a bounded number of events. If they are not taken in time, it reads them from the history later. */
-export interface MvccWatcher {
+export interface MvccWatcher extends SyncHandle {
   /** Whether every event up to the store's revision has been taken. While it is false, call `take` again. */
   readonly isSynced: boolean
   /** Returns the next events: about 1,000 or 1 MiB at most, unless one revision has more. */
@@ -80,7 +80,7 @@ export type MvccContent = {
 }
 
 /** The history as of one moment. Until `close`, later compactions free no memory. */
-export type PinnedHistory = {
+export type PinnedHistory = SyncHandle & {
   readonly revision: number
   /** -1 if the store was never compacted. */
   readonly compactRevision: number

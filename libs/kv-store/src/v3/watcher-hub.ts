@@ -73,6 +73,7 @@ export class WatcherHub {
       },
       take: () => this.#take(watch),
       close: () => this.#close(watch),
+      [Symbol.dispose]: () => this.#close(watch),
     }
   }
 

@@ -2,6 +2,7 @@
  * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes.
  * `openIprouteAdapter` is the real implementation and `createModelKernel` of `@cluster/testing` the fake.
  */
+import type { Handle } from '@cluster/prelude'
 import type { NetworkCommand } from './command.ts'
 import type { FirewallBackend, ObservedFirewallRules, OverlayFirewallConfig } from './filter.ts'
 import type { NetworkState } from './network-state.ts'
@@ -76,7 +77,7 @@ export interface KernelPacketFilter {
  * caches the state, including our own commands, so a peer's change needs no new read:
  * `apply(diff(desired, kernel.known() ?? await kernel.observe(…), ownership).commands)`.
  */
-export interface Kernel extends AsyncDisposable {
+export interface Kernel extends Handle {
   /**
    * Reads all links and addresses, the main table's routes, and the neighbours and FDB entries of the owned devices. It
    * rejects instead of returning a partial state.

@@ -2,6 +2,7 @@
  * The interface of the udp backend's data plane: a TUN device whose packets are sent as the payload of UDP datagrams,
  * one each. Types only, so that a service can fake it. Rules: docs/rules/flannel.md §7.1.
  */
+import type { Handle } from '@cluster/prelude'
 
 /** A peer: packets for `subnet` are sent to `publicIp`, and packets from `subnet` are accepted only from it. */
 export type UdpTunnelPeer = {
@@ -48,8 +49,8 @@ export type UdpTunnelCounters = {
   readonly socketWrites: number
 }
 
-/** The running data plane of the udp backend. Disposing of it removes the device and its routes. */
-export type UdpTunnel = AsyncDisposable & {
+/** The running data plane of the udp backend. `close` removes the device and its routes. */
+export type UdpTunnel = Handle & {
   /** The name that the kernel assigned, such as 'flannel0'. The caller sets its address, MTU, state and routes. */
   readonly device: string
   /** The port that the socket is bound to; the one asked for, or the kernel's choice for 0. */
@@ -61,7 +62,7 @@ export type UdpTunnel = AsyncDisposable & {
   readonly setPeers: (peers: readonly UdpTunnelPeer[]) => void
   /** The packets that were forwarded and dropped since the tunnel was opened. */
   readonly counters: () => UdpTunnelCounters
-  /** Resolves with the error if the data plane stops unexpectedly; never after disposal. */
+  /** Resolves with the error if the data plane stops unexpectedly; never after `close`. */
   readonly failed: Promise<Error>
 }
 

@@ -2,6 +2,7 @@
 
 import { closeSync, writeSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { createHandle } from '@cluster/prelude'
 import { parseIp4 } from '@cluster/subnet'
 import { LinuxNetError } from '../errors.ts'
 import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
@@ -88,11 +89,11 @@ export async function openUdpTunnel(
     setPeers,
     counters: () => counters.read(),
     failed,
-    [Symbol.asyncDispose]: async () => {
+    ...createHandle(async () => {
       isDisposed = true
       stop()
       await afterExit
-    },
+    }),
   }
 }
 

@@ -87,12 +87,12 @@ export function kvContract({ name, open, supports }: KvContractOptions): void {
       it('shows observers the token of a leader that has renewed its key, and then its resignation', async () => {
         const { kv, at } = start()
         const election = createElection(kv, `${at}/leader`, { ttlSeconds: 600 })
-        const { token, resign } = await election.campaign('a')
+        const { token, close } = await election.campaign('a')
         const value = (await kv.get(`${at}/leader`))?.value ?? ''
         await kv.put(`${at}/leader`, value, { isRefresh: true, ttlSeconds: 600, onlyIf: { kind: 'value', value } })
         const updates = election.observe()
         expect((await updates.next()).value).toEqual({ kind: 'leader', value: 'a', token })
-        const [next] = await Promise.all([updates.next(), resign()])
+        const [next] = await Promise.all([updates.next(), close()])
         expect(next.value).toEqual({ kind: 'no-leader' })
         await updates.return()
       })

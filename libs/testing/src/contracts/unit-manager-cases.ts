@@ -761,7 +761,7 @@ export const contractCases: readonly ContractCase[] = [
     name: 'a closed manager refuses calls',
     run: async (open) => {
       const units = await open()
-      await units[Symbol.asyncDispose]()
+      await units.close()
       await rejects(units.list(), hasCode('systemd/unavailable'))
       await rejects(units.reload(), hasCode('systemd/unavailable'))
     },

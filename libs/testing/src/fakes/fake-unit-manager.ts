@@ -1,4 +1,5 @@
 /** The `UnitManager` of the fake systemd. */
+import { createHandle } from '@cluster/prelude'
 import {
   evaluateUnit,
   type FleetSettings,
@@ -105,7 +106,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
       return lastLogLines(lines.map((message) => ({ message })))
     },
     changes: (signal) => hub.listen(signal, closed.signal),
-    [Symbol.asyncDispose]: async () => closed.abort(),
+    ...createHandle(async () => closed.abort()),
   }
 }
 

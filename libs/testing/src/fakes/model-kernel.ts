@@ -22,6 +22,7 @@ import {
   planFirewallChanges,
   planOwnedObjectRemoval,
 } from '@cluster/linux-net/state'
+import { createHandle } from '@cluster/prelude'
 
 /** The fake kernel, with extra methods for tests. */
 export interface ModelKernel extends Kernel {
@@ -126,7 +127,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
       for (const name of ownership.networks) filters.delete(name)
       return apply(planOwnedObjectRemoval(network.state(), ownership).commands)
     },
-    [Symbol.asyncDispose]: async () => undefined,
+    ...createHandle(async () => undefined),
   }
 }
 

@@ -16,7 +16,7 @@ import {
   validateAbortSignal,
   validateWatchArguments,
 } from '@cluster/kv/internal'
-import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { type Clock, createHandle, err, type Handle, isClusterError, ok, type Result } from '@cluster/prelude'
 import { compareUtf8, getOrCreate } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { preconditionHolds } from './precondition.ts'
@@ -37,7 +37,7 @@ export type ModelKvOptions = {
 
 /** One connection to a model store. Faults of a connection are its own; the store's are shared by all connections. */
 export type ModelKv = Kv &
-  AsyncDisposable & {
+  Handle & {
     /** Another connection to the same store, with faults of its own. */
     readonly connect: () => ModelKv
     /**
@@ -67,7 +67,7 @@ export type ModelKv = Kv &
   }
 
 /**
- * Creates an empty store and returns a connection to it. Disposing of any connection stops the store's expiry timer.
+ * Creates an empty store and returns a connection to it. Closing any connection stops the store's expiry timer.
  */
 export const createModelKv = (options: ModelKvOptions = {}): ModelKv => new Connection(new Store(options))
 
@@ -369,9 +369,8 @@ class Connection implements ModelKv {
     return this.#store.revision
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#store.close()
-  }
+  readonly close = createHandle(() => this.#store.close()).close
+  readonly [Symbol.asyncDispose] = this.close
 
   async #request<T>(effect: 'read' | 'write', act: () => T, signal: AbortSignal | undefined): Promise<T> {
     validateAbortSignal(signal)

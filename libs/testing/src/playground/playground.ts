@@ -1,7 +1,7 @@
 /** A scene of real daemons, its controls, and a virtual clock that can follow real time. */
 import type { FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, type FleetTransport, type Route, routes } from '@cluster/fleet-api/internal'
-import { type Clock, describeError } from '@cluster/prelude'
+import { type Clock, createHandle, describeError, type Handle } from '@cluster/prelude'
 import { assert, createSerialQueue, escapeControlCharacters } from '@cluster/prelude/internal'
 import { applyFiles, type Files } from './apply.ts'
 import { type Control, type SceneName, type Script, sceneNames, waitMsMax } from './controls.ts'
@@ -26,7 +26,7 @@ export type ControlResult = {
   readonly application?: string | undefined
 }
 
-export type Playground = AsyncDisposable & {
+export type Playground = Handle & {
   /** The client of the script's user. */
   readonly fleet: FleetClient
   /** The cluster's virtual clock. */
@@ -175,7 +175,7 @@ export async function createPlayground(script: Script, nowMs = 1_577_836_800_000
         await enqueue(() => world.pass(ms))
       }
     },
-    [Symbol.asyncDispose]: () => enqueue(() => world[Symbol.asyncDispose]()),
+    ...createHandle(() => enqueue(() => world.close())),
   }
 }
 

@@ -1,8 +1,10 @@
 /** The machines of a playground, their store, and the clients of its users. */
+
 import type { FleetConfig, FleetOptions, StoreMembers } from '@cluster/fleet'
 import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
 import { createMessageSocketPair } from '@cluster/http/internal/portable'
+import { createHandle } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import { sha256Hex } from '@cluster/rollout/internal'
@@ -216,13 +218,13 @@ export function createWorld(startMs: number, config: FleetConfig) {
       isStoreStopped = isStopped
       rewire()
     },
-    async [Symbol.asyncDispose](): Promise<void> {
+    ...createHandle(async () => {
       closing.abort()
       for (const { machine, link } of daemons) {
         link.abort()
         await machine.kill()
       }
-      await store[Symbol.asyncDispose]()
-    },
+      await store.close()
+    }),
   }
 }

@@ -207,7 +207,7 @@ async function runDaemon(
     clock: systemClock,
     random: systemRandom,
   })
-  return { machine, ended: once(signal, 'abort').then(daemon.stop) }
+  return { machine, ended: once(signal, 'abort').then(daemon.close) }
 }
 
 const listed = (units: UnitManager, counts: Counts): UnitManager => ({

@@ -99,7 +99,7 @@ export function bootGroup(
       if (withinMs === 'in-turn') await inTurn(bootAndServe)
       else await clock.sleep((withinMs * at) / count, power.signal).then(boot)
       if (!power.signal.aborted) await once(power.signal, 'abort')
-      await daemon?.stop()
+      await daemon?.close()
     }
     return { index, power, systemd, fleet: () => daemon?.fleet, ended: run() }
   })

@@ -1,7 +1,9 @@
 /** The simulated machines with their real fleetd, the store's quorum, and the faults of both. */
+
 import type { LargeFileOptions } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createHandle } from '@cluster/prelude'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import {
   connectToMembers,
@@ -244,7 +246,7 @@ export function createCluster(
   })
   const clientOf = (send: typeof transport) => ({
     ...createFleetClient('the simulated cluster', send, { clock }),
-    async [Symbol.asyncDispose]() {},
+    ...createHandle(() => undefined),
   })
 
   return {

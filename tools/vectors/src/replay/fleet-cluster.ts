@@ -11,6 +11,7 @@ import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
 import { type AnyWorld, openFleetClient } from '@cluster/fleetctl/in-process'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
+import { createHandle } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import type { ManualClock } from '@cluster/testing'
 import { startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
@@ -111,7 +112,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
         : /^unix:\/\/\/(?:var\/)?run\/fleet.sock$|^file:/.test(endpoint)
           ? settings.driver === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)
-    if (found) return { ...found, [Symbol.asyncDispose]: async () => {} }
+    if (found) return { ...found, ...createHandle(() => undefined) }
     // Other endpoints go to a closed port, so that no real server at those addresses is contacted.
     const nobody = `http://${storeAddress}`
     if (real.endpoint === 'http://127.0.0.1:2379') {

@@ -2,7 +2,9 @@
  * Compares the store writes of one fleetd with those recorded from fleet, action by action. Reads and repeated writes
  * are not compared.
  */
+
 import type { Precondition } from '@cluster/kv'
+import { createHandle } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import {
   createApiRequest,
@@ -152,7 +154,7 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
   thaw: () => kv.thaw(),
   compact: () => kv.compact(),
   revision: () => kv.revision(),
-  [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose](),
+  ...createHandle(() => kv.close()),
 })
 
 const text = sleepServiceText('MachineMetadata=az=us-west-1a')
