@@ -17,13 +17,13 @@ import { errnoTexts } from './file-errors.ts'
 import { defaultEndpoints } from './flags.ts'
 
 type KvctlErrorCode =
-  /** A command's arguments are unusable, or it cannot read a file. */
+  /** The command has failed, for example on an invalid endpoint or an unreadable file; the message says why. */
   | 'kvctl/failed'
-  /** A mistake that etcdctl prints with the prefix `Error:`. */
+  /** An argument is missing or invalid. As in etcdctl, the message begins with `Error:`. */
   | 'kvctl/bad-argument'
   /** The program that a v3 `watch` runs has failed. */
   | 'kvctl/program-failed'
-  /** A command that ends by an interrupt could not finish its work. */
+  /** A command was interrupted before it had finished its work. */
   | 'kvctl/incomplete'
 
 /** An error that ends a command. Its message is printed, and `exit` becomes the exit code. */

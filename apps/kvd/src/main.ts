@@ -156,8 +156,9 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
 /** Go's names for the signals. */
 const signalTexts: Readonly<Record<string, string>> = { SIGINT: 'interrupt', SIGHUP: 'hangup' }
 
-/** The parent folder of the data directory cannot be created. */
-type KvdErrorCode = 'kvd/data-directory'
+type KvdErrorCode =
+  /** The parent folder of the data directory cannot be created. */
+  'kvd/data-directory'
 
 /** Converts what `etcdutl snapshot restore` has written. Any other directory in etcd's format is refused. */
 async function convertIfFromEtcd(dataDirectory: string, log: KvdLog): Promise<void> {

@@ -1,11 +1,11 @@
 import { ClusterError } from '@cluster/prelude'
 
 export type DaemonErrorCode =
-  /** An unknown flag, or a flag without its value. */
+  /** A flag is unknown or lacks its value, or the program was started in a way that it does not support. */
   | 'daemon/usage'
-  /** A word on the command line that is not a flag. */
+  /** The command line has a word that is not a flag. */
   | 'daemon/unexpected-argument'
-  /** An invalid value in the file, the environment or a flag. */
+  /** A value in the configuration file, the environment or a flag is invalid. */
   | 'daemon/bad-config'
   /** The configuration file cannot be read. */
   | 'daemon/config-file'

@@ -21,8 +21,9 @@ import { createQuota } from './quota.ts'
 import { createResponder, type Responder } from './responder.ts'
 import type { ZoneState } from './zone-file.ts'
 
-/** The name server cannot bind its UDP or TCP socket. */
-type DnsErrorCode = 'dns/listen'
+type DnsErrorCode =
+  /** The name server cannot bind its UDP or TCP socket. */
+  'dns/listen'
 
 /** Sockets that are bound already, as systemd passes them. The UDP socket is one of IPv4. */
 export type InheritedSockets = { readonly udpFd: number; readonly tcpFd: number }

@@ -24,7 +24,7 @@ export type FleetApiErrorCode =
   | 'fleet-api/session-ended'
   /** The servers have certificates from a CA that the session, or the login token, does not name. */
   | 'fleet-api/unknown-authority'
-  /** The caller's signal fired. */
+  /** The caller's signal cancelled a request to the daemon. A change may or may not have happened. */
   | 'fleet-api/aborted'
   /** The command of `exec` could not start, or was ended before its exit. */
   | 'fleet-api/exec-failed'

@@ -24,8 +24,40 @@ const statuses = [
 
 type Failure = Exclude<(typeof statuses)[number], 'ok'>
 
-/** The codes of `GrpcError`: gRPC's status codes in kebab case, such as `grpc/deadline-exceeded`. */
-export type GrpcErrorCode = `grpc/${Failure}`
+/** The codes of `GrpcError`: gRPC's status codes in kebab case. */
+export type GrpcErrorCode =
+  /** The caller cancelled the call, usually by its signal. */
+  | 'grpc/cancelled'
+  /** The call failed for a reason that has no other status, or with a status that gRPC does not define. */
+  | 'grpc/unknown'
+  /** The request is invalid, whatever the state of the server. */
+  | 'grpc/invalid-argument'
+  /** The deadline passed before the response arrived. The call may have taken effect. */
+  | 'grpc/deadline-exceeded'
+  /** The request names something that does not exist, such as a lease. */
+  | 'grpc/not-found'
+  /** The request would create something that exists already. */
+  | 'grpc/already-exists'
+  /** The caller has no right to make this call. */
+  | 'grpc/permission-denied'
+  /** A quota or a limit is exceeded, such as the size of a message or of the store. */
+  | 'grpc/resource-exhausted'
+  /** The state of the server does not allow the call. A retry fails until that state changes. */
+  | 'grpc/failed-precondition'
+  /** The server gave up the call because of a conflict with another one. */
+  | 'grpc/aborted'
+  /** An argument is outside the valid range, such as a compacted or a future revision. */
+  | 'grpc/out-of-range'
+  /** The server does not have this method. */
+  | 'grpc/unimplemented'
+  /** The server has failed, or one side has violated the protocol. */
+  | 'grpc/internal'
+  /** The server cannot be reached, or cannot serve now. `mayHaveArrived` tells whether a retry is safe. */
+  | 'grpc/unavailable'
+  /** The server has found its data lost or corrupt. */
+  | 'grpc/data-loss'
+  /** The call has no valid credentials. */
+  | 'grpc/unauthenticated'
 
 export type GrpcErrorOptions = ClusterErrorOptions & {
   /** The server's `grpc-message`. etcd distinguishes some errors only by this text. */

@@ -23,7 +23,7 @@ export type HttpErrorCode =
   | 'http/timeout'
   /** The response is not valid HTTP. The request may have been processed. */
   | 'http/invalid-answer'
-  /** The caller's signal fired. The request may have been processed. */
+  /** The caller's signal cancelled the HTTP request. It may have been processed. */
   | 'http/aborted'
   /** A body is longer than the limit. */
   | 'http/body-too-large'
@@ -33,9 +33,9 @@ export type HttpErrorCode =
   | 'http/address-in-use'
   /** A listen address or a URL is invalid. */
   | 'http/invalid-address'
-  /** A key or certificate file that cannot be used. */
+  /** A key or certificate file cannot be read, or is invalid. */
   | 'http/tls-file'
-  /** Any other system error; see the cause. */
+  /** A socket failed with a system error that has no code of its own; see the cause. */
   | 'http/failed'
 
 /** A failure of a listener, a request or a response. Recognise it by its code. */

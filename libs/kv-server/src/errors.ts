@@ -2,19 +2,19 @@ import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** The error codes of the store as a whole. Errors of its log keep the codes of `@cluster/wal`. */
 export type KvServerErrorCode =
-  /** This member has run before, and its data directory is empty or outdated. */
+  /** This member of the store has run before, and its data directory is empty or outdated. */
   | 'kv-server/lost-log'
-  /** The snapshot in the data directory was written by a newer version, or by another program. */
+  /** The store's snapshot was written by a newer version, or by another program. */
   | 'kv-server/unknown-snapshot'
   /** A snapshot, or the data directory of an etcd, is damaged or incomplete. */
   | 'kv-server/damaged-backup'
-  /** A log entry was written by a newer version, or by another program. */
+  /** An entry of the store's log was written by a newer version, or by another program. */
   | 'kv-server/unknown-entry'
-  /** The data directory belongs to a different member or cluster than the configured one. */
+  /** The store's data directory belongs to a different member or cluster than the configured one. */
   | 'kv-server/wrong-identity'
-  /** The data directory is a copy from another member of the same cluster. */
+  /** The store's data directory is a copy from another member of the same cluster. */
   | 'kv-server/other-member'
-  /** This member's state hash differs from the majority's. */
+  /** The hash of this member's keys differs from the majority's. */
   | 'kv-server/wrong-state'
   /** A worker thread of the store has exited, so no more writes are acknowledged. */
   | 'kv-server/thread-died'
@@ -28,7 +28,7 @@ export type KvServerErrorCode =
   | 'kv-server/discovery-failed'
   /** The data directory cannot be used for discovery, by a proxy, or for an import. */
   | 'kv-server/data-directory'
-  /** This member was removed from its cluster. */
+  /** This member was removed from the store's cluster. */
   | 'kv-server/removed'
   /** The store did not come up: its first entries were not committed. */
   | 'kv-server/start-failed'

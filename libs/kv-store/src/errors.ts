@@ -2,7 +2,7 @@ import { ClusterError } from '@cluster/prelude'
 
 /** Errors for undecodable input and for exceeded capacity. */
 export type KvStoreErrorCode =
-  /** Written by a newer program: a format version that this one does not know. */
+  /** A command or a snapshot has a format version that this program does not know. */
   | 'kv-store/unknown-version'
   /** The bytes are not a valid command. */
   | 'kv-store/invalid-command'

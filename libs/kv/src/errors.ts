@@ -16,7 +16,7 @@ export type KvErrorCode =
   | 'kv/invalid-argument'
   /** The store no longer has the history from the requested revision. */
   | 'kv/compacted'
-  /** The caller's signal fired. A write may or may not have happened. */
+  /** The caller's signal cancelled a request or a wait, or a lock was released. A write may or may not have happened. */
   | 'kv/aborted'
   /** Another client held the lock until `waitMs` had passed. The work was not started. */
   | 'kv/locked'

@@ -212,7 +212,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
 
 /** The codes of `MachineSetupError`. */
 export type MachineSetupErrorCode =
-  /** A `Refusal`, in words. */
+  /** The state of the machine or of the cluster does not allow the procedure. Nothing was changed. */
   | 'machine-setup/refused'
   /** A `systemctl` command has failed. */
   | 'machine-setup/systemctl-failed'

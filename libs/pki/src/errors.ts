@@ -14,7 +14,7 @@ export type PkiErrorCode =
   | 'pki/not-allowed'
   /** A private key is encrypted, and the passphrase is missing or wrong. */
   | 'pki/wrong-passphrase'
-  /** The depot holds such a file already. Nothing was changed. */
+  /** The depot already has a file of that name. Nothing was changed. */
   | 'pki/exists'
   /** The depot has no such file. */
   | 'pki/not-found'

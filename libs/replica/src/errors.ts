@@ -4,23 +4,23 @@ import type { MemberRejectionReason } from './transport/peers.ts'
 
 /** The error codes of a member. Errors of its log keep the codes of `@cluster/wal`. */
 export type ReplicaErrorCode =
-  /** This member has run before, and its data directory is empty or outdated. */
+  /** This replica has run before, and its data directory is empty or outdated. */
   | 'replica/lost-log'
   /** This member founded a new cluster on an empty disk, while the cluster that it belonged to still runs. */
   | 'replica/refounded'
-  /** The snapshot in the data directory is of a newer version, or of another program. */
+  /** The replica's snapshot was written by a newer version, or by another program. */
   | 'replica/unknown-snapshot'
-  /** An entry of the log is of a newer version, or of another program. */
+  /** An entry of the replica's log was written by a newer version, or by another program. */
   | 'replica/unknown-entry'
-  /** The data directory belongs to another member or cluster. */
+  /** The replica's data directory belongs to another member or cluster. */
   | 'replica/wrong-identity'
-  /** The data directory is a copy of that of another member of the same cluster. */
+  /** The replica's data directory is a copy from another member of the same cluster. */
   | 'replica/other-member'
-  /** The hash of this member's state differs from that of the majority. */
+  /** The hash of this replica's state machine differs from the majority's. */
   | 'replica/wrong-state'
   /** A worker thread has ended, so no more commands are acknowledged. */
   | 'replica/thread-died'
-  /** This member was removed from its cluster. */
+  /** This replica was removed from its cluster. */
   | 'replica/removed'
   /** A command or a membership change was refused, or not committed in time. */
   | 'replica/not-committed'

@@ -4,7 +4,7 @@ import { ClusterError } from '@cluster/prelude'
 export type AllocationErrorCode =
   /** Every subnet of the network, or between SubnetMin and SubnetMax, is taken. */
   | 'subnet/out-of-subnets'
-  /** Every attempt was lost to another machine. */
+  /** Another machine took the chosen subnet first, in every attempt. */
   | 'subnet/max-retries'
   /** The one subnet that was asked for belongs to another machine. */
   | 'subnet/taken'

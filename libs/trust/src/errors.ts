@@ -4,7 +4,7 @@ import { ClusterError } from '@cluster/prelude'
 export type TrustErrorCode =
   /** The machine has no certificate, or one that was issued for another machine ID. */
   | 'trust/not-joined'
-  /** A file of the trust directory cannot be used, and the machine cannot mend it. */
+  /** A file of the trust directory cannot be used, and the machine cannot repair it. */
   | 'trust/damaged-file'
   /** The join endpoint is not the one that the token names, has failed, or cannot be reached in both directions. */
   | 'trust/join-failed'
@@ -18,7 +18,7 @@ export type TrustErrorCode =
   | 'trust/key-refused'
   /** This member cannot decrypt the CA's keys. */
   | 'trust/no-key'
-  /** A backup could not be made or written. */
+  /** An encrypted backup of the cluster's store and CA could not be made or written. */
   | 'trust/backup-failed'
   /** The backup cannot be read: the key is wrong, the file is damaged, or its format is newer. */
   | 'trust/bad-backup'

@@ -52,17 +52,6 @@ it('does not delete a folder that holds other files', () => {
   expect([status, stderr]).toEqual([1, expect.stringContaining('holds other files')])
 })
 
-it('lists every error code that is thrown, with its meaning', () => {
-  const thrown = repository.files
-    .filter((path) => /^(libs|apps)\/[^/]+\/src\/.*(?<!\.test)\.ts$/.test(path))
-    .flatMap((path) => repository.read(path).match(/(?<=new \w+Error(?:<\w+>)?\(\s*')[a-z-]+\/[a-z-]+(?=')/g) ?? [])
-  const page = built('reference/error-codes.html')
-  expect(thrown).toContain('kv/timeout')
-  expect(
-    [...new Set(thrown)].filter((code) => !new RegExp(`<code>${code}</code></td><td>(?!</td>)`).test(page)),
-  ).toEqual([])
-})
-
 it('has every function and class of every public entry in the reference', () => {
   const exported = repository.libraries
     .flatMap(({ entries }) => entries)

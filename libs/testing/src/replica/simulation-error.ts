@@ -3,8 +3,12 @@ import { ClusterError } from '@cluster/prelude'
 /** What a check has found. */
 export type Finding = { readonly message: string; readonly hint: string; readonly cause?: unknown }
 
+type TestingErrorCode =
+  /** A simulation of your state machine has failed a check. The error's `seed` reproduces the run. */
+  'testing/simulation-failed'
+
 /** The error `testing/simulation-failed`. Its message has the seed; `cause` is what your code threw, if anything. */
-export class ReplicaSimulationError extends ClusterError<'testing/simulation-failed'> {
+export class ReplicaSimulationError extends ClusterError<TestingErrorCode> {
   override readonly name = 'ReplicaSimulationError'
   /** Reproduces the run, together with the same options. */
   readonly seed: number

@@ -1,7 +1,7 @@
 import { ClusterError, isClusterError } from '@cluster/prelude'
 
 export type SimErrorCode =
-  /** An invariant was violated; the message names it. */
+  /** A simulation of Raft has violated an invariant; the message names it. */
   'sim/invariant-violated'
 
 export class SimError extends ClusterError<SimErrorCode> {

@@ -1,23 +1,21 @@
 /** The error codes of all packages, from the unions named `…ErrorCode` and the comments on their members. */
-import { join } from 'node:path'
-import ts from 'typescript'
 import { blocks, code, groupBy, type Page, table } from '../page.ts'
 import type { Repository } from '../repository.ts'
 
 type ErrorCode = { readonly name: string; readonly meaning: string }
 
-export function errorCodesPage({ root, files, read }: Repository): Page {
-  const sources = files.filter(
-    (path) => /^(libs|apps)\/[^/]+\/src\/.*\.ts$/.test(path) && /type \w+ErrorCode =/.test(read(path)),
-  )
-  const paths = sources.map((path) => join(root, path))
-  const program = ts.createProgram(paths, { noResolve: true, types: [], lib: ['lib.es5.d.ts'] })
-  const declared = program
-    .getSourceFiles()
-    .flatMap((file) => (paths.includes(file.fileName) ? codesOf(file, program.getTypeChecker()) : []))
-  const codes = [...new Map(declared.map((one) => [one.name, one])).values()].sort((one, other) =>
-    one.name.localeCompare(other.name, 'en'),
-  )
+const union = /(?<=\btype \w+ErrorCode =).*(?:\n .*)*/g
+/** Unions of a protocol's own codes, such as etcd's, have no `package/` prefix and are left out. */
+const member = /(?:\/\*\*((?:(?!\*\/).)*)\*\/[\s|]*)?'([a-z-]+\/[a-z-]+)'/gs
+const thrown = /(?<=(?:new \w+Error(?:<\w+>)?|\bsuper)\(\s*')[a-z-]+\/[a-z-]+(?=')/g
+
+/** @throws Error if a code has no comment, begins with the same sentence as another, or is in no union */
+export function errorCodesPage({ files, read }: Pick<Repository, 'files' | 'read'>): Page {
+  const sources = files.filter((path) => /^(libs|apps)\/[^/]+\/src\/.*(?<!\.test)\.ts$/.test(path)).map(read)
+  const codes = sources.flatMap(declaredCodes).sort((one, other) => one.name.localeCompare(other.name, 'en'))
+  const problems = findProblems(codes, new Set(sources.flatMap((source) => source.match(thrown) ?? [])))
+  if (problems.length > 0)
+    throw new Error(`Each error code needs its own comment, in a union named …ErrorCode:\n${problems.join('\n')}`)
   const sections = groupBy(codes, ({ name }) => name.replace(/\/.*/, '')).map(([prefix, group]) =>
     blocks(
       `## ${prefix}`,
@@ -35,18 +33,25 @@ export function errorCodesPage({ root, files, read }: Repository): Page {
   return { route: 'reference/error-codes', markdown }
 }
 
-/** A member without a comment of its own gets that of its union. */
-function codesOf(file: ts.SourceFile, checker: ts.TypeChecker): readonly ErrorCode[] {
-  const text = (comment = ''): string =>
-    comment.replaceAll(/\s*\n\s*\*? ?/g, ' ').replaceAll(/\{@link (.*?)\}/g, '`$1`')
-  const members = file.text.matchAll(/\/\*\* *((?:(?!\*\/)[\s\S])*?)\s*\*\/\s*(?:\| )?'([^']+)'/g)
-  const comments = new Map([...members].map(([, comment, name]) => [name, comment]))
-  return file.statements.filter(ts.isTypeAliasDeclaration).flatMap((alias) => {
-    if (!alias.name.text.endsWith('ErrorCode')) return []
-    const type = checker.getTypeAtLocation(alias)
-    const ofUnion = ts.displayPartsToString(checker.getSymbolAtLocation(alias.name)?.getDocumentationComment(checker))
-    return (type.isUnion() ? type.types : [type]).flatMap((member) =>
-      member.isStringLiteral() ? [{ name: member.value, meaning: text(comments.get(member.value) ?? ofUnion) }] : [],
-    )
-  })
+const declaredCodes = (source: string): readonly ErrorCode[] =>
+  [...(source.match(union) ?? []).join('\n').matchAll(member)].map(([, comment = '', name = '']) => ({
+    name,
+    meaning: comment
+      .replaceAll(/\s*\n\s*\*? ?/g, ' ')
+      .replaceAll(/\{@link (.*?)\}/g, '`$1`')
+      .trim(),
+  }))
+
+/** Later sentences may be shared: they say what has happened to the request, such as "Nothing was written." */
+function findProblems(codes: readonly ErrorCode[], thrownCodes: ReadonlySet<string>): readonly string[] {
+  const undeclared = [...thrownCodes].filter((name) => !codes.some((one) => one.name === name))
+  const bySentence = groupBy(codes, ({ meaning }) => meaning.replace(/\.( .*)?$/, ''))
+  return [
+    ...undeclared.map((name) => `${name}: in no union`),
+    ...bySentence.flatMap(([sentence, group]) => {
+      const names = group.map(({ name }) => name).join(', ')
+      if (sentence === '') return [`${names}: no comment`]
+      return group.length > 1 ? [`${names}: the same first sentence`] : []
+    }),
+  ]
 }
