@@ -8,9 +8,14 @@ export function createPollingAbortController(poll: () => unknown): AbortControll
   const controller = new AbortController()
   const { signal } = controller
   const inherited = (name: 'aborted' | 'reason'): unknown => Reflect.get(AbortSignal.prototype, name, signal)
+  // Deno's `abort` reads `aborted` before it sets it, which must not poll and abort again.
+  let isAborting = false
   const polled = (name: 'aborted' | 'reason'): unknown => {
-    const reason = inherited('aborted') ? undefined : poll()
-    if (reason !== undefined) controller.abort(reason)
+    const reason = isAborting || inherited('aborted') ? undefined : poll()
+    if (reason !== undefined) {
+      isAborting = true
+      controller.abort(reason)
+    }
     return inherited(name)
   }
   Object.defineProperties(signal, {
