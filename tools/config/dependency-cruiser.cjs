@@ -106,13 +106,6 @@ module.exports = {
       to: { path: '^libs/testing/' },
     },
     {
-      name: 'playground-knows-its-model',
-      comment: 'the playground is the console on a test cluster: of @cluster/testing it may import its own entry only',
-      severity: 'error',
-      from: { path: playground },
-      to: { path: '^libs/testing/', pathNot: '^libs/testing/src/playground\\.ts$' },
-    },
-    {
       name: 'console-knows-no-playground',
       comment: 'the console that fleetd serves holds no test cluster',
       severity: 'error',

@@ -1,6 +1,6 @@
-import type { Script } from '@cluster/testing/internal/playground'
 import type { Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
+import type { Script } from '../src/playground/model/controls.ts'
 import {
   axeFindings,
   chromiumPath,

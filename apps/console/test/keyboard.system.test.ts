@@ -1,8 +1,8 @@
 /** Every kind of action by keys alone: its effect on the cluster, and where the focus is afterwards. */
 import type { Action } from '@cluster/cluster-view'
-import type { Control, Script } from '@cluster/testing/internal/playground'
 import type { Locator, Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
+import type { Control, Script } from '../src/playground/model/controls.ts'
 import { chromiumPath, control, headline, press, setUpChromium, tabTo, visit } from './playground-harness.ts'
 
 const { openPlayground } = setUpChromium()

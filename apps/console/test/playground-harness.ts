@@ -7,10 +7,11 @@ import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { withConsole } from '@cluster/fleet-api/internal/console'
 import { type Handler, serve } from '@cluster/http'
-import { type Control, type ControlResult, encodeScript, type Script } from '@cluster/testing/internal/playground'
 import type { AxeResults, RunOptions } from 'axe-core'
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
+import { type Control, encodeScript, type Script } from '../src/playground/model/controls.ts'
+import type { ControlResult } from '../src/playground/model/playground.ts'
 
 const { resolve } = createRequire(import.meta.url)
 

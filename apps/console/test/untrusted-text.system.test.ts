@@ -1,5 +1,5 @@
-import type { Control } from '@cluster/testing/internal/playground'
 import { expect, it } from 'vitest'
+import type { Control } from '../src/playground/model/controls.ts'
 import { chromiumPath, control, listRoutes, setUpChromium, visit } from './playground-harness.ts'
 
 const { openPlayground } = setUpChromium()

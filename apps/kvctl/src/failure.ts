@@ -23,7 +23,7 @@ type KvctlErrorCode =
   | 'kvctl/bad-argument'
   /** The program that a v3 `watch` runs has failed. */
   | 'kvctl/program-failed'
-  /** A command was interrupted before it had finished its work. */
+  /** `make-mirror` was interrupted, and could not bring the destination up to date. */
   | 'kvctl/incomplete'
 
 /** An error that ends a command. Its message is printed, and `exit` becomes the exit code. */

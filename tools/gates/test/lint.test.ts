@@ -47,7 +47,6 @@ const layerViolations = [
   ['app-imports-down', 'apps/fleetctl/src/planted.ts', "export * from '../../fleetd/src/main.ts'\n"],
   ['testing-imports-down', 'libs/testing/src/planted.ts', "export * from '../../../apps/fleetd/src/main.ts'\n"],
   ['testing-is-for-tests', 'libs/fleet/src/planted.ts', "export * from '@cluster/testing'\n"],
-  ['playground-knows-its-model', 'apps/console/src/playground/planted.ts', "export * from '@cluster/testing'\n"],
   ['console-knows-no-playground', 'apps/console/src/planted.ts', "export * from './playground/protocol.ts'\n"],
   ['pure-has-no-io', 'libs/scheduler/src/planted.ts', "export { readFileSync } from 'node:fs'\n"],
   ['pure-has-no-io', 'libs/prelude/src/planted.ts', "export { createHash } from 'node:crypto'\n"],

@@ -56,6 +56,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/unit-ports.ts': 1,
   'tools/simulate/src/oracle/restores.ts': 1,
   // Typography, redaction and the user's search, which work with any wording.
+  'apps/console/src/playground/model/menus.ts': 1,
   'apps/console/src/screens/logs/log-spans.tsx': 1,
   'apps/console/src/ui/event-list.tsx': 2,
   'apps/fleetctl/src/print/lint-report.ts': 1,
@@ -66,7 +67,6 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/daemon/src/printable.ts': 2,
   'libs/machine-setup/src/doctor/check-network.ts': 1,
   'libs/rollout/src/build/read-units.ts': 2,
-  'libs/testing/src/playground/menus.ts': 1,
   'libs/unit-manager/src/log-tail.ts': 5,
   // A test of wording: no hint advises deleting data that may be needed.
   'tools/simulate/src/store/machine.ts': 1,

@@ -1,7 +1,7 @@
-import type { Control } from '@cluster/testing/internal/playground'
 import { useEffect, useEffectEvent, useState } from 'react'
 import { Button, FileTrigger } from 'react-aria-components'
 import { Icon } from '../ui/icon.tsx'
+import type { Control } from './model/controls.ts'
 
 type FilePickerProps = {
   readonly onControl: (control: Control) => void

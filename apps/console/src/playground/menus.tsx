@@ -1,7 +1,9 @@
-import type { Control, MenuEntry, MenuName, PlaygroundState } from '@cluster/testing/internal/playground'
 import { type ReactNode, useEffect, useState } from 'react'
 import { Autocomplete, Button, Input, Menu, MenuItem, MenuTrigger, Popover, SearchField } from 'react-aria-components'
 import { Icon } from '../ui/icon.tsx'
+import type { Control } from './model/controls.ts'
+import type { MenuEntry, MenuName } from './model/menus.ts'
+import type { PlaygroundState } from './model/playground.ts'
 import type { PlaygroundCalls } from './protocol.ts'
 
 type DropdownProps = { readonly title: string; readonly className: string; readonly children: ReactNode }

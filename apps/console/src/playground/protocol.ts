@@ -1,5 +1,7 @@
 /** The calls from the toolbar to the playground in the worker. They have a channel of their own, beside the session's. */
-import type { Control, ControlResult, MenuEntry, MenuName, PlaygroundState } from '@cluster/testing/internal/playground'
+import type { Control } from './model/controls.ts'
+import type { MenuEntry, MenuName } from './model/menus.ts'
+import type { ControlResult, PlaygroundState } from './model/playground.ts'
 
 export type PlaygroundCalls = {
   /** `problem` says why the link's scene could not be shown. */

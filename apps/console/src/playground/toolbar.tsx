@@ -1,12 +1,13 @@
 /** The controls of the playground, above every screen. */
 import './toolbar.css'
-import type { Control, ControlResult, PlaygroundState } from '@cluster/testing/internal/playground'
 import { useNavigate } from '@tanstack/react-router'
 import { useEffect, useState } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { Segmented } from '../ui/segmented.tsx'
 import { FilePicker } from './file-picker.tsx'
 import { ControlMenu, SceneMenu } from './menus.tsx'
+import type { Control } from './model/controls.ts'
+import type { ControlResult, PlaygroundState } from './model/playground.ts'
 import type { PlaygroundCalls } from './protocol.ts'
 
 const speeds = [

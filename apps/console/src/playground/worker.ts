@@ -1,8 +1,9 @@
 /** The worker of the playground: a session with a cluster that runs in this worker. */
 import { openSession } from '@cluster/cluster-view'
 import { systemClock } from '@cluster/prelude/system'
-import { createPlayground, decodeScript, encodeScript } from '@cluster/testing/internal/playground'
 import { serveSession } from '../data/protocol.ts'
+import { decodeScript, encodeScript } from './model/controls.ts'
+import { createPlayground } from './model/playground.ts'
 import { type PlaygroundCalls, servePlayground } from './protocol.ts'
 
 // There is nothing to sign in to. In place of a key, the page sends the fragment that names the scene.

@@ -8,11 +8,14 @@ import { createHandle } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import { sha256Hex } from '@cluster/rollout/internal'
-import { createFakeSystemd } from '../fakes/fake-systemd.ts'
-import { createModelKv } from '../fakes/model-kv.ts'
-import { createTestMachine, type TestMachine } from '../machine.ts'
-import { createManualClock } from '../manual-clock.ts'
-import { advanceUntilSettled, runEventLoopTurns } from '../virtual-time.ts'
+import {
+  createFakeSystemd,
+  createManualClock,
+  createModelKv,
+  createTestMachine,
+  type TestMachine,
+} from '@cluster/testing'
+import { advanceUntilSettled, runEventLoopTurns } from '@cluster/testing/internal'
 import { createProcesses, type Processes } from './processes.ts'
 
 export type HostSpec = {

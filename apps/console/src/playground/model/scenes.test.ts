@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { type Control, createPlayground, type Playground } from '../src/playground.ts'
+import type { Control } from './controls.ts'
+import { createPlayground, type Playground } from './playground.ts'
 
 const wait = (seconds: number): Control => ({ kind: 'wait', ms: seconds * 1000 })
 

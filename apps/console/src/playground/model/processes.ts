@@ -5,9 +5,8 @@
 import type { FleetOptions } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
 import { createChannel, getOrCreate } from '@cluster/prelude/internal'
+import type { FakeSystemd, HealthScript } from '@cluster/testing'
 import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
-import type { FakeSystemd } from '../fakes/fake-systemd.ts'
-import type { HealthScript } from '../machine.ts'
 import { simulateUsage } from './usage.ts'
 
 /** The programs of one machine, and their journal. */

@@ -1,6 +1,7 @@
 import { deflateSync } from 'node:zlib'
 import { expect, it } from 'vitest'
-import { type Control, createPlayground, decodeScript, encodeScript } from '../src/playground.ts'
+import { type Control, decodeScript, encodeScript } from './controls.ts'
+import { createPlayground } from './playground.ts'
 
 const wait = (seconds: number): Control => ({ kind: 'wait', ms: seconds * 1000 })
 const hello = '[Service]\nExecStart=/usr/bin/hello\n'

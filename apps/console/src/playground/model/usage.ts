@@ -1,7 +1,8 @@
 /** What the programs of the playground use: a share of what they have reserved, which swings with time. */
+
+import type { FakeSystemd } from '@cluster/testing'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import type { MachineUsage, UnitUsage } from '@cluster/unit-manager'
-import type { FakeSystemd } from '../fakes/fake-systemd.ts'
 
 const mebibyte = 2 ** 20
 

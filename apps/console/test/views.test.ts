@@ -1,15 +1,15 @@
 /** The views of capacity, names, secrets, reboots and rebalancing, on the playground. */
-import { type Control, createPlayground, type Script } from '@cluster/testing/internal/playground'
+
+import { type Action, openSession, type QueryOf, type ValueOf, type ViewName } from '@cluster/cluster-view'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { Action } from '../src/actions.ts'
-import { openSession } from '../src/session.ts'
-import type { QueryOf, ValueOf, ViewName } from '../src/views.ts'
+import type { Control, Script } from '../src/playground/model/controls.ts'
+import { createPlayground } from '../src/playground/model/playground.ts'
 
 async function open(script: Script = { scene: 'shop' }) {
   const playground = await createPlayground(script)
   const session = openSession({ fleet: playground.fleet, clock: playground.clock })
   onTestFinished(async () => {
-    await Promise.all([session[Symbol.asyncDispose](), playground[Symbol.asyncDispose]()])
+    await Promise.all([session.close(), playground.close()])
   })
   const control = async (each: Control) => expect(await playground.control(each)).toMatchObject({ isDone: true })
   /** Follows a view. The result gives its latest value after some virtual time. */

@@ -1,0 +1,5 @@
+/**
+ * For the other packages of this repository. These names may change in any release.
+ * @packageDocumentation
+ */
+export { advanceUntilSettled, runEventLoopTurns } from './virtual-time.ts'
