@@ -60,13 +60,13 @@ export type ClusterModel = Rules & {
     'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads' | 'columns' | 'flagsOf'
   >
   readonly units: Pick<UnitTable, 'byName' | 'moving' | 'groupOf' | typeof Symbol.iterator>
-  readonly domains: Pick<DomainCounts, 'groupNamed' | 'countIn' | 'admits' | 'reachedLimits'>
+  readonly domains: Pick<DomainCounts, 'countIn' | 'admits' | 'reachedLimits'>
   readonly stored: StoredPlacements
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
   readonly hasMetadata: (entry: UnitEntry, machine: MachineEntry) => boolean
-  /** Moves a unit to another machine, or off its machine, in the plan under construction. */
-  readonly move: (entry: UnitEntry, machine: string | undefined) => void
+  /** Moves a unit to another machine, or off its machine, in the plan under construction. `live` saves a lookup. */
+  readonly move: (entry: UnitEntry, machine: string | undefined, live?: MachineEntry) => void
   /** Sets the unit's machine as the registry has it. This does not change the plan under construction. */
   readonly store: (entry: UnitEntry, machine: string | undefined) => void
   /** Applies a change of the cluster to the model. With `sequence`, a unit gets its former position in the queue back. */
@@ -107,16 +107,18 @@ export function createClusterModel(
     domains.leave(entry, machine.machine)
     dirty.left(machine, entry)
   }
-  const isLive = (id: string | undefined): boolean => id !== undefined && machines.byId(id) !== undefined
-  function move(entry: UnitEntry, id: string | undefined): void {
+  function move(
+    entry: UnitEntry,
+    id: string | undefined,
+    after = id === undefined ? undefined : machines.byId(id),
+  ): void {
     const from = entry.machine
     const before = entry.liveMachine
     if (before !== undefined) leave(before, entry)
-    else if (entry.countedIn !== undefined && (from !== undefined || !isLive(id))) domains.leave(entry)
+    else if (from !== undefined || after === undefined) domains.leave(entry)
     entry.machine = id
     if (entry.role !== 'scheduled') return
     dirty.moved(entry, from)
-    const after = id === undefined ? undefined : machines.byId(id)
     if (after !== undefined) enter(after, entry)
     if (!globals.isNear(entry)) return
     if (before !== undefined) globals.fill(before)
@@ -222,7 +224,7 @@ export function createClusterModel(
   }
 
   for (const name of [...stored.orphans.keys()]) if (units.byName(name) !== undefined) stored.orphans.delete(name)
-  for (const entry of prepared.entries) settleIn(entry)
+  for (const entry of prepared.inSequence) settleIn(entry)
   for (const machine of machines.inOrder) globals.fill(machine)
 
   return {

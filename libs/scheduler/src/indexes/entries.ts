@@ -29,20 +29,25 @@ export type UnitEntry = {
   storedMachine: string | undefined
   /** The units that name this one in `MachineOf=`, if any. */
   followers: ReadonlySet<UnitEntry> | undefined
-  /** The group in which `Spread=` counts this unit, once the groups are indexed; see `groupOf`. */
-  group: ReadonlySet<UnitEntry> | undefined
-  /** The group in which `MaxPer=` counts this unit, once those groups are indexed. */
-  countedIn: CountedGroup | undefined
+  /** The group in which `Spread=` and `MaxPer=` count this unit, once the groups are indexed; see `groupOf`. */
+  group: InstanceGroup | undefined
 }
 
-/** The instances of a group that should run, spares included, and where they are. */
-export type CountedGroup = {
+/** The instances of a group that should run, spares included. */
+export type InstanceGroup = {
   readonly name: string
   readonly members: Set<UnitEntry>
+  /** Whether `MaxPer=` has asked about the group. Only then does the departure of a member wake the others. */
+  isLimited: boolean
+  /** Where the members of a large group are. */
+  index: DomainIndex | undefined
+}
+
+export type DomainIndex = {
   /** A superset of the members that are assigned to a machine which is drained or down. */
   readonly absent: Set<UnitEntry>
   /** By key and value, the members on live machines. A key is indexed from its first use on. */
-  readonly domains: Map<string, SetMultimap<string, UnitEntry>>
+  readonly live: Map<string, SetMultimap<string, UnitEntry>>
 }
 
 export type MachineEntry = {

@@ -34,7 +34,10 @@ describe('createTournamentTree', () => {
         const offsets = new Map<number | undefined, number>()
         const rankOf = (item: number) => (offsets.get(domainOf[item]) ?? 0) * 1e4 + (keys[item] ?? 0) * 100 + item
         const domains = [...new Set(domainOf)].map((domain) => items.filter((item) => domainOf[item] === domain))
-        const tree = createTournamentTree(domains, (one, other) => rankOf(one) < rankOf(other))
+        const cells = domains.map((all) =>
+          [0, 1, 2].map((cell) => all.filter((item) => item % 3 === cell)).filter(({ length }) => length > 0),
+        )
+        const tree = createTournamentTree(cells, (one, other) => rankOf(one) < rankOf(other))
         const [isOdd, isLast] = [(item: number) => (keys[item] ?? 0) % 2 === 1, (item: number) => keys[item] === 9]
         for (const { at, key, offset, test } of changes) {
           const [item, isEligible] = [at % Math.max(1, items.length), test === 0 ? isOdd : isLast]
@@ -43,6 +46,12 @@ describe('createTournamentTree', () => {
           tree.invalidate(item)
           const [first = -1] = items.filter(isEligible).sort((one, other) => rankOf(one) - rankOf(other))
           expect(tree.find(isEligible)).toBe(first)
+          const isOpen = (each: number) => each % 3 !== offset
+          const [firstOpen = -1] = items
+            .filter(isEligible)
+            .filter(isOpen)
+            .sort((one, other) => rankOf(one) - rankOf(other))
+          expect(tree.find(isEligible, isOpen)).toBe(firstOpen)
         }
       }),
     )

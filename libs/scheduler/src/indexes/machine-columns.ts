@@ -4,9 +4,10 @@
  * search only skips machines: the filters and scores decide among those that it finds.
  */
 import { groupBy } from '@cluster/prelude/internal'
+import { domainOf } from '../rules/max-per.ts'
 import { amountOf, freeAmount } from '../rules/resources.ts'
-import type { MachineEntry, UnitEntry } from './entries.ts'
-import type { InternedRequirements } from './shape.ts'
+import type { InstanceGroup, MachineEntry, UnitEntry } from './entries.ts'
+import type { InternedRequirements, Limit } from './shape.ts'
 import { createTournamentTree, type Eligibility, type TournamentTree } from './tournament-tree.ts'
 
 export type MachineColumns = ReturnType<typeof createMachineColumns>
@@ -14,21 +15,23 @@ export type MachineColumns = ReturnType<typeof createMachineColumns>
 /** What ranks the machines for one unit. */
 export type MachineOrder = {
   /** The units to keep apart, and the key of `Spread=`. */
-  readonly group: ReadonlySet<UnitEntry> | undefined
+  readonly group: InstanceGroup | undefined
   readonly spread: string
   readonly ranksByShare: boolean
+  /** The machines that agree in the keys of these limits are one cell of the tree. */
+  readonly limits: readonly Limit[]
 }
 
 /** The machines under one key of `Spread=`, with or without their shares. */
 type Ranking = Omit<MachineOrder, 'group'> & {
   /** By position. A domain is the machines with one value of the key. */
-  readonly domainOf: Int32Array
+  readonly domainAt: Int32Array
   readonly tree: TournamentTree
 }
 
 /** @param machines in ID order. The columns are invalid once a machine joins, leaves or is replaced. */
 export function createMachineColumns(machines: readonly MachineEntry[], rankOnly: readonly string[]) {
-  const ranked = [...new Set(['memory', 'cpu', ...rankOnly])]
+  const ranked = rankOnly.filter((resource) => resource !== 'memory' && resource !== 'cpu')
   const { length } = machines
   for (const [position, machine] of machines.entries()) machine.position = position
   const shares = Float64Array.from(machines, (machine) => dominantShare(machine, ranked))
@@ -38,11 +41,11 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
   // Only one group is counted at a time: the instances of a group are usually placed in a row.
   let group: MachineOrder['group']
   const [instancesInDomain, instancesOn] = [new Int32Array(length), new Int32Array(length)]
-  let ranking = rankingBy('machine', false)
+  let ranking = rankingBy({ spread: 'machine', ranksByShare: false, limits: [] })
   let eligibility: { readonly shape: InternedRequirements; readonly test: Eligibility } | undefined
 
   function inDomainAt(at: number): number {
-    return instancesInDomain[ranking.domainOf[at] ?? 0] ?? 0
+    return instancesInDomain[ranking.domainAt[at] ?? 0] ?? 0
   }
   function compareSpread(one: number, other: number): number {
     return inDomainAt(one) - inDomainAt(other) || (instancesOn[one] ?? 0) - (instancesOn[other] ?? 0)
@@ -53,24 +56,32 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
     if (ranking.ranksByShare && shares[one] !== shares[other]) return (shares[one] ?? 0) < (shares[other] ?? 0)
     return ((loads[one] ?? 0) - (loads[other] ?? 0) || one - other) < 0
   }
-  function rankingBy(spread: string, ranksByShare: boolean): Ranking {
-    for (const known of rankings) if (known.spread === spread && known.ranksByShare === ranksByShare) return known
-    const domains = domainsBy(machines, spread)
-    const domainOf = new Int32Array(length)
-    for (const [domain, positions] of domains.entries()) for (const at of positions) domainOf[at] = domain
-    const created = { spread, ranksByShare, domainOf, tree: createTournamentTree(domains, isAhead) }
+  function rankingBy(order: Omit<MachineOrder, 'group'>): Ranking {
+    for (const known of rankings) if (isSameRanking(known, order)) return known
+    const { spread, ranksByShare, limits } = order
+    const cellKeys = limits.map(({ key }) => key)
+    // Machines that lack the key are one domain, and so are all for `Spread=machine`.
+    const domains = partitionBy(machines, spread === 'machine' ? [] : [spread])
+    const domainAt = new Int32Array(length)
+    for (const [domain, members] of domains.entries()) for (const { position } of members) domainAt[position] = domain
+    const cells = domains.map((members) =>
+      partitionBy(members, cellKeys).map((cell) => cell.map(({ position }) => position)),
+    )
+    const created = { spread, ranksByShare, limits, domainAt, tree: createTournamentTree(cells, isAhead) }
     rankings.push(created)
     return created
   }
   function countInstances(at: number, by: number): void {
-    const domain = ranking.domainOf[at] ?? 0
+    const domain = ranking.domainAt[at] ?? 0
     instancesOn[at] = (instancesOn[at] ?? 0) + by
     instancesInDomain[domain] = (instancesInDomain[domain] ?? 0) + by
     ranking.tree.invalidate(at)
   }
   function countGroup(by: number): void {
     if (group === undefined) return
-    for (const { liveMachine } of group) if (liveMachine !== undefined) countInstances(liveMachine.position, by)
+    for (const { liveMachine, unit } of group.members) {
+      if (liveMachine !== undefined && !unit.constraints?.isSpare) countInstances(liveMachine.position, by)
+    }
   }
   function freeColumn(resource: string): Float64Array {
     for (const known of free) if (known.resource === resource) return known.column
@@ -87,14 +98,14 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
       loads[position] = machine.load
       for (const { resource, column } of free) column[position] = freeOn(machine, resource)
       for (const { tree } of rankings) tree.invalidate(position)
-      if (group !== undefined && unit?.group === group) countInstances(position, by)
+      if (group !== undefined && unit?.group === group && !unit.unit.constraints?.isSpare) countInstances(position, by)
     },
     /** Selects the order that the following answers are about. */
     orderBy(next: MachineOrder): void {
-      if (next.group === group && next.spread === ranking.spread && next.ranksByShare === ranking.ranksByShare) return
+      if (next.group === group && isSameRanking(next, ranking)) return
       countGroup(-1)
       group = next.group
-      ranking = rankingBy(next.spread, next.ranksByShare)
+      ranking = rankingBy(next)
       countGroup(1)
     },
     instancesInDomainOf: ({ position }: MachineEntry): number => inDomainAt(position),
@@ -119,29 +130,36 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
       eligibility = { shape, test }
       return test
     },
-    /** The eligible machine that is ahead of all other eligible ones. It usually takes O(log n). */
-    findBest(isEligible: Eligibility): MachineEntry | undefined {
-      const best = ranking.tree.find(isEligible)
+    /** The eligible machine that is ahead of all other eligible ones. It usually takes O(log n). `isOpen` tests the limits. */
+    findBest(isEligible: Eligibility, isOpen?: Eligibility): MachineEntry | undefined {
+      const best = ranking.tree.find(isEligible, isOpen)
       return best < 0 ? undefined : machines[best]
     },
   }
 }
 
-/** The positions in each domain. Machines that lack the key are one domain, and so are all for `Spread=machine`. */
-function domainsBy(machines: readonly MachineEntry[], key: string): readonly (readonly number[])[] {
-  const domains = groupBy(machines, ({ machine: { metadata = {} } }) =>
-    key !== 'machine' && Object.hasOwn(metadata, key) ? `=${metadata[key]}` : '',
-  )
-  return Array.from(domains.values(), (members) => members.map(({ position }) => position))
+function isSameRanking(one: Omit<MachineOrder, 'group'>, other: Omit<MachineOrder, 'group'>): boolean {
+  if (one.spread !== other.spread || one.ranksByShare !== other.ranksByShare) return false
+  if (one.limits.length !== other.limits.length) return false
+  return one.limits.length === 0 || one.limits.every(({ key }, at) => key === other.limits[at]?.key)
+}
+
+/** The machines that agree in all these keys. */
+function partitionBy(machines: readonly MachineEntry[], keys: readonly string[]): readonly (readonly MachineEntry[])[] {
+  let parts = machines.length === 0 ? [] : [machines]
+  for (const key of keys)
+    parts = parts.flatMap((part) => [...groupBy(part, ({ machine }) => domainOf(machine, key)).values()])
+  return parts
 }
 
 const freeOn = ({ machine, units }: MachineEntry, resource: string): number =>
   freeAmount(amountOf(machine.capacity, resource), units.allocatedOf(resource))
 
-/** The largest allocated share of these resources. A machine that declares none of them counts as full. */
-function dominantShare({ machine: { capacity }, units }: MachineEntry, resources: readonly string[]): number {
-  let largest = -1
-  for (const resource of resources) {
+/** The largest allocated share of memory, CPU and the `others`. A machine that declares none of them counts as full. */
+function dominantShare({ machine: { capacity }, units }: MachineEntry, others: readonly string[]): number {
+  const { memory, cpu } = capacity ?? {}
+  let largest = Math.max(memory ? units.allocatedOf('memory') / memory : -1, cpu ? units.allocatedOf('cpu') / cpu : -1)
+  for (const resource of others) {
     const size = amountOf(capacity, resource)
     if (size) largest = Math.max(largest, units.allocatedOf(resource) / size)
   }

@@ -113,7 +113,8 @@ export class MachineOccupancy implements UnitsOnMachine {
 
   #allocate(needs: Amounts, by: number): void {
     for (const resource of Object.keys(needs)) {
-      const [sum, amount] = [this.#sumOf(resource), addAmounts(0, needs[resource] ?? 0)]
+      const sum = this.#sumOf(resource)
+      const amount = addAmounts(0, needs[resource] ?? 0)
       if (sum === undefined) this.#allocated = [...(this.#allocated ?? []), { resource, amount }]
       else if (sum.amount <= Number.MAX_SAFE_INTEGER) sum.amount = addAmounts(sum.amount, by * amount)
       // Such a sum has lost its last digits, so a subtraction would not give them back.

@@ -19,6 +19,8 @@ type StateOfUnits = Pick<ClusterState, 'units' | 'rankOnly'>
 export type BuiltUnitEntries = {
   /** In name order. */
   readonly entries: readonly UnitEntry[]
+  /** The same in the order of their `sequence`, in which the queue takes them fastest. */
+  readonly inSequence: readonly UnitEntry[]
   readonly globs: GlobIndex
   readonly shapes: RequirementsInterner
 }
@@ -41,35 +43,35 @@ export function* buildUnitEntriesYielding(
   state: StateOfUnits,
   { policy, filters = [] }: EntryOptions,
 ): Generator<undefined, BuiltUnitEntries, undefined> {
-  const sorted = sortByName(state.units)
-  const sequences = sequencesOf(state.units)
-  const isLarge = sorted.length >= largeClusterUnits
+  const { units } = state
+  const byName = sortByName(units)
+  const isLarge = units.length >= largeClusterUnits
   if (isLarge) yield
-  const globs = globsOf(sorted)
+  const globs = globsOf(units)
   const shapes = createRequirementsInterner(filters.length > 0, rankOnlyOf(state))
   const entries: UnitEntry[] = []
+  const unordered: UnitEntry[] = []
+  const ordered = new Array<UnitEntry | undefined>(units.length).fill(undefined)
   // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
-  const prepareSome = (some: readonly Unit[]): void => {
-    for (const unit of some) {
+  const prepareSome = (positions: readonly number[]): void => {
+    for (const position of positions) {
+      const unit = units[position]
+      if (unit === undefined) continue
       checkUnitData(unit)
       const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
-      entries.push(
-        createUnitEntry(unit, entries.length, unit.keepsOrder ? (sequences.get(unit) ?? -1) : -1, shape, policy),
-      )
+      const entry = createUnitEntry(unit, entries.length, unit.keepsOrder ? position : -1, shape, policy)
+      entries.push(entry)
+      if (unit.keepsOrder) ordered[position] = entry
+      else unordered.push(entry)
     }
   }
-  for (let from = 0; from < sorted.length; from += unitsPerBatch) {
-    prepareSome(sorted.slice(from, from + unitsPerBatch))
+  for (let from = 0; from < byName.length; from += unitsPerBatch) {
+    prepareSome(byName.slice(from, from + unitsPerBatch))
     if (isLarge) yield
   }
-  return { entries, globs, shapes }
-}
-
-/** The positions of the units with `keepsOrder`. */
-function sequencesOf(units: readonly Unit[]): ReadonlyMap<Unit, number> {
-  const sequences = new Map<Unit, number>()
-  for (const unit of units) if (unit.keepsOrder) sequences.set(unit, sequences.size)
-  return sequences
+  const inSequence =
+    unordered.length === entries.length ? entries : unordered.concat(ordered.filter((entry) => entry !== undefined))
+  return { entries, inSequence, globs, shapes }
 }
 
 function globsOf(units: readonly Unit[]): GlobIndex {
@@ -115,33 +117,23 @@ export function createUnitEntry(
     storedMachine: machine,
     followers: undefined,
     group: undefined,
-    countedIn: undefined,
   }
 }
 
-function sortByName(units: ClusterState['units']): readonly Unit[] {
+/** The positions of the units, in name order. */
+function sortByName(units: ClusterState['units']): readonly number[] {
+  const names = units.map(({ name }) => name)
+  const positions = names.map((_, position) => position)
   // Without surrogates, JavaScript's own string order equals byte order and is several times faster.
-  const isPlain = !units.some(({ name }) => /[\ud800-\uffff]/.test(name))
-  if (isPlain && isAscending(units)) return units
-  const compare = isPlain ? compareUnits : (one: Unit, other: Unit): number => compareUtf8(one.name, other.name)
-  const sorted = [...units].sort(compare)
-  const twice = sorted.find(({ name }, index) => sorted[index + 1]?.name === name)
-  if (twice === undefined) return sorted
-  throw new SchedulerError('scheduler/duplicate-unit', `unit ${twice.name} is in the cluster state twice`, {
+  const isPlain = !names.some((name) => /[\ud800-\uffff]/.test(name))
+  if (isPlain && names.every((name, at) => at === 0 || (names[at - 1] ?? '') < name)) return positions
+  const compare = isPlain ? compareCodeUnits : compareUtf8
+  positions.sort((one, other) => compare(names[one] ?? '', names[other] ?? ''))
+  const twice = positions.find((position, at) => at > 0 && names[positions[at - 1] ?? 0] === names[position])
+  if (twice === undefined) return positions
+  throw new SchedulerError('scheduler/duplicate-unit', `unit ${names[twice]} is in the cluster state twice`, {
     hint: 'give every unit once; the registry has one entry per name',
   })
 }
 
-function isAscending(units: ClusterState['units']): boolean {
-  let last: string | undefined
-  for (const { name } of units) {
-    if (last !== undefined && last >= name) return false
-    last = name
-  }
-  return true
-}
-
-function compareUnits({ name: one }: Unit, { name: other }: Unit): number {
-  if (one === other) return 0
-  return one < other ? -1 : 1
-}
+const compareCodeUnits = (one: string, other: string): number => (one < other ? -1 : one === other ? 0 : 1)

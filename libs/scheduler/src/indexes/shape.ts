@@ -19,10 +19,13 @@ export type InternedRequirements = {
   readonly matchedBy: readonly number[]
   readonly needs: readonly Need[]
   /** `MaxPer=`, and the group whose instances it counts. */
-  readonly maxPer: { readonly group: string; readonly limits: readonly (readonly [string, number])[] } | undefined
+  readonly maxPer: { readonly group: string; readonly limits: readonly Limit[] } | undefined
   /** The map key under which these requirements are interned. */
   readonly key: string
 }
+
+/** One value of `MaxPer=`. */
+export type Limit = { readonly key: string; readonly limit: number }
 
 /** An interned metadata requirement: equal requirements share one object. */
 export type MetadataRequirement = { readonly required: Unit['requirements']['metadata'] }
@@ -33,8 +36,9 @@ export type RequirementsInterner = ReturnType<typeof createRequirementsInterner>
 export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: readonly string[]) {
   const shapes = new Map<string, { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
-  /** The last result that has needs and no other requirement. Instances of a template come in a row, and need no key. */
+  /** The last result that has only needs and restrictions. Instances of a template come in a row, and need no key. */
   let last: { readonly shape: InternedRequirements; uses: number } | undefined
+  let lastRestrictions = ''
 
   return {
     /** Interns the unit's requirements and increments their reference count. `idOf` must know the unit's globs. */
@@ -47,16 +51,23 @@ export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: rea
       const { machineId, machineOf } = requirements
       const needs = hardNeeds(unit.needs, rankOnly)
       const ports = portKeysDeclared(unit)
-      const maxPer = maxPerOf(unit)
+      const group = unit.settings?.maxPer === undefined || requirements.global ? undefined : groupNameOf(unit)
       // A unit with a host counts against all instances but itself, so other machines fit it than them.
       const isUnique = hasOwnFilters || unit.constraints?.host !== undefined
-      const restrictions = keyOfRestrictions(unit) + keyOfMaxPer(maxPer) + (isUnique ? `#${unit.name}` : '')
-      const hasOnlyNeeds = isPlain(requirements) && matchedBy.length + ports.length === 0 && restrictions === ''
-      if (hasOnlyNeeds && needs.length === 0) return plain
-      if (hasOnlyNeeds && last !== undefined && last.uses > 0 && isSameNeeds(last.shape.needs, needs)) {
+      const restrictions = keyOfRestrictions(unit) + keyOfMaxPer(group, unit) + (isUnique ? `#${unit.name}` : '')
+      const hasOnlyNeeds = isPlain(requirements) && matchedBy.length + ports.length === 0
+      if (hasOnlyNeeds && needs.length === 0 && restrictions === '') return plain
+      if (
+        hasOnlyNeeds &&
+        last !== undefined &&
+        last.uses > 0 &&
+        restrictions === lastRestrictions &&
+        isSameNeeds(last.shape.needs, needs)
+      ) {
         last.uses++
         return last.shape
       }
+      if (hasOnlyNeeds) lastRestrictions = restrictions
       const declared = ports.length > 0 ? [...requirements.conflicts, ...ports] : requirements.conflicts
       const conflicts = idsOf(declared, idOf)
       const replaces = idsOf(requirements.replaces, idOf)
@@ -83,7 +94,7 @@ export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: rea
         replaces,
         matchedBy: matchedBy.length === 0 ? none : matchedBy,
         needs,
-        maxPer,
+        maxPer: group === undefined ? undefined : { group, limits: limitsOf(unit) },
         key,
       }
       const created = { shape, metadataKey, uses: 1 }
@@ -126,12 +137,8 @@ const isPlain = ({ machineId, machineOf, conflicts, replaces, metadata }: Unit['
   replaces.length === 0 &&
   metadata.size === 0
 
-function maxPerOf(unit: Unit): InternedRequirements['maxPer'] {
-  const limits = unit.settings?.maxPer
-  if (limits === undefined || unit.requirements.global) return undefined
-  const group = groupNameOf(unit)
-  return group === undefined ? undefined : { group, limits: Object.entries(limits) }
-}
+const limitsOf = ({ settings }: Unit): readonly Limit[] =>
+  Object.entries(settings?.maxPer ?? {}).map(([key, limit]) => ({ key, limit }))
 
 const isSameNeeds = (some: readonly Need[], others: readonly Need[]): boolean =>
   some.length === others.length &&
@@ -165,10 +172,11 @@ function keyOfRestrictions({ settings, constraints }: Unit): string {
   return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])};${keyOfTexts(settings?.secretOnly ?? [])};${keyOfTexts(settings?.machineLabels ?? [])}`
 }
 
-function keyOfMaxPer(maxPer: InternedRequirements['maxPer']): string {
-  if (maxPer === undefined) return ''
-  let text = `<${keyOfText(maxPer.group)}`
-  for (const [key, limit] of maxPer.limits) text += `${keyOfText(key)}${limit},`
+function keyOfMaxPer(group: string | undefined, { settings }: Unit): string {
+  const maxPer = settings?.maxPer
+  if (group === undefined || maxPer === undefined) return ''
+  let text = `<${keyOfText(group)}`
+  for (const key of Object.keys(maxPer)) text += `${keyOfText(key)}${maxPer[key]},`
   return text
 }
 

@@ -80,7 +80,8 @@ export function createStoredPlacements(
       const newly: string[] = []
       const noLonger: string[] = []
       for (const entry of isUnplacedKnown ? toRecheck : entries) {
-        const was = unplaced.delete(entry) || (goneUnplaced.size > 0 && goneUnplaced.delete(entry.unit.name))
+        const was =
+          (isUnplacedKnown && unplaced.delete(entry)) || (goneUnplaced.size > 0 && goneUnplaced.delete(entry.unit.name))
         const is = isPlaceless(entry)
         if (is) unplaced.add(entry)
         if (is !== was) (is ? newly : noLonger).push(entry.unit.name)

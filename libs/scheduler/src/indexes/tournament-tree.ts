@@ -9,16 +9,16 @@ export type TournamentTree = ReturnType<typeof createTournamentTree>
 export type Eligibility = (item: number) => boolean
 
 /**
- * @param domains all items, in lists that are not empty. Each domain is one subtree, so a change that affects
- *   all its items alike needs the invalidation of only one of them.
+ * @param domains all items, in cells within domains; none is empty. Each domain is one subtree, so a change that affects
+ *   all its items alike needs the invalidation of only one of them. A search can skip a cell as a whole.
  * @param isAhead a strict total order of the items
  */
 export function createTournamentTree(
-  domains: readonly (readonly number[])[],
+  domains: readonly (readonly (readonly number[])[])[],
   isAhead: (one: number, other: number) => boolean,
 ) {
   // Nodes are indexes into typed arrays, because following objects misses the CPU cache. The first ones are the items.
-  const itemCount = domains.reduce((sum, { length }) => sum + length, 0)
+  const itemCount = domains.flat().reduce((sum, { length }) => sum + length, 0)
   const nodeCount = Math.max(0, 2 * itemCount - 1)
   const parents = new Int32Array(nodeCount).fill(-1)
   const [lefts, rights] = [new Int32Array(nodeCount), new Int32Array(nodeCount)]
@@ -33,7 +33,13 @@ export function createTournamentTree(
     parents[right] = node
     return node
   }
-  const root = join(domains.map(join))
+  const isCell = new Uint8Array(nodeCount)
+  const joinCell = (items: readonly number[]): number => {
+    const node = join(items)
+    isCell[node] = 1
+    return node
+  }
+  const root = join(domains.map((cells) => join(cells.map(joinCell))))
   /** -1 if it must be found again; then the same is true of all the node's ancestors. */
   const winners = Int32Array.from(parents, (_, node) => (node < itemCount ? node : -1))
   /** For each node, the winner among the items that pass its test, or -1. */
@@ -67,6 +73,20 @@ export function createTournamentTree(
     tests[node] = test
     return winner
   }
+  /** The better of `best` and the winner below the node. Nothing is cached above the cells. */
+  const openWinnerOf = (node: number, test: Eligibility, isOpen: Eligibility, best: number): number => {
+    const first = winnerOf(node)
+    if (best >= 0 && !isAhead(first, best)) return best
+    if (isCell[node] === 1) {
+      const winner = isOpen(first) ? eligibleWinnerOf(node, test) : -1
+      return winner >= 0 && (best < 0 || isAhead(winner, best)) ? winner : best
+    }
+    const left = lefts[node] ?? 0
+    const right = rights[node] ?? 0
+    const isLeftFirst = winnerOf(left) === first
+    const found = openWinnerOf(isLeftFirst ? left : right, test, isOpen, best)
+    return found === first ? found : openWinnerOf(isLeftFirst ? right : left, test, isOpen, found)
+  }
 
   return {
     /** Notes that the item's place in the order, or its eligibility, may have changed. */
@@ -74,7 +94,13 @@ export function createTournamentTree(
       for (let node = parents[item] ?? -1; node >= 0 && winners[node] !== -1; node = parents[node] ?? -1)
         winners[node] = -1
     },
-    /** The eligible item that is ahead of all other eligible ones, or -1. */
-    find: (test: Eligibility): number => (root < 0 ? -1 : eligibleWinnerOf(root, test)),
+    /**
+     * The eligible item that is ahead of all other eligible ones, or -1.
+     * @param isOpen a further test, whose answer is the same for all items of a cell, and is not cached
+     */
+    find(test: Eligibility, isOpen?: Eligibility): number {
+      if (root < 0) return -1
+      return isOpen === undefined ? eligibleWinnerOf(root, test) : openWinnerOf(root, test, isOpen, -1)
+    },
   }
 }

@@ -5,7 +5,7 @@ import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
 import { groupNameOf } from '../rules/spread.ts'
-import type { UnitEntry } from './entries.ts'
+import type { InstanceGroup, UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
 import { type BuiltUnitEntries, createUnitEntry, globsMatching } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
@@ -26,16 +26,21 @@ export function createUnitTable(
 
   let nextSequence = entries.length
   const moving = new Set<UnitEntry>()
-  /** Indexed from the first question on, because only `Spread=` asks. */
-  let groups: Map<string, Set<UnitEntry>> | undefined
-  const joinGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
-    const name = entry.role === 'scheduled' && !entry.unit.constraints?.isSpare ? groupNameOf(entry.unit) : undefined
+  /** Indexed from the first question on, because only `Spread=` and `MaxPer=` ask. */
+  let groups: Map<string, InstanceGroup> | undefined
+  const joinGroup = (entry: UnitEntry, all: Map<string, InstanceGroup>): void => {
+    const name = entry.role === 'scheduled' ? groupNameOf(entry.unit) : undefined
     if (name === undefined) return
-    entry.group = getOrCreate(all, name, () => new Set()).add(entry)
+    entry.group = getOrCreate(
+      all,
+      name,
+      (): InstanceGroup => ({ name, members: new Set(), isLimited: false, index: undefined }),
+    )
+    entry.group.members.add(entry)
   }
-  const leaveGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
-    const name = groupNameOf(entry.unit) ?? ''
-    if (all.get(name)?.delete(entry) && all.get(name)?.size === 0) all.delete(name)
+  const leaveGroup = (entry: UnitEntry, all: Map<string, InstanceGroup>): void => {
+    const { group } = entry
+    if (group?.members.delete(entry) && group.members.size === 0) all.delete(group.name)
   }
 
   const index = (entry: UnitEntry): void => {
@@ -88,8 +93,8 @@ export function createUnitTable(
     byName: (name: string): UnitEntry | undefined => byName.get(name),
     /** The units that have `UnitConstraints.move`. */
     moving,
-    /** The instances of the unit's group that `Spread=` counts: those that should run, and are no spares. */
-    groupOf(entry: UnitEntry): ReadonlySet<UnitEntry> | undefined {
+    /** The unit's group, also if the unit itself should not run. */
+    groupOf(entry: UnitEntry): InstanceGroup | undefined {
       if (groups === undefined) {
         groups = new Map()
         for (const each of byName.values()) joinGroup(each, groups)

@@ -216,7 +216,7 @@ function* createDimensions(
     )
   }
 
-  const termsOf = ({ unit, countedIn }: UnitEntry): readonly Term[] => {
+  const termsOf = ({ unit, group: instances }: UnitEntry): readonly Term[] => {
     const { settings, constraints, requirements, needs = {} } = unit
     const terms: Term[] = []
     const add = (id: string, amount: number, create: () => Dimension) =>
@@ -227,8 +227,8 @@ function* createDimensions(
       if (key !== 'machine') add(`key ${key} ${group}`, 1, () => perValue(key))
       add(`group ${group}`, 1, () => perMachine(tiers.spreadByMachine))
     }
-    for (const [limited, limit] of groupLimits.get(countedIn) ?? [])
-      add(`limit ${limited} ${countedIn?.name}`, 1, () => perValue(limited, limit))
+    for (const [limited, limit] of groupLimits.get(instances) ?? [])
+      add(`limit ${limited} ${instances?.name}`, 1, () => perValue(limited, limit))
     for (const [resource, amount] of Object.entries(needs))
       if (amount > 0) add(`amount ${resource}`, amount, () => perAmount(resource))
     add('units', 1, () => perMachine(tiers.units))

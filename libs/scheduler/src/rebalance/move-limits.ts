@@ -1,19 +1,20 @@
 /** `MaxPer=` during a rebalance. Unlike the other rules it depends on other machines, so its answers are not cached. */
 import { assert, getOrCreate } from '@cluster/prelude/internal'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import type { CountedGroup } from '../indexes/entries.ts'
+import type { InstanceGroup } from '../indexes/entries.ts'
 import { domainOf } from '../rules/max-per.ts'
 import type { GroupMove, MoveGroup } from './move-groups.ts'
 
 /** For each group with limits, by key, the lowest that an instance has. So a move also respects those that stay. */
-export type GroupLimits = ReadonlyMap<CountedGroup | undefined, ReadonlyMap<string, number>>
+export type GroupLimits = ReadonlyMap<InstanceGroup | undefined, ReadonlyMap<string, number>>
 
-export function findGroupLimits({ units, domains }: ClusterModel): GroupLimits {
-  const all = new Map<CountedGroup | undefined, Map<string, number>>()
-  for (const { role, shape } of units) {
+export function findGroupLimits({ units }: ClusterModel): GroupLimits {
+  const all = new Map<InstanceGroup | undefined, Map<string, number>>()
+  for (const entry of units) {
+    const { role, shape } = entry
     if (shape.maxPer === undefined || role !== 'scheduled') continue
-    const limits = getOrCreate(all, domains.groupNamed(shape.maxPer.group), () => new Map<string, number>())
-    for (const [key, limit] of shape.maxPer.limits) limits.set(key, Math.min(limit, limits.get(key) ?? limit))
+    const limits = getOrCreate(all, units.groupOf(entry), () => new Map<string, number>())
+    for (const { key, limit } of shape.maxPer.limits) limits.set(key, Math.min(limit, limits.get(key) ?? limit))
   }
   return all
 }
@@ -26,7 +27,7 @@ export function createMoveLimits({ machines, domains }: ClusterModel, limits: Gr
   const cellsOf = ({ entries }: MoveGroup, index: number) => {
     const machine = machines.inOrder[index]?.machine
     assert(machine !== undefined, 'a move names machines of the model')
-    return entries.flatMap(({ countedIn: group }) =>
+    return entries.flatMap(({ group }) =>
       Array.from(limits.get(group) ?? [], ([key, limit]) => {
         const value = domainOf(machine, key)
         return { group, key, value, limit, id: JSON.stringify([group?.name, key, value]) }
@@ -34,7 +35,7 @@ export function createMoveLimits({ machines, domains }: ClusterModel, limits: Gr
     )
   }
   const isLimited = ({ entries }: MoveGroup): boolean =>
-    limits.size > 0 && entries.some(({ countedIn }) => limits.has(countedIn))
+    limits.size > 0 && entries.some(({ group }) => limits.has(group))
   /** Makes a move, or takes it back. */
   const toggle = ({ group, to }: GroupMove): void => {
     if (!isLimited(group)) return

@@ -41,7 +41,7 @@ export function createDraftPlan(model: ClusterModel) {
       const { machine } = to
       if (entry.machine === undefined && entry.storedMachine !== undefined && !left.has(entry)) lateLeaves.push(entry)
       push({ kind: 'schedule', unit: entry.unit.name, machine: machine.id, reason }, entry)
-      model.move(entry, machine.id)
+      model.move(entry, machine.id, to)
     },
     /** Records a task without changing the model. */
     note: (entry: UnitEntry, task: EngineTask): void => {

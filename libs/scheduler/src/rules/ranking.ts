@@ -3,8 +3,7 @@
  * wins a tie. The ranking never rules a machine out.
  */
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
-import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import type { Eligibility } from '../indexes/tournament-tree.ts'
+import type { InstanceGroup, MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { hasRequiredLabels } from './api-metadata.ts'
 import { isPlain, lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
@@ -44,7 +43,7 @@ export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]):
   const together = units.some(hasFollowers) ? withFollowers(units) : units
   const hasOwnScores = model.options.scores.length > 0
   if (!hasOwnScores && together.every(isPlain)) return undefined
-  let group: ReadonlySet<UnitEntry> | undefined
+  let group: InstanceGroup | undefined
   let spread = 'machine'
   let ranksByShare = false
   for (const member of together) {
@@ -59,7 +58,7 @@ export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]):
   const obstaclesOn = obstaclesFor(model, together)
   if (!(hasOwnScores || ranksByShare || group || obstaclesOn || units[0]?.shape.needs.length)) return undefined
   const columns = model.machines.columns()
-  columns.orderBy({ group, spread, ranksByShare })
+  columns.orderBy({ group, spread, ranksByShare, limits: units[0]?.shape.maxPer?.limits ?? none })
   return { columns, obstaclesOn }
 }
 
@@ -70,8 +69,10 @@ export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]):
 function spreadKeyOf({ options }: ClusterModel, { unit: { settings }, shape }: UnitEntry): string | undefined {
   const spread = settings?.spread
   if (shape.maxPer === undefined || options.scores.length > 0 || (spread ?? 'machine') !== 'machine') return spread
-  return shape.maxPer.limits.find(([key]) => key !== 'machine')?.[0] ?? 'machine'
+  return shape.maxPer.limits.find(({ key }) => key !== 'machine')?.key ?? 'machine'
 }
+
+const none: readonly never[] = []
 
 const hasFollowers = ({ followers }: UnitEntry): boolean => followers !== undefined
 
@@ -135,26 +136,24 @@ export function selectRanked(
 ): MachineEntry | undefined {
   if (candidates !== 'all') return selectByScores(model, entry, preferences, candidates, accepts)
   const { columns } = preferences
-  const { inOrder } = model.machines
-  const hasRoomAndMetadata = columns.eligibilityFor(entry.shape, model.machines.flagsOf(entry.shape.metadata))
-  // A new function for each unit: the columns cache its answers by machine, but a limit depends on other machines too.
-  const isEligible: Eligibility =
-    entry.shape.maxPer === undefined
-      ? hasRoomAndMetadata
-      : (at) => {
-          const host = inOrder[at]
-          return host !== undefined && hasRoomAndMetadata(at) && model.domains.admits(entry, host.machine)
-        }
+  const isEligible = columns.eligibilityFor(entry.shape, model.machines.flagsOf(entry.shape.metadata))
   if (model.options.scores.length === 0) {
     // Usually the machine that is ahead of all others is ideal, and the rules are asked about no other.
-    const first = columns.findBest(isEligible)
+    const first = columns.findBest(isEligible, entry.shape.maxPer && createLimitTest(model, entry))
     if (first === undefined) return undefined
     const trial = trialOf(model, entry, first)
     if (accepts(trial) && isIdeal(trial, preferences)) return first
   }
-  const eligible = inOrder.filter(({ position }) => isEligible(position))
+  const eligible = model.machines.inOrder.filter(({ position }) => isEligible(position))
   return selectByScores(model, entry, preferences, eligible, accepts)
 }
+
+const createLimitTest =
+  ({ machines, domains }: ClusterModel, entry: UnitEntry) =>
+  (position: number): boolean => {
+    const host = machines.inOrder[position]
+    return host !== undefined && domains.admits(entry, host.machine)
+  }
 
 function isIdeal(trial: Trial, preferences: Preferences): boolean {
   for (const score of leadingScores) if (score(trial, preferences) !== 0) return false
