@@ -60,7 +60,8 @@ describe('a Compose project', () => {
     const { run, world, cluster } = await open(project)
     expect(await run('apply --yes -f shop/compose.yaml', 1)).toContain('fleetctl secret init')
     await run('secret init')
-    expect(JSON.parse(await run('diff --output json shop/compose.yaml', 1)).newStorage).toContainEqual({
+    const [plan = ''] = /^\{.*^\}/ms.exec(await run('diff --output json shop/compose.yaml', 1)) ?? []
+    expect(JSON.parse(plan).newStorage).toContainEqual({
       kind: 'volume',
       name: 'shop_data',
       at: { path: 'shop/compose.yaml', line: 17 },

@@ -17,6 +17,7 @@ export {
   previewApplication,
 } from './applications/preview.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
+export type { SecretValues } from './applications/secret-values.ts'
 export { readSourceChange } from './applications/source-change.ts'
 export type { UploadProgress } from './applications/upload-large-files.ts'
 export { watchApplication } from './applications/watch-application.ts'
@@ -29,6 +30,7 @@ export {
   rotateAuthority,
 } from './cluster/certificates.ts'
 export { watchClusterChanges } from './cluster/changes.ts'
+export type { AccessCheckRequest } from './cluster/check-access.ts'
 export { checkAccess } from './cluster/check-access.ts'
 export { type FleetSnapshot, isGlobalUnit, toFleetSnapshot } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, drain, findBackupsOn, withMovableData } from './cluster/drain.ts'
@@ -122,6 +124,7 @@ export { readClusterStatus, readUnitStatuses } from './health/status.ts'
 export type { UnitHealth } from './health/unit-health.ts'
 export { listUnitUsage, type UsageRates, withCpuRates } from './health/usage.ts'
 export { type FailureOutputEvent, readFailureOutput } from './logs/failure-output.ts'
+export type { LogLocations } from './logs/locate-logs.ts'
 export { type LogLocation, locateLogs } from './logs/locate-logs.ts'
 export { toLogSubject } from './logs/log-selection.ts'
 export { type ClusterMirror, readMirror, type SchedulingFacts, toClusterMirror } from './mirror/cluster-mirror.ts'

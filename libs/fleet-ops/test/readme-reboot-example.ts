@@ -4,8 +4,8 @@ import { createTestCluster } from '@cluster/testing'
 const cluster = await createTestCluster({ machines: 3 })
 const context = { fleet: cluster.client, clock: cluster.clock }
 
-async function reboot(hostNames = ['m2', 'm3']) {
-  const machines = [...(await readMachines(context)).values()].filter((one) => hostNames.includes(one.hostName ?? ''))
+async function rebootAll() {
+  const machines = [...(await readMachines(context)).values()]
   // Only a new boot ID proves a reboot.
   const bootIds = new Map(machines.map(({ id, bootId }) => [id, bootId]))
   await requestReboots(context, [...bootIds.keys()])
@@ -13,5 +13,5 @@ async function reboot(hostNames = ['m2', 'm3']) {
   console.log(`${rebooted.length} rebooted, ${pending.length} pending`)
 }
 
-await cluster.wait(reboot())
+await cluster.wait(rebootAll())
 await cluster[Symbol.asyncDispose]()

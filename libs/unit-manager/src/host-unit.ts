@@ -7,6 +7,7 @@ export type HostUnitFile = {
   readonly isPrivate?: boolean
 }
 
+/** A unit that the host runs from files of its own, as `readHostUnits` of `@cluster/systemd` finds it. */
 export type HostUnit = {
   readonly name: string
   /** The unit file, then the unit's own drop-ins; empty if it has no file. */

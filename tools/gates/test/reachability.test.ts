@@ -18,7 +18,12 @@ it('a program or an example reaches every function, class and constant of the li
     // The recorded answers of the originals are a contract, also where they test a function by itself.
     'tools/*/src/**/*.ts',
   ]
-  const roots = [...find(programs, notSource), ...find(['examples/**/*.{ts,mjs}', 'libs/*/test/readme*-example.ts'])]
+  // For other people's problems. fleetd calls the variants that yield, and only tests need to check its plans.
+  const standalone = ['libs/scheduler/src/{explain/what-if,rebalance/plan-rebalance,rules/check-plan}.ts']
+  const roots = [
+    ...find([...programs, ...standalone], notSource),
+    ...find(['examples/**/*.{ts,mjs}', 'libs/*/test/readme*-example.ts']),
+  ]
   const sources = find(['{libs,apps}/*/src/**/*.{ts,tsx}'], notSource)
   const ours = new Set([...roots, ...sources, ...find(['libs/testing/support/*.ts'])])
   const read = (path: string) => (ours.has(path) ? readFileSync(join(projectRoot, path), 'utf8') : undefined)

@@ -11,7 +11,7 @@ const ts: typeof Ts = createRequire(import.meta.url)('typescript')
 
 type Module = {
   readonly declarations: readonly Ts.NamedDeclaration[]
-  /** The file and the name there of each import and re-export. */
+  /** The file and the name there of each import and re-export; `*` for a namespace. */
   readonly bindings: ReadonlyMap<string, readonly [file: string, name: string]>
   /** The statements that run when the module is loaded, and its local `export { … }`. */
   readonly statements: readonly Ts.Node[]
@@ -51,44 +51,49 @@ export function findUnreachable(
               ({ name, propertyName = name }) => [name.text, [resolve(file, from), propertyName.text]] as const,
             ),
       )
+    const namespaces = statements.filter(ts.isImportDeclaration).flatMap((statement) => {
+      const names = statement.importClause?.namedBindings
+      return names && ts.isNamespaceImport(names)
+        ? [[names.name.text, [resolve(file, bindingsOf(statement).from), '*']] as const]
+        : []
+    })
     const isNamed = (statement: Ts.Statement): boolean =>
       bindingsOf(statement).from !== '' || declarationsOf(statement).some(nameOf)
     const module = {
       declarations: statements.flatMap(declarationsOf),
-      bindings: new Map(bindings),
+      bindings: new Map([...bindings, ...namespaces]),
       statements: statements.filter((each) => !isNamed(each)),
     }
     modules.set(file, module)
     return module
   }
 
-  /** The name `''` stands for the module's statements. */
+  /** The name `''` stands for the module's statements, and `*` for all of the module. */
   function reach(file: string, name: string): void {
     if (reached.has(`${file} ${name}`)) return
     reached.add(`${file} ${name}`)
     const { declarations, bindings, statements } = load(file)
     const binding = bindings.get(name)
     if (binding !== undefined) reach(...binding)
+    if (name === '*') for (const each of [...declarations.map(nameOf), ...bindings.keys()]) reach(file, each)
     for (const node of name === '' ? statements : declarations.filter((each) => nameOf(each) === name))
       visit(file, node)
     reach(file, '')
   }
 
-  function reachAll(file: string): void {
-    const { declarations, bindings } = load(file)
-    for (const name of ['', ...declarations.map(nameOf), ...bindings.keys()]) reach(file, name)
-  }
-
   function visit(file: string, node: Ts.Node): void {
     const isImport = ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword
     const [specifier] = isImport ? node.arguments : []
-    if (specifier !== undefined && ts.isStringLiteral(specifier)) reachAll(resolve(file, specifier.text))
+    if (specifier !== undefined && ts.isStringLiteral(specifier)) reach(resolve(file, specifier.text), '*')
     else if (ts.isIdentifier(node)) reach(file, node.text)
-    else if (ts.isPropertyAccessExpression(node)) visit(file, node.expression)
-    else ts.forEachChild(node, (child) => visit(file, child))
+    else if (ts.isPropertyAccessExpression(node)) {
+      const [from, name] = (ts.isIdentifier(node.expression) && load(file).bindings.get(node.expression.text)) || []
+      if (from !== undefined && name === '*') reach(from, node.name.text)
+      else visit(file, node.expression)
+    } else ts.forEachChild(node, (child) => visit(file, child))
   }
 
-  for (const root of roots) reachAll(root)
+  for (const root of roots) reach(root, '*')
   return files.flatMap((file) =>
     load(file)
       .declarations.filter((each) => !ts.isTypeAliasDeclaration(each) && !ts.isInterfaceDeclaration(each))

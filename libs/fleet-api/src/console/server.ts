@@ -14,6 +14,7 @@ import { type ConsoleSessions, createConsoleSessions } from './sessions.ts'
 
 type Client = FleetClient & Handle
 
+/** The options of `openConsoleServer`. */
 export type ConsoleServerOptions = Pick<ConsoleProxyOptions, 'isReadOnly' | 'onCodeReused'> & {
   /** Creates a client, which the server disposes of. It is called again by `reconnect`. */
   readonly connect: () => Promise<Client>
@@ -23,6 +24,7 @@ export type ConsoleServerOptions = Pick<ConsoleProxyOptions, 'isReadOnly' | 'onC
   readonly signal: AbortSignal
 }
 
+/** The running proxy of `fleetctl console`. */
 export type ConsoleServer = Handle & {
   /** The current client, and the endpoint of the fleetd behind the proxy. */
   readonly upstream: () => { readonly fleet: FleetClient; readonly endpoint: string }

@@ -9,6 +9,7 @@ import { ifSupported, type OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
+/** A machine, with the role and the address that its certificate proves. */
 export type InventoryMachine = MachineDetails & {
   /** The address from an operator or a member, or else from the certificate or the report. `''` if there is none. */
   readonly address: string

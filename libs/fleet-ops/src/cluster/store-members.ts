@@ -10,6 +10,7 @@ import { hostNames, type MachinesById } from './machine-label.ts'
  * Yields the store's membership twice a second, until the caller stops iterating.
  *
  * @param retries whether to tolerate errors for 30 s, as while fleetd restarts or the store elects a leader
+ * @throws FleetApiError
  */
 export const pollStoreMembership = (
   context: OpsContext,

@@ -111,7 +111,8 @@ export function requestReboots(
   machineIds: readonly string[],
   options: { readonly isDryRun?: boolean; readonly isForced?: boolean } = {},
 ): Promise<{ readonly warnings: readonly string[] }> {
-  const [first = '', second] = machineIds
+  const [first, second] = machineIds
+  if (first === undefined) return Promise.resolve({ warnings: [] })
   // A role for one machine may use only the route for one machine.
   return second === undefined
     ? fleet.requestReboot(first, options, signal)

@@ -137,6 +137,8 @@ type Run = {
 /**
  * Backs up each set of an application that has never had a good backup. A wrong password or a missing restic then shows
  * now, and not on the day of a restore.
+ *
+ * @throws FleetApiError
  */
 export async function* runFirstBackups(
   context: OpsContext,

@@ -14,6 +14,7 @@ export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
   readonly isConverted?: boolean | undefined
 }
 
+/** A revision that is ready for `previewApplication`, with the files that it was built from. */
 export type BuiltApplication = BuiltRevision & {
   readonly name: string
   /** The directory that the revision is built from. */

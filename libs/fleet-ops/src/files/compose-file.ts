@@ -11,6 +11,7 @@ export const isFromCompose = ({ groups }: ApplicationStatus): boolean =>
 
 export const isComposeOverride = (path: string): boolean => /^(?:docker-)?compose\.override\.ya?ml$/.test(path)
 
+/** Whether a path has the suffix of a Compose file. */
 export const isComposePath = (path: string): boolean => /\.ya?ml$/.test(path)
 
 /** The file that Compose would choose in a directory. */

@@ -3,7 +3,7 @@ import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { fileWriterWarnings } from '@cluster/quadlet/internal'
 import type { OpsContext } from '../context.ts'
 
-/** The warnings of the unit's last run, such as a file that changed on both sides; none if fleetd gives no log. */
+/** The warnings of the unit's last run, such as a file that changed on both sides; none if fleetd gives no log. It throws only on abort. */
 export async function readFileWriterWarnings({ fleet, signal }: OpsContext, unit: string): Promise<readonly string[]> {
   try {
     const { lines } = await fleet.readLog(unit, { lines: 100 }, signal)

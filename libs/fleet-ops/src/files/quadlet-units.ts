@@ -17,6 +17,7 @@ import type { UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
 import { type FileReadResult, isTemplate, type LineLocator } from './unit-argument.ts'
 
+/** The result of `expandQuadletArguments`. */
 export type QuadletArguments = {
   /** The arguments, with unit paths in place of Quadlet files. */
   readonly args: readonly string[]

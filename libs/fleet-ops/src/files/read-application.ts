@@ -14,6 +14,7 @@ import { createLineLocator } from './quadlet-units.ts'
 import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import type { LineLocator } from './unit-argument.ts'
 
+/** The options of `readApplication`. Spread `readRevisionFacts` into them, to build for a cluster. */
 export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {
   /** The paths of directories whose files replace those of the application; a later one takes precedence. */
   readonly overlays?: readonly string[] | undefined

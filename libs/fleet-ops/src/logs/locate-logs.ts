@@ -5,8 +5,10 @@ import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import type { OpsContext } from '../context.ts'
 import { findMachinesWithUnit, findUnits } from '../units/lookup.ts'
 
+/** A machine that has a log of a unit. */
 export type LogLocation = { readonly unit: string; readonly machineId: string }
 
+/** The result of `locateLogs`. */
 export type LogLocations = {
   readonly places: readonly LogLocation[]
   readonly machines: MachinesById

@@ -3,6 +3,7 @@ import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { isQuorumLost } from './losses.ts'
 import { type PredictedMoves, predictMoves } from './predict-moves.ts'
 
+/** What happens if these machines, given by ID, are lost together. */
 export type PredictedLoss = PredictedMoves & { readonly machines: readonly string[] }
 
 /** `failing` of the `done` sets are not safe. Of equally bad sets, the first is the `worst`. */

@@ -67,6 +67,7 @@ type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
 
 const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const
 
+/** What `stopUnits` would do with a unit, given its states. It sends nothing. */
 export function planStop(
   { name, options, targetState = 'inactive' }: FleetUnit,
   states: readonly FleetUnitState[],

@@ -84,6 +84,7 @@ export type JoinedNetwork = {
 export type HostProbe = {
   readonly hostName: string
   readonly isRoot: boolean
+  /** The text of a file. */
   readonly read: (path: string) => Promise<string | undefined>
   /** Runs a program and returns its standard output. */
   readonly run: (program: string, ...args: readonly string[]) => Promise<string | undefined>

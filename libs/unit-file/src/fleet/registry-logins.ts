@@ -11,6 +11,7 @@ const prefix = 'registry-login.'
 /** The logins of a secret set are in a directory beside it, so that a container that mounts the set does not see them. */
 export const loginDirectorySuffix = '.auth'
 
+/** Whether a secret with this name is the login for an image registry. Its value is `USER:PASSWORD`. */
 export const isLoginSecret = (name: string): boolean => name.startsWith(prefix)
 
 /** The name of the secret for `HOST[:PORT]`. A secret's name has no colon. */

@@ -406,9 +406,9 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'app-judges-placement',
     about: 'fleetctl decides by itself whether a machine can run a unit',
     promise: ['ARCHITECTURE.md', 'An app contains a rule about placement.'],
-    file: 'apps/fleetctl/src/commands/move.ts',
-    find: 'import { indexCompanions }',
-    replace: 'import { hasMetadata, indexCompanions }',
+    file: 'apps/fleetctl/src/commands/list-machines.ts',
+    find: 'import { architectureKey }',
+    replace: 'import { architectureKey, hasMetadata }',
     test: ['tools/gates/test/app-imports.test.ts'],
   },
   {
