@@ -1,4 +1,7 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { commandsOfPage, saveReports } from './bench-all.mjs'
 import { needs, pathWith, provide, requireNeed } from './needs.mjs'
 import {
   asksForEtcd,
@@ -16,6 +19,7 @@ import {
 await runMain(async () => {
   const args = process.argv.slice(2)
   await ensurePackages()
+  if (args.join(' ') === 'all') return benchAll()
   if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
   }
@@ -60,6 +64,18 @@ async function unpackPackageNode() {
   await requireNeed('package-node')
   await build(['@cluster/lab', '@cluster/package', 'tag:layer:app'])
   await step("Unpacking the package's Node", 'sh', ['-ec', needs['package-node'].command])
+}
+
+async function benchAll() {
+  await unpackPackageNode()
+  const commit = execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: repository, encoding: 'utf8' }).trim()
+  const folder = `${repository}/dist/bench/${commit}`
+  const commands = commandsOfPage(readFileSync(`${repository}/docs/benchmarks.md`, 'utf8'))
+  const env = { ...process.env, PATH: pathWith(['package-node']), npm_config_loglevel: 'silent' }
+  const failed = saveReports(commands, { folder, env, say: (line) => process.stderr.write(`${line}\n`) })
+  process.stdout.write(`The reports are in ${folder}.\n`)
+  if (failed.length > 0)
+    throw new Refusal(`These have failed; run this command again to repeat them:\n  ${failed.join('\n  ')}`)
 }
 
 async function benchKv3(args) {

@@ -30,6 +30,7 @@ const usage = `usage: bench NAME [options]
 
 Measures one thing and prints a report in Markdown. docs/benchmarks.md has the current figures.
 
+all        every command of docs/benchmarks.md in turn; saves the reports in dist/bench. Only by npm run, without options
 peers      our package, Nomad and Swarm in turns on four systemd machines; needs root, 8 GiB and about 23 minutes
   --only PART     ${peersBenchCases.join(', ')}
   --system NAME   ours, nomad, swarm, or the path of another .deb of ours (repeatable; default the first three)

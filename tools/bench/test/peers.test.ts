@@ -134,10 +134,11 @@ describe('the report', () => {
     ],
     ['judges nothing without the peer', [column('ours', update(25))], '| – | 1.1 × Swarm: not measured |'],
     [
-      'keeps the figures of others beside a failure',
+      'starts with the first subject that has a figure',
       [column('ours', { listMs: 1234.5 }), column('nomad', update(170, 0, 'over'))],
-      '| list the machines, ms | 1,235 | – |\n| update of 3 and of 10 until all serve it, s | – | –; over 170 |',
+      '| --- |\n| **Updates** |  |  |\n| update of 3 and of 10 instances until all serve it, s | – | –; over 170 |',
     ],
+    ['shows a figure that only one system has', [column('ours', { listMs: 1234.5 }), column('nomad', update(1))], '| list the machines, ms | 1,235 | – |'],
     [
       'names each failure',
       [column('nomad', {}, { failures: [{ part: 'idle', message: 'no server\nleads' }] })],

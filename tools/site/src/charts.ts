@@ -1,6 +1,8 @@
 /** Draws two tables of docs/benchmarks.md as bar charts: the comparison with Nomad and Swarm, and the store's. */
 import { blocks, cellsOf, escapeHtml } from './page.ts'
 
+type Row = readonly string[]
+
 /** A figure without a value, such as "yes", gets no bar. */
 type DataPoint = { readonly text: string; readonly value: number | undefined }
 
@@ -41,65 +43,68 @@ export function withCharts(markdown: string): string {
   const draw = (table: string, charts: readonly Chart[]): string =>
     blocks(...charts.map(renderChart), `::: details All figures as a table\n${table}:::\n`)
   return markdown
-    .replace(peers, () => draw(peers, [parsePeersChart(peers)]))
+    .replace(peers, () => draw(peers, parsePeersCharts(peers)))
     .replace(store, () => draw(store, parseStoreCharts(store)))
 }
 
 /** The header and the rows, as plain text. */
-const parseRows = (table: string): readonly (readonly string[])[] =>
+const parseRows = (table: string): readonly Row[] =>
   table
     .trimEnd()
     .split('\n')
     .filter((_, at) => at !== 1)
     .map((line) => cellsOf(line).map((cell) => cell.replaceAll(/\*\*|`/g, '')))
 
-/** Every row with a quantity is drawn, so the chart cannot leave out a loss. */
-function parsePeersChart(table: string): Chart {
-  const [[, ...names] = [], ...rows] = parseRows(table)
-  const comparisons = rows
-    .filter(([label = '']) => !notQuantities.test(label))
-    .map(([label = '', ...cells]) => ({
-      label,
-      series: cells.flatMap((cell, at) =>
-        cell === '–'
-          ? []
-          : [{ name: names[at] ?? '', isOurs: at === 0, points: cell.split(/; | \/ /).map(parseDataPoint) }],
-      ),
-      ...(cells.some((cell) => cell.includes(' / ')) && { captions: roles }),
-    }))
-  return { title: 'Lower is better', comparisons }
+/** A row with nothing but a label is the subject of the rows below it, which make one chart. */
+function groupBySubject(rows: readonly Row[]): readonly { readonly subject: string; readonly rows: Row[] }[] {
+  const groups: { readonly subject: string; readonly rows: Row[] }[] = []
+  for (const row of rows) {
+    const [label = '', ...cells] = row
+    const group = groups.at(-1)
+    if (cells.every((cell) => cell === '')) groups.push({ subject: label, rows: [] })
+    else if (group === undefined) throw new Error(`docs/benchmarks.md: the row "${label}" needs a title row above it`)
+    else group.rows.push(row)
+  }
+  return groups
 }
 
-/** A row with nothing but a label starts a chart. */
+/** Every row with a quantity is drawn, so the charts cannot leave out a loss. */
+function parsePeersCharts(table: string): readonly Chart[] {
+  const [[, ...names] = [], ...allRows] = parseRows(table)
+  const parseComparison = ([label = '', ...cells]: Row): Comparison => ({
+    label,
+    series: cells.flatMap((cell, at) =>
+      cell === '–' ? [] : [{ name: names[at] ?? '', isOurs: at === 0, points: cell.split(/; | \/ /).map(parseDataPoint) }],
+    ),
+    ...(cells.some((cell) => cell.includes(' / ')) && { captions: roles }),
+  })
+  return groupBySubject(allRows).map(({ subject, rows }) => ({
+    title: `${subject}: lower is better`,
+    comparisons: rows.filter(([label = '']) => !notQuantities.test(label)).map(parseComparison),
+  }))
+}
+
 function parseStoreCharts(table: string): readonly Chart[] {
-  const [[, , ...names] = [], ...rows] = parseRows(table)
-  const charts: { readonly subject: string; readonly apis: Set<string>; readonly comparisons: Comparison[] }[] = []
-  for (const [label = '', api = '', ours = '', other = '', ratio = ''] of rows) {
-    if (ours === '') {
-      charts.push({ subject: label, apis: new Set(), comparisons: [] })
-      continue
-    }
-    const chart = charts.at(-1)
-    if (chart === undefined || api === '')
-      throw new Error(`docs/benchmarks.md: the store's row "${label}" needs an API, and a title row above it`)
+  const [[, , ...names] = [], ...allRows] = parseRows(table)
+  const parseComparison = ([label = '', api = '', ours = '', other = '', ratio = '']: Row): Comparison => {
+    if (api === '') throw new Error(`docs/benchmarks.md: the store's row "${label}" needs an API`)
     const series = [ours, other].map((cell, at) => ({
       name: names[at] ?? '',
       isOurs: at === 0,
       points: [parseDataPoint(cell)],
     }))
-    chart.apis.add(api)
-    chart.comparisons.push({ label: `${label} (${api} API)`, series, ratio })
+    return { label: `${label} (${api} API)`, series, ratio }
   }
-  return charts.map(({ subject, apis, comparisons }) => ({
-    title: `${subject}: ${[...apis].join(' and ')} API`,
-    comparisons,
+  return groupBySubject(allRows).map(({ subject, rows }) => ({
+    title: `${subject}: etcd's ${[...new Set(rows.map(([, api]) => api))].join(' and ')} API`,
+    comparisons: rows.map(parseComparison),
   }))
 }
 
 /** `over 45` is drawn as 45, and `14 of 1,793` as that share. */
 function parseDataPoint(text: string): DataPoint {
   const [, amount, total = '1', unit = ''] =
-    /^(?:over )?(\d[\d.]*)(?: of (\d+)| ?([\w/]*))$/.exec(text.replaceAll(',', '')) ?? []
+    /^(?:over )?(\d[\d.]*)(?: of (\d+)| ?([\w/%]*))$/.exec(text.replaceAll(',', '')) ?? []
   if (amount === undefined || total === '0') return { text, value: undefined }
   return { text, value: (Number(amount) * (scales[unit] ?? 1)) / Number(total) }
 }
@@ -136,6 +141,6 @@ function renderComparison(comparison: Comparison): string {
 
 function renderRatio({ series, ratio }: Comparison): string {
   if (!ratio) return ''
-  const direction = series[0]?.points[0]?.text.endsWith('/s') ? 'higher is better' : 'lower is better'
+  const direction = /(\/s|%)$/.test(series[0]?.points[0]?.text ?? '') ? 'higher is better' : 'lower is better'
   return span('direction', direction) + span(`ratio ${Number(ratio) < 1 ? 'worse' : 'better'}`, `${escapeHtml(ratio)}×`)
 }

@@ -1,6 +1,10 @@
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { withCharts } from '../src/charts.ts'
 import { findDeadLinks, resolveLinks } from '../src/links.ts'
+import { readRepository } from '../src/repository.ts'
+
+const repository = readRepository(join(import.meta.dirname, '../../..'))
 
 describe('a link of a document', () => {
   const files = ['docs/a.md', 'docs/a.svg', 'docs/b.md', 'libs/kv/README.md', 'libs/kv/src/key.ts']
@@ -49,10 +53,12 @@ it.each([
 describe('the charts of the benchmarks', () => {
   const peers = `|  | Ours | Nomad | Nomad, tuned |
 | --- | --- | --- | --- |
+| **Idle** | | | |
 | version | 1 | 2 | – |
-| **idle**: memory | 100 / 50 / 25 | 1,000 / 500 / 0 | – |
+| memory | 100 / 50 / 25 | 1,000 / 500 / 0 | – |
 | flushes | 0 | 0 | – |
 | restart; kept | 2; yes | over 8; no | –; no |
+| **Starts** | | | |
 | start of 1; of 100 | 1; 10 | 2; 5 | – |
 | requests lost | 1 of 1,000 | 1 of 100 | 0 of 10 |
 | exit codes of their commands | 1; 1 | 0; 0 | – |
@@ -60,7 +66,7 @@ describe('the charts of the benchmarks', () => {
   const store = `| | API | kvd | etcd | Ratio |
 |---|---|---|---|---|
 | **One member** | | | | |
-| writes | v3 | 500/s | 2,000/s | 0.25 |
+| writes | v3 | 25 % | 100 % | 0.25 |
 | start | v2 | 200 ms | 2 s | 10 |
 | **Three members** | | | | |
 | reads | v2 | 2/s | 1/s | 2.0 |
@@ -76,7 +82,7 @@ describe('the charts of the benchmarks', () => {
       all(html, /"width:(.*?)%/g).join(' '),
     ])
     expect(drawn).toEqual([
-      ['idle: memory', 'Ours|Nomad', '10.0 5.0 2.5 100.0 50.0 0.0'],
+      ['memory', 'Ours|Nomad', '10.0 5.0 2.5 100.0 50.0 0.0'],
       ['flushes', 'Ours|Nomad', '0.0 0.0'],
       ['restart; kept', 'Ours|Nomad|Nomad, tuned', '25.0 100.0'],
       ['start of 1; of 100', 'Ours|Nomad', '50.0 100.0 100.0 50.0'],
@@ -89,13 +95,21 @@ describe('the charts of the benchmarks', () => {
 
   it('name their APIs, say which direction is better, and mark a loss', () => {
     expect(all(page, /chart-title">([^<]*)/g)).toEqual([
-      'Lower is better',
-      'One member: v3 and v2 API',
-      'Three members: v2 API',
+      'Idle: lower is better',
+      'Starts: lower is better',
+      "One member: etcd's v3 and v2 API",
+      "Three members: etcd's v2 API",
     ])
     expect(all(page, /"direction">(\w+)/g)).toEqual(['higher', 'lower', 'higher'])
     expect(all(page, /"ratio (\w+)/g)).toEqual(['worse', 'better', 'better'])
   })
+
+  it('of the real page begin with failover, updates and memory', () =>
+    expect(all(withCharts(repository.read('docs/benchmarks.md')), /chart-title">([^:]*)/g).slice(0, 3)).toEqual([
+      'Failover',
+      'Updates',
+      'Memory per machine',
+    ]))
 
   it('keep both tables', () => expect([peers, store].filter((table) => !page.includes(table))).toEqual([]))
 
@@ -103,5 +117,6 @@ describe('the charts of the benchmarks', () => {
     ['the comparison is not first', `${store}\n${peers}`, 'first table'],
     ['the store has no table', peers, 'column "API"'],
     ['a row of the store has no API', `${peers}\n${store.replace('v3', '')}`, '"writes"'],
+    ['a row has no title above it', `${peers.replace(/.*Idle.*\n/, '')}\n${store}`, '"version"'],
   ])('fail if %s', (_, markdown, message) => expect(() => withCharts(markdown)).toThrow(message))
 })

@@ -35,56 +35,69 @@ function lostRequests(rollouts: readonly (Rollout | undefined)[]): string | unde
   return all.length === 0 ? undefined : `${number(all.flatMap(({ losses }) => losses).length)} of ${number(total)}`
 }
 
-const rowsFor = (many: number): readonly Row[] => [
-  ['version', ({ version }) => version],
-  ['installed, MB', ({ installedBytes }) => (installedBytes === undefined ? undefined : megabytes(installedBytes))],
-  ['**idle**: memory (PSS), MB', ({ idleMemory }) => roles(idleMemory, (one) => megabytes(one.pssBytes))],
-  ['of it anonymous', ({ idleMemory }) => roles(idleMemory, (one) => megabytes(one.anonymousBytes))],
-  ['CPU, s a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.cpuSeconds))],
-  ['disk flushes a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.diskFlushes))],
-  [
-    'written to disk, KB a minute',
-    ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.diskWrittenBytes / 1e3)),
+/** The rows by subject, in the order of docs/benchmarks.md. The site draws a chart of each subject. */
+const subjectsFor = (many: number): Readonly<Record<string, readonly Row[]>> => ({
+  Failover: [
+    ['power cut of a server until serving elsewhere, s', ({ serverCut }) => serverCut && wait(serverCut.serving)],
+    [
+      'the same for the leader; until a write succeeds, s',
+      ({ leaderCut }) => leaderCut && several(wait(leaderCut.serving), wait(leaderCut.write)),
+    ],
   ],
-  ['network, KB a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.networkBytes / 1e3))],
-  ['list the machines, ms', ({ listMs }) => (listMs === undefined ? undefined : number(listMs))],
-  [
-    "restart of a server's daemon: CPU, s; instances kept",
-    ({ restart }) => restart && several(number(restart.cpuSeconds), restart.areInstancesKept ? 'yes' : 'no'),
+  Updates: [
+    ['update of 3 and of 10 instances until all serve it, s', (metrics) => each(updates(metrics), ({ serving }) => wait(serving))],
+    ['until the command ends, s', (metrics) => each(updates(metrics), ({ command }) => wait(command))],
+    ['requests lost in the updates', (metrics) => lostRequests(updates(metrics))],
+    [
+      'bad version undone (exits; answers 404), s',
+      (metrics) => each(badVersions(metrics), ({ serving }) => wait(serving)),
+    ],
+    ['requests lost in them', (metrics) => lostRequests(badVersions(metrics))],
+    [
+      'exit codes of their commands',
+      (metrics) => each(badVersions(metrics), ({ exitCode }) => String(exitCode ?? absent)),
+    ],
   ],
-  [
-    `its CPU with the next ${procedure.restartTailSeconds} s`,
-    ({ restart }) => restart && number(restart.cpuSecondsWithTail),
+  'Memory per machine': [
+    ['idle (PSS), MB', ({ idleMemory }) => roles(idleMemory, (one) => megabytes(one.pssBytes))],
+    ['of it anonymous, MB', ({ idleMemory }) => roles(idleMemory, (one) => megabytes(one.anonymousBytes))],
+    [
+      `with ${many} instances (PSS), MB`,
+      ({ memoryWithMany }) => roles(memoryWithMany, (one) => megabytes(one.pssBytes)),
+    ],
   ],
-  [
-    `**${many} instances**: memory (PSS), MB`,
-    ({ memoryWithMany }) => roles(memoryWithMany, (one) => megabytes(one.pssBytes)),
+  'Starting and removing': [
+    [
+      `submit until serving, 1 and ${many} instances, s`,
+      ({ startOne, startMany }) => several(startOne && wait(typicalWait(startOne)), startMany && wait(startMany.serving)),
+    ],
+    ["the same for the cluster's first instance, s", ({ startOne }) => startOne?.slice(0, 1).map(wait).join()],
+    [`CPU of all machines to start the ${many}, s`, ({ startMany }) => startMany && number(startMany.cpuSeconds)],
+    [`remove the ${many}, s`, ({ removeMany }) => removeMany && wait(removeMany)],
   ],
-  [
-    `submit until serving, 1 and ${many}, s`,
-    ({ startOne, startMany }) => several(startOne && wait(typicalWait(startOne)), startMany && wait(startMany.serving)),
+  'An idle machine': [
+    ['CPU, s a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.cpuSeconds))],
+    ['disk flushes a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.diskFlushes))],
+    [
+      'written to disk, KB a minute',
+      ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.diskWrittenBytes / 1e3)),
+    ],
+    ['network, KB a minute', ({ idlePerMinute }) => roles(idlePerMinute, (one) => number(one.networkBytes / 1e3))],
   ],
-  ["the same for the cluster's first instance, s", ({ startOne }) => startOne?.slice(0, 1).map(wait).join()],
-  [`CPU of all machines to start the ${many}, s`, ({ startMany }) => startMany && number(startMany.cpuSeconds)],
-  [`remove the ${many}, s`, ({ removeMany }) => removeMany && wait(removeMany)],
-  ['update of 3 and of 10 until all serve it, s', (metrics) => each(updates(metrics), ({ serving }) => wait(serving))],
-  ['until the command ends, s', (metrics) => each(updates(metrics), ({ command }) => wait(command))],
-  ['requests lost in the updates', (metrics) => lostRequests(updates(metrics))],
-  [
-    'bad version undone (exits; answers 404), s',
-    (metrics) => each(badVersions(metrics), ({ serving }) => wait(serving)),
+  'The programs': [
+    ['version', ({ version }) => version],
+    ['installed, MB', ({ installedBytes }) => (installedBytes === undefined ? undefined : megabytes(installedBytes))],
+    ['list the machines, ms', ({ listMs }) => (listMs === undefined ? undefined : number(listMs))],
+    [
+      "restart of a server's daemon: CPU, s; instances kept",
+      ({ restart }) => restart && several(number(restart.cpuSeconds), restart.areInstancesKept ? 'yes' : 'no'),
+    ],
+    [
+      `its CPU with the next ${procedure.restartTailSeconds} s`,
+      ({ restart }) => restart && number(restart.cpuSecondsWithTail),
+    ],
   ],
-  ['requests lost in them', (metrics) => lostRequests(badVersions(metrics))],
-  [
-    'exit codes of their commands',
-    (metrics) => each(badVersions(metrics), ({ exitCode }) => String(exitCode ?? absent)),
-  ],
-  ['power cut of a server until serving elsewhere, s', ({ serverCut }) => serverCut && wait(serverCut.serving)],
-  [
-    'the same for the leader; until a write succeeds, s',
-    ({ leaderCut }) => leaderCut && several(wait(leaderCut.serving), wait(leaderCut.write)),
-  ],
-]
+})
 
 const method = `Four machines: three servers that also run work, and one worker. Three figures mean leader / other server / worker. \
 The application is \`busybox httpd\`. MB and KB are powers of ten.
@@ -100,13 +113,16 @@ Elsewhere only ours checks health. The application of ten is updated while that 
 Heartbeats are the defaults everywhere.
 - Nomad runs \`raw_exec\`, with two helper processes for each task, and no TLS. Swarm runs containers on an overlay network, with \`dnsrr\`.`
 
-/** Rows and columns without any figure are left out. */
+/** Subjects, rows and columns without any figure are left out. */
 export function renderReport(all: readonly Column[], instances: number): string {
   const columns = all.filter(({ metrics }) => Object.keys(metrics).length > 0)
-  const rows = rowsFor(instances)
-    .map(([title, cell]) => ({ title, cells: columns.map(({ metrics }) => cell(metrics)) }))
-    .filter(({ cells }) => cells.some((cell) => cell !== undefined))
-    .map(({ title, cells }) => [title, ...cells.map((cell) => cell ?? absent)])
+  const rows = Object.entries(subjectsFor(instances)).flatMap(([subject, rowsOfSubject]) => {
+    const measured = rowsOfSubject
+      .map(([title, cell]) => ({ title, cells: columns.map(({ metrics }) => cell(metrics)) }))
+      .filter(({ cells }) => cells.some((cell) => cell !== undefined))
+      .map(({ title, cells }) => [title, ...cells.map((cell) => cell ?? absent)])
+    return measured.length === 0 ? [] : [[`**${subject}**`, ...columns.map(() => '')], ...measured]
+  })
   const failures = all.flatMap(({ title, failures }) =>
     failures.map(({ part, message }) => `- ${title}, ${part}: ${message.replaceAll(/\s+/g, ' ')}`),
   )
