@@ -1,6 +1,6 @@
 /** `npm run bench -- all`. The page declares the commands, so the reports have the settings that it states. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { repository } from './prepare.mjs'
 
 /** The commands in the table of "How it was measured", as lines for a shell. */
@@ -26,6 +26,7 @@ export function saveReports(commands, { folder, env, say }) {
     if (isSaved) continue
     const options = { shell: true, cwd: repository, env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] }
     const { status, stdout } = spawnSync(command, options)
+    rmSync(`${path}.failed.md`, { force: true })
     writeFileSync(status === 0 ? `${path}.md` : `${path}.failed.md`, `\`${command}\`\n\n${stdout}`)
     if (status !== 0) failed.push(command)
   }

@@ -96,6 +96,12 @@ it('classifies every command, and exactly those that ask have --yes and --dry-ru
   )
 })
 
+it('every command that only reads has --output, unless it writes a script or unit files', async () => {
+  const readers = (await loadAllCommands(fleetctl)).filter(({ name }) => neverAsking['it only reads']?.includes(name))
+  const without = readers.filter((command) => 'run' in command && command.flags?.['output'] === undefined)
+  expect(without.map(({ name }) => name)).toEqual(['convert', 'completion'])
+})
+
 const type = (world: World, line: string, options?: FleetctlOptions) => fleetctlIn(world, line.split(/ +/), options)
 
 /** All units are on m1, and shop has two revisions and a secret. */

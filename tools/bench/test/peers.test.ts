@@ -138,7 +138,11 @@ describe('the report', () => {
       [column('ours', { listMs: 1234.5 }), column('nomad', update(170, 0, 'over'))],
       '| --- |\n| **Updates** |  |  |\n| update of 3 and of 10 instances until all serve it, s | – | –; over 170 |',
     ],
-    ['shows a figure that only one system has', [column('ours', { listMs: 1234.5 }), column('nomad', update(1))], '| list the machines, ms | 1,235 | – |'],
+    [
+      'shows a figure that only one system has',
+      [column('ours', { listMs: 1234.5 }), column('nomad', update(1))],
+      '| list the machines, ms | 1,235 | – |',
+    ],
     [
       'names each failure',
       [column('nomad', {}, { failures: [{ part: 'idle', message: 'no server\nleads' }] })],

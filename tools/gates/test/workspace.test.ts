@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { describe, expect, it } from 'vitest'
 
@@ -83,6 +84,21 @@ describe('the documents', () => {
     const opening = read('README.md').split('\n').slice(0, 30).join('\n')
     expect(opening).toContain('npm start')
     expect(opening).toContain('npm test')
+  })
+
+  it('the unit file of README.md is the one of docs/own-program.md, which a test deploys', () => {
+    const [, unit] = /^```ini\n(.*?)^```/ms.exec(read('README.md')) ?? []
+    expect(unit).toBe(readMarkedBlocks('own-program.md').get('file:hello/hello@.service') ?? 'none')
+  })
+
+  it.each([
+    [/about (\d+) MB of memory on a member/, /^\| idle \(PSS\), MB \| (\d+)/m],
+    [/(\d+) MB on an agent/, /^\| idle \(PSS\), MB \| \d+ \/ \d+ \/ (\d+)/m],
+    [/about (\d+) MB of disk/, /^\| installed, MB \| (\d+)/m],
+  ])('%s of docs/when-not.md is within a tenth of the benchmark', (claim, figure) => {
+    const ratio =
+      Number(claim.exec(read('docs/when-not.md'))?.[1]) / Number(figure.exec(read('docs/benchmarks.md'))?.[1])
+    expect(Math.abs(ratio - 1)).toBeLessThan(0.1)
   })
 
   it('the example of docs/libraries.md is the one of @cluster/scheduler, which a test runs', () => {

@@ -74,7 +74,9 @@ function parsePeersCharts(table: string): readonly Chart[] {
   const parseComparison = ([label = '', ...cells]: Row): Comparison => ({
     label,
     series: cells.flatMap((cell, at) =>
-      cell === '–' ? [] : [{ name: names[at] ?? '', isOurs: at === 0, points: cell.split(/; | \/ /).map(parseDataPoint) }],
+      cell === '–'
+        ? []
+        : [{ name: names[at] ?? '', isOurs: at === 0, points: cell.split(/; | \/ /).map(parseDataPoint) }],
     ),
     ...(cells.some((cell) => cell.includes(' / ')) && { captions: roles }),
   })

@@ -2,6 +2,7 @@
 import footnote from 'markdown-it-footnote'
 import type { DefaultTheme, MarkdownRenderer, UserConfig } from 'vitepress'
 import type { Navigation } from './navigation.ts'
+import { renderForSearch, searchOptions } from './search.ts'
 
 /** What the generator knows. It reaches VitePress as JSON, in a generated configuration file. */
 export type SiteFacts = {
@@ -34,25 +35,7 @@ export const configure = ({ title, base, outDir, navigation }: SiteFacts): UserC
     logo: { src: '/logo.svg', alt: '' },
     outline: [2, 3],
     footer: { message: 'Released under the Apache License 2.0.' },
-    search: {
-      provider: 'local',
-      options: {
-        _render: renderForSearch,
-        miniSearch: {
-          searchOptions: {
-            combineWith: 'AND',
-            fuzzy: 0.1,
-            // This function is sent to the browser as text, so it can use nothing around it.
-            boostDocument: (id: string) =>
-              /\/(typescript|decisions|formats|compatibility)\/|changelog/.test(id)
-                ? 0.4
-                : /\/(debugging|deployment-failed|monitoring)\.html#(logs-and|a-deployment|monitoring-and)/.test(id)
-                  ? 5
-                  : 1,
-          },
-        },
-      },
-    },
+    search: { provider: 'local', options: { _render: renderForSearch, miniSearch: { searchOptions } } },
   },
   vite: { logLevel: 'warn', build: { reportCompressedSize: false, chunkSizeWarningLimit: 4000 } },
 })
@@ -84,20 +67,4 @@ function readAsGitHub(markdown: MarkdownRenderer): void {
   markdown.core.ruler.push('fence-language', ({ tokens }) => {
     for (const token of tokens) if (token.type === 'fence') token.info = token.info.trim().replace(/\s.*/, '')
   })
-}
-
-/**
- * The browser loads the whole index, so it holds only what users look for: of the TypeScript API the names and their
- * descriptions, and nothing of the original programs' rules.
- */
-function renderForSearch(
-  source: string,
-  environment: { relativePath: string },
-  markdown: Pick<MarkdownRenderer, 'render'>,
-): string {
-  const { relativePath } = environment
-  if (/^(rules\/|index\.md)/.test(relativePath)) return ''
-  if (!relativePath.startsWith('reference/typescript/')) return markdown.render(source, environment)
-  const prose = source.replaceAll(/^(`{3,})[\s\S]*?^\1|^(\||#{4,} |<p class="defined-in").*/gm, '')
-  return markdown.render(prose, environment)
 }

@@ -6,10 +6,10 @@ const features = [
   ['Rolling updates', 'Health checks, canaries and automatic rollback. Files travel with their units.', 'deploying'],
   [
     'Failover',
-    'When a machine dies, its units run elsewhere within seconds. Databases stay with their disks.',
-    'writing-units',
+    'When one of three or more machines dies, its units run elsewhere within seconds. Databases wait for their disks.',
+    'getting-started',
   ],
-  ['Secrets', 'Passwords and keys reach only the machines that need them, and never a disk in clear.', 'secrets'],
+  ['Secrets', 'Passwords and keys reach only the machines that need them, and stay in memory there.', 'secrets'],
   [
     'Names and traffic',
     'Units find each other as `db.cluster.internal`. Caddy, HAProxy or nginx brings traffic in.',
@@ -17,11 +17,11 @@ const features = [
   ],
   [
     'Containers, if you like',
-    'A container is a unit like any other, with `docker run` or as a Quadlet file.',
+    'A container is a unit like any other, with `docker run`, as a Quadlet file, or from a Compose file.',
     'containers',
   ],
   [
-    'Every part is a library',
+    'The parts are libraries',
     'The scheduler, the store, Raft and a test cluster are npm packages of their own.',
     'libraries',
   ],
@@ -40,12 +40,25 @@ export function frontPage({ url, read }: Repository): Page {
   const install = /^## Install\n(.*?)^```sh\n(.*?)^```/ms.exec(read('docs/libraries.md'))
   if (install === null) throw new Error('docs/libraries.md has no commands under the heading "Install"')
   const [, installText = '', installCommands = ''] = install
+  // A test on packaged machines deploys this unit.
+  const [, unitPath, unit] = /^```ini file:(\S+)\n(.*?)^```/ms.exec(read('docs/own-program.md')) ?? []
+  if (unit === undefined) throw new Error('docs/own-program.md has no unit file')
   const markdown = blocks(
     section(
       'hero',
       '# systemd for a whole cluster',
-      'Deploy a folder of ordinary unit files. The cluster picks their machines, updates them without downtime, rolls a bad version back, and restarts them elsewhere when a machine dies.',
+      'Deploy a folder of ordinary unit files. The cluster picks their machines, updates web services without downtime, rolls a bad version back, and restarts units elsewhere when a machine dies.',
       section('actions', '[Start the tutorial](/tutorial.md) [Try it in your browser](/playground.md)'),
+    ),
+    section(
+      'step opening',
+      section(
+        'step-text',
+        '## You write a unit file',
+        '`[Service]` is ordinary systemd. `[X-Fleet]` tells the cluster to [ship your program](/own-program.md), run two instances on free ports, and check their health.',
+        'Apply it again for a rolling update. Behind [a proxy](/traffic.md#guarantees), no request is lost.',
+      ),
+      section('step-code', fence('ini', `# ${unitPath}\n${unit}`), fence('sh', 'fleetctl apply hello/')),
     ),
     section(
       'screenshot',
@@ -58,7 +71,7 @@ export function frontPage({ url, read }: Repository): Page {
         'step-text',
         '## A cluster in two commands',
         '`npm start` runs three machines on your computer, until you press Ctrl-C. It needs Linux and Node 20.19 or newer, and no root.',
-        'It deploys a small shop, updates it under load, and kills a machine. Then the cluster is yours: the [tutorial](/tutorial.md) goes on from there.',
+        'It deploys a small shop, updates it under load, and rolls a bad version back. Then the cluster is yours: the [tutorial](/tutorial.md) goes on from there. The picture shows `npm start -- --exit`, which also kills a machine.',
         'For real machines there is [one Debian package](/getting-started.md).',
       ),
       section(
@@ -72,7 +85,7 @@ export function frontPage({ url, read }: Repository): Page {
       section(
         'step-text',
         '## Or one library in your program',
-        'The scheduler places anything on anything, and explains its decisions. It needs no cluster and does no I/O.',
+        'The scheduler places units, jobs or shards on machines, and explains its decisions. It needs no cluster and does no I/O.',
         'There are also [libraries](/libraries.md) for locks, leader election, replication and mutual TLS, and [complete examples](/examples/index.md).',
       ),
       section(

@@ -7,6 +7,7 @@ import { build } from 'vitepress'
 import type { SiteFacts } from './config.ts'
 import { documentPages } from './documents.ts'
 import { frontPage, playgroundPage } from './front-page.ts'
+import { parseGuides } from './guides.ts'
 import { findDeadLinks, resolveLinks } from './links.ts'
 import { planNavigation } from './navigation.ts'
 import { errorCodesPage } from './reference/error-codes.ts'
@@ -35,11 +36,12 @@ async function writeProject(repository: Repository, folder: string): Promise<rea
     writeFileSync(join(folder, path), text)
   }
   const openApi = JSON.stringify(await openApiDocument(repository.version), undefined, 2)
+  const guides = parseGuides(repository.read('docs/README.md'))
   const { pages, images, dead } = resolveLinks(
     [
       frontPage(repository),
       playgroundPage,
-      ...documentPages(repository),
+      ...documentPages(repository, guides),
       referenceOverviewPage(),
       ...programPages(),
       fleetKeysPage(repository),
@@ -60,7 +62,8 @@ async function writeProject(repository: Repository, folder: string): Promise<rea
   cpSync(join(root, 'apps/console/src/ui/logo.svg'), join(folder, 'public/logo.svg'))
   cpSync(join(work, 'playground'), join(folder, 'public/playground-app'), { recursive: true })
 
-  const facts: SiteFacts = { title: repository.scope, base, outDir, navigation: planNavigation(pages, repository.url) }
+  const navigation = planNavigation(pages, guides, repository.url)
+  const facts: SiteFacts = { title: repository.scope, base, outDir, navigation }
   const own = (path: string): string => JSON.stringify(join(root, 'tools/site', path))
   write(
     '.vitepress/config.ts',

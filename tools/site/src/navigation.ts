@@ -1,5 +1,6 @@
-/** The top bar and the sidebars. A page of docs/ that no group names is listed under "Guides". */
-import { type Page, titleOf } from './page.ts'
+/** The top bar and the sidebars. The guides are grouped as in docs/README.md. */
+import type { Guide } from './guides.ts'
+import { groupBy, type Page, titleOf } from './page.ts'
 import { programs } from './reference/programs.ts'
 
 type Link = { text: string; link: string }
@@ -11,41 +12,9 @@ export type Navigation = { nav: (Link & { activeMatch?: string })[]; sidebar: Re
 /** Each group lists routes in their order. A route that ends in `/` stands for the pages in that folder. */
 type Outline = Readonly<Record<string, readonly string[]>>
 
-const guides: Outline = {
-  Start: ['tutorial', 'getting-started', 'demonstration', 'when-not'],
-  Applications: [
-    'deploying',
-    'environments',
-    'ci',
-    'databases',
-    'writing-units',
-    'migrations',
-    'jobs',
-    'containers',
-    'secrets',
-    'backups',
-    'names',
-    'traffic',
-    'resources',
-    'at-most-one',
-    'deployment-failed',
-    'debugging',
-  ],
-  Operations: [
-    'operating',
-    'monitoring',
-    'upgrading',
-    'console',
-    'reboots',
-    'overlay',
-    'several-places',
-    'cloud-config',
-    'choosing-a-store',
-    'store',
-  ],
-  Guides: [],
-  'Coming from': ['coming-from/'],
-  Explanations: ['architecture', 'flows', 'security', 'benchmarks', 'glossary'],
+/** What follows the guides in their sidebar. */
+const background: Outline = {
+  Background: ['architecture', 'flows', 'benchmarks', 'glossary'],
   Compatibility: ['compatibility/'],
   'Design decisions': ['decisions/'],
   'File formats': ['formats/'],
@@ -79,13 +48,18 @@ const shortTitles: Readonly<Record<string, string>> = {
   'security-policy': 'Reporting a vulnerability',
 }
 
-export function planNavigation(pages: readonly Page[], repositoryUrl: string): Navigation {
-  const named = [guides, libraries, reference].flatMap((outline) => Object.values(outline).flat())
+/** @throws if a page would be in no sidebar */
+export function planNavigation(pages: readonly Page[], guides: readonly Guide[], repositoryUrl: string): Navigation {
+  const tasks: Outline = Object.fromEntries(
+    groupBy(guides, ({ task }) => task).map(([task, group]) => [task, group.map(({ route }) => route)]),
+  )
+  const named = [tasks, background, libraries, reference].flatMap((outline) => Object.values(outline).flat())
   const isListed = ({ route, frontmatter }: Page): boolean =>
     frontmatter?.['layout'] !== undefined ||
     route.endsWith('/index') ||
     named.some((one) => (one.endsWith('/') ? route.startsWith(one) : route === one))
-  const others = pages.filter((page) => !isListed(page)).map(({ route }) => route)
+  const unlisted = pages.find((page) => !isListed(page))
+  if (unlisted !== undefined) throw new Error(`${unlisted.source} is in no sidebar: give it a row in docs/README.md`)
   const pagesAt = (place: string): readonly Page[] =>
     pages.filter(({ route }) =>
       place.endsWith('/') ? route.startsWith(place) && !route.endsWith('/index') : route === place,
@@ -116,7 +90,7 @@ export function planNavigation(pages: readonly Page[], repositoryUrl: string): N
       '/reference/': sidebarOf(reference),
       '/libraries': sidebarOf(libraries),
       '/examples/': sidebarOf(libraries),
-      '/': sidebarOf({ ...guides, Guides: others }),
+      '/': sidebarOf({ ...tasks, ...background }),
     },
   }
 }

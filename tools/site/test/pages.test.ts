@@ -1,10 +1,33 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { withCharts } from '../src/charts.ts'
+import { documentPages } from '../src/documents.ts'
+import { frontPage } from '../src/front-page.ts'
+import { parseGuides } from '../src/guides.ts'
 import { findDeadLinks, resolveLinks } from '../src/links.ts'
+import { planNavigation } from '../src/navigation.ts'
 import { readRepository } from '../src/repository.ts'
 
 const repository = readRepository(join(import.meta.dirname, '../../..'))
+
+describe('the sidebar', () => {
+  const guides = parseGuides(repository.read('docs/README.md'))
+  const pages = documentPages(repository, guides)
+
+  it('has the guides under the tasks of docs/README.md, and above the background', () => {
+    const groups = planNavigation(pages, guides, '').sidebar['/'] ?? []
+    const groupOf = (link: string) => groups.findIndex(({ items }) => items.some((item) => item.link === link))
+    expect(groups[groupOf('/debugging')]?.text).toBe('Find a problem')
+    expect(guides.filter(({ route }) => groupOf(`/${route}`) === -1)).toEqual([])
+    expect(groupOf('/coming-from/fleet')).toBeLessThan(groupOf('/architecture'))
+  })
+
+  it('refuses a guide that docs/README.md lacks', () =>
+    expect(() => planNavigation(pages, guides.slice(1), '')).toThrow('docs/tutorial.md is in no sidebar'))
+})
+
+it('the front page shows a unit file, and the command that deploys its directory', () =>
+  expect(frontPage(repository).markdown).toMatch(/^# (\w+\/)\S+\.service$.*^\[X-Fleet\]$.*^fleetctl apply \1$/ms))
 
 describe('a link of a document', () => {
   const files = ['docs/a.md', 'docs/a.svg', 'docs/b.md', 'libs/kv/README.md', 'libs/kv/src/key.ts']

@@ -104,12 +104,51 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     await page.waitForFunction("document.querySelector('#app').__vue_app__ !== undefined")
   }
 
+  it('the search has the guide for a common question first', async () => {
+    const guideOf = {
+      logs: 'debugging',
+      cron: 'jobs',
+      troubleshooting: 'troubleshooting',
+      'environment variables': 'configuration',
+      'private registry': 'private-registries',
+      install: 'getting-started',
+      'rolling update': 'deploying',
+      rollback: 'deploying',
+      'deployment failed': 'deployment-failed',
+      'health check': 'writing-units',
+      'docker compose': 'coming-from/compose',
+      secrets: 'secrets',
+      postgres: 'databases',
+      volumes: 'backups',
+      'service discovery': 'names',
+      'load balancer': 'traffic',
+      ingress: 'traffic',
+      firewall: 'several-places',
+      monitoring: 'monitoring',
+      dashboard: 'console',
+      upgrade: 'upgrading',
+      staging: 'environments',
+      gpu: 'resources',
+      exec: 'debugging',
+      raft: 'libraries/raft',
+    }
+    const page = await openFrontPage()
+    await page.getByRole('button', { name: 'Search' }).click()
+    const firstOf: Record<string, string | undefined> = {}
+    for (const query of Object.keys(guideOf)) {
+      // The results of the previous query must be gone.
+      await page.getByRole('searchbox').fill('')
+      await page.locator('.results a').first().waitFor({ state: 'detached' })
+      await page.getByRole('searchbox').fill(query)
+      const link = await page.locator('.results a').first().getAttribute('href')
+      firstOf[query] = /\/some\/path\/(.*)\.html/.exec(link ?? '')?.[1]
+    }
+    expect(firstOf).toEqual(guideOf)
+  })
+
   it('the search finds each kind of reference, and opens its page', async () => {
     const page = await openFrontPage()
     for (const [query, path, text] of [
-      ['logs', 'debugging.html#logs-and-debugging', 'Find out what a unit does'],
-      ['deployment failed', 'deployment-failed.html#a-deployment-failed', 'Find the cause'],
-      ['monitoring', 'monitoring.html#monitoring-and-alerts', 'Set up Prometheus'],
       ['agent_ttl', 'reference/fleetd.html#agent_ttl', 'FLEET_AGENT_TTL'],
       ['fleetctl rollback', 'reference/fleetctl.html#rollback', 'fleetctl rollback'],
       ['MaxSurge', 'reference/x-fleet.html#maxsurge', 'Works only with fleetctl apply'],

@@ -45,7 +45,10 @@ const subjectsFor = (many: number): Readonly<Record<string, readonly Row[]>> => 
     ],
   ],
   Updates: [
-    ['update of 3 and of 10 instances until all serve it, s', (metrics) => each(updates(metrics), ({ serving }) => wait(serving))],
+    [
+      'update of 3 and of 10 instances until all serve it, s',
+      (metrics) => each(updates(metrics), ({ serving }) => wait(serving)),
+    ],
     ['until the command ends, s', (metrics) => each(updates(metrics), ({ command }) => wait(command))],
     ['requests lost in the updates', (metrics) => lostRequests(updates(metrics))],
     [
@@ -69,7 +72,8 @@ const subjectsFor = (many: number): Readonly<Record<string, readonly Row[]>> => 
   'Starting and removing': [
     [
       `submit until serving, 1 and ${many} instances, s`,
-      ({ startOne, startMany }) => several(startOne && wait(typicalWait(startOne)), startMany && wait(startMany.serving)),
+      ({ startOne, startMany }) =>
+        several(startOne && wait(typicalWait(startOne)), startMany && wait(startMany.serving)),
     ],
     ["the same for the cluster's first instance, s", ({ startOne }) => startOne?.slice(0, 1).map(wait).join()],
     [`CPU of all machines to start the ${many}, s`, ({ startMany }) => startMany && number(startMany.cpuSeconds)],

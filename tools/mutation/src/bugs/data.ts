@@ -120,7 +120,10 @@ export const dataBugs: readonly PlantedBug[] = [
     file: 'libs/rollout/src/planner/unit-text.ts',
     find: "{ ...read, recover: 'on-failure' }",
     replace: '{ ...read }',
-    promise: ['CHANGELOG.md', 'An application that was applied earlier is treated so at once'],
+    promise: [
+      'docs/upgrading.md',
+      'A unit with data that was applied earlier is not restarted for a slow start either',
+    ],
     test: ['libs/rollout/src/planner/recovery.test.ts', 'that an earlier apply has added'],
   },
 ]

@@ -14,7 +14,7 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'no-default-spare',
     about: 'an update starts no spare, so a single replica is down meanwhile',
-    promise: ['README.md', 'updates them without downtime'],
+    promise: ['README.md', 'updates web services [without downtime]'],
     file: 'libs/rollout/src/build/defaults.ts',
     find: "canHaveSpare ? '1' : undefined",
     replace: "canHaveSpare ? '0' : undefined",
@@ -32,7 +32,7 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'no-failover',
     about: 'a machine whose key has expired never counts as lost',
-    promise: ['README.md', 'restarts them elsewhere when a machine dies'],
+    promise: ['README.md', 'restarts units elsewhere when a machine dies'],
     file: 'libs/fleet/src/machine-losses.ts',
     find: "'expired' ? loss.atMs :",
     replace: "'expired' ? Number.POSITIVE_INFINITY :",
