@@ -19,7 +19,7 @@ const documents = [
 
 /** The arguments of each `fleetctl` in a code span or a shell block, up to the end of its command. */
 function commandLinesOf(markdown: string): readonly (readonly string[])[] {
-  const code = Array.from(markdown.matchAll(/^```(\w*).*\n([^]*?)^```|`([^`\n]+)`/gm), ([, language, block, span]) =>
+  const code = Array.from(markdown.matchAll(/^```(\w*).*\n([\s\S]*?)^```|`([^`\n]+)`/gm), ([, language, block, span]) =>
     language === 'sh' ? block?.replaceAll('\\\n', '') : span,
   )
   const lines = code.join('\n').matchAll(/(?<![\w/-])fleetctl ((?:"[^"\n]*"|'[^'\n]*'|[^|&;<>#()"'\n])+)/g)
