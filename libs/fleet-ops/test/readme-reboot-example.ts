@@ -14,4 +14,4 @@ async function rebootAll() {
 }
 
 await cluster.wait(rebootAll())
-await cluster[Symbol.asyncDispose]()
+await cluster.close()

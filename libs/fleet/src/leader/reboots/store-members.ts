@@ -1,7 +1,7 @@
 /** Tells which machine each member of the store runs on. Pure. */
 
-import { canAcknowledge } from '@cluster/fleet-api'
 import type { FleetStoreMember } from '@cluster/fleet-api/browser'
+import { canAcknowledge } from '@cluster/fleet-api/browser'
 import { urlHostname } from '@cluster/http/internal/portable'
 import type { ObservedStoreMember } from '@cluster/rollout'
 import type { ClusterView } from '../../registry/cluster-view.ts'
