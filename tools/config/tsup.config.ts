@@ -50,12 +50,20 @@ const bundleOnlyOurs: NonNullable<Options['esbuildPlugins']>[number] = {
   },
 }
 
+/**
+ * Modules that get a chunk of their own, with what they import. A user's bundler drops unused files, but cannot drop
+ * tables that a used file builds at load. These are the parts of unit-file that placing plain data
+ * with the scheduler needs.
+ */
+const splitPoints = manifest.name === '@cluster/unit-file' ? ['go-glob', 'fleet-name', 'requirements'] : []
+
 export default defineConfig({
-  entry: Object.fromEntries(
-    targets.flatMap(({ default: built, '@cluster/source': source }) =>
+  entry: Object.fromEntries([
+    ...targets.flatMap(({ default: built, '@cluster/source': source }) =>
       built && source ? [[built.slice('./dist/'.length, -'.js'.length), source]] : [],
     ),
-  ),
+    ...splitPoints.map((name) => [`split-${name}`, `src/fleet/${name}.ts`]),
+  ]),
   format: 'esm',
   target: 'node20',
   sourcemap: true,
