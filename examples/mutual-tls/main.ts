@@ -4,7 +4,15 @@ import { createServer, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
-import { check, createAuthority, createKey, createRevocationList, issueCertificate, tlsOptionsOf } from '@cluster/pki'
+import {
+  check,
+  createAuthority,
+  createKey,
+  createRevocationList,
+  issueCertificate,
+  readCertificate,
+  tlsOptionsOf,
+} from '@cluster/pki'
 
 const authority = await createAuthority({ subject: 'example root' })
 
@@ -16,25 +24,26 @@ const web = await issue('server', 'web', ['127.0.0.1'])
 const ann = await issue('client', 'ann')
 const bob = await issue('client', 'bob')
 
+let list = await createRevocationList(authority)
 const server = createServer(tlsOptionsOf(authority, web.certificate, web.key), (request, response) => {
-  response.end(`hello, ${(request.socket as TLSSocket).getPeerCertificate().subject.CN}`)
+  // TLS admits only clients of the authority. Checking each request also refuses one that was revoked since it connected.
+  const client = readCertificate((request.socket as TLSSocket).getPeerCertificate().raw)
+  const findings = check(client, { authorities: [authority.certificate], revocationLists: [list] })
+  const refusal = findings.find(({ severity }) => severity === 'error')
+  if (refusal) response.writeHead(403).end(`${client.subject} is refused: ${refusal.kind}`)
+  else response.end(`hello, ${client.subject}`)
 })
 await once(server.listen(0, '127.0.0.1'), 'listening')
 const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
 
 async function ask({ certificate, key }: typeof ann) {
-  // A new connection each time: a revocation does not end those that are open.
   const [response] = await once(get(url, { ...tlsOptionsOf(authority, certificate, key), agent: false }), 'response')
-  return text(response)
+  console.log(await text(response))
+  return response.statusCode
 }
-console.log(await ask(bob))
+assert.equal(await ask(bob), 200)
 
-const list = await createRevocationList(authority, { revoked: [[bob.certificate.serial, { reason: 'keyCompromise' }]] })
-server.setSecureContext(tlsOptionsOf(authority, web.certificate, web.key, { revocationLists: [list] }))
-console.log(await ask(ann))
-await assert.rejects(ask(bob))
-
-// TLS only resets the connection. `check` says why.
-const findings = check(bob.certificate, { authorities: [authority.certificate], revocationLists: [list] })
-console.log(`${bob.certificate.subject} is refused: ${findings.map(({ kind }) => kind)}`)
+list = await createRevocationList(authority, { revoked: [[bob.certificate.serial, { reason: 'keyCompromise' }]] })
+assert.equal(await ask(ann), 200)
+assert.equal(await ask(bob), 403)
 server.close()

@@ -35,7 +35,8 @@ export type TlsTrustOptions = {
  * peers that `authority` has issued.
  *
  * @param authority its private key is not needed: `{ certificate, chain: [] }` is enough for a root
- * @throws `pki/not-allowed` if `key` is not the private key of `certificate`, or a revocation list is missing
+ * @throws `pki/not-allowed` if `key` is not the private key of `certificate`, if a revocation list is missing, or
+ *   if lists are given under Deno, whose TLS ignores them
  */
 export function tlsOptionsOf(
   authority: Pick<Authority, 'certificate' | 'chain'>,
@@ -49,6 +50,8 @@ export function tlsOptionsOf(
   }
   const anchor = root ?? authority.certificate
   if (revocationLists.length > 0) {
+    if (process.versions['deno'] !== undefined)
+      throw notAllowedError('the TLS of Deno ignores revocation lists', "call check() with the peer's certificate")
     // Otherwise Node would refuse every peer, without saying why.
     if (!isSelfIssued(anchor))
       throw notAllowedError(`${anchor.subject} is not a root`, 'pass the root as `root`, and its revocation list too')

@@ -11,7 +11,7 @@ import {
 } from '@cluster/pki'
 import { freePort } from '@cluster/testing/support/free-port'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 
 it('the example in the README runs and prints what the README says', () => expectReadmeExample(import.meta.url))
 
@@ -48,6 +48,15 @@ it.each(['root', 'intermediate'])('tlsOptionsOf accepts only unrevoked clients (
   server.close()
   expect(served).toEqual([true, false, false, false])
   expect(() => tlsOptionsOf(authority, own, root.key)).toThrow('not the private key of CN=own')
+})
+
+it('tlsOptionsOf refuses revocation lists under Deno, which would ignore them', async () => {
+  const [authority, key] = [await createAuthority({ subject: 'root' }), await createKey()]
+  const own = await issueCertificate(authority, { profile: 'client', subject: 'own', key })
+  const revocationLists = [await createRevocationList(authority)]
+  process.versions['deno'] = '2.9.6'
+  onTestFinished(() => void Reflect.deleteProperty(process.versions, 'deno'))
+  expect(() => tlsOptionsOf(authority, own, key, { revocationLists })).toThrow('Deno ignores')
 })
 
 it('the example of an intermediate CA prints what the README says', () =>
