@@ -42,6 +42,15 @@ function fromCondaForge(seconds, program, specification) {
   }
 }
 
+/** A program that its makers publish on npm. One in PATH is not used: it may be too old. */
+function fromNpm(seconds, program, version) {
+  const prefix = `${programCache}/${program}-${version}`
+  const bin = `${prefix}/node_modules/.bin`
+  const args = ['install', '--no-audit', '--no-fund', '--prefix', prefix, `${program}@${version}`]
+  const install = async () => existsSync(`${bin}/${program}`) || step(`Installing ${program} from npm`, 'npm', args)
+  return { seconds, install, bin }
+}
+
 const needsDebian = () => (hasProgram('apt-get') ? [] : ['this host has no apt-get'])
 const lab = { seconds: 20, obstacles: labObstacles, install: ensureLabPrograms }
 const prepare = 'node tools/lab/dist/prepare.js'
@@ -91,6 +100,8 @@ export const needs = {
   nomad: fromCondaForge(15, 'nomad', 'nomad'),
   ext4: fromDebian(5, ['mkfs.ext4'], ['e2fsprogs']),
   actionlint: fromCondaForge(15, 'actionlint', 'actionlint'),
+  bun: fromNpm(10, 'bun', '1.5.0'),
+  deno: fromNpm(10, 'deno', '2.9.6'),
   // The suite installs Verdaccio and its packages from npm by itself.
   registry: { seconds: 0 },
 }

@@ -255,7 +255,7 @@ export const systemSuites = [
   { name: 'console-live', needs: ['chromium'], files: systemFiles('tools/lab', 'console*') },
   { name: 'browser-libraries', needs: ['chromium'], files: systemFiles('tools/gates', 'browser') },
   { name: 'site', needs: ['chromium'], files: systemFiles('tools/site', 'site') },
-  { name: 'packages', needs: ['registry'], files: systemFiles('tools/gates', 'pack'), env: downloads },
+  { name: 'packages', needs: ['registry', 'bun', 'deno'], files: systemFiles('tools/gates', 'pack'), env: downloads },
   { name: 'release', needs: ['registry'], files: systemFiles('tools/release', 'release'), env: downloads },
   { name: 'workflows', needs: ['actionlint'], files: systemFiles('tools/release', 'workflows') },
 ]

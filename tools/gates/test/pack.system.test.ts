@@ -4,7 +4,7 @@
  * manifest names. Other packages come from the registry that npm is configured with. It needs `npm run build` before:
  * nx removes each `dist` to restore it from its cache, and other tests use them meanwhile.
  */
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -22,7 +22,7 @@ import {
 } from '@cluster/release'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
-import { transformSync } from 'esbuild'
+import { buildSync, transformSync } from 'esbuild'
 import { publint } from 'publint'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { deadLinks, targetsOf } from './references.ts'
@@ -207,6 +207,13 @@ it('the scheduler brings at most five packages, itself included', async () => {
   expect(brought.length, brought.join()).toBeLessThanOrEqual(5)
 })
 
+it('placing plain data with the installed scheduler takes at most 80 KB in a minified bundle', () => {
+  const contents = "export { planCluster, unitFromData } from '@cluster/scheduler'"
+  const stdin = { contents, resolveDir: folderOf('@cluster/scheduler') }
+  const { outputFiles } = buildSync({ stdin, bundle: true, minify: true, format: 'esm', write: false })
+  expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(80_000)
+})
+
 it('the SBOM lists every package that is bundled into a program, and no development tool', async () => {
   const { components }: { components: Readonly<Record<string, string>>[] } = JSON.parse(await renderSbom(project, []))
   const listed = components.map(({ name, version }) => `${name} ${version}`)
@@ -219,36 +226,67 @@ it('the SBOM lists every package that is bundled into a program, and no developm
   expect(listed.filter((one) => /^(vitest|vite|nx|openpgp) /.test(one))).toEqual([])
 })
 
-/** Copies the files of an example, installs what it names, compiles it strictly and runs its scripts. */
-async function tryExample(example: string, scope: string): Promise<void> {
+/** The command before a program's file. Bun and Deno are needs of the suite. */
+const runtimes = { Node: [process.execPath], Bun: ['bun'], Deno: ['deno', 'run', '--allow-all'] } as const
+type Runtime = (typeof runtimes)[keyof typeof runtimes]
+
+/** Copies the files of an example, installs what it names, and compiles it strictly if it has scripts. */
+async function installExample(example: string, scope: string): Promise<string> {
   const copies = join(work, scope)
   for (const path of tracked.filter((one) => one.startsWith(`examples/${example}/`))) {
     mkdirSync(dirname(join(copies, path)), { recursive: true })
     writeFileSync(join(copies, path), renameScope(readFileSync(join(projectRoot, path), 'utf8'), scope))
   }
   const folder = join(copies, 'examples', example)
-  const options = JSON.parse(readFileSync(join(folder, 'tsconfig.json'), 'utf8')).compilerOptions
-  expect(options).toMatchObject({ strict: true })
   await npmInstall(folder, [], scope)
-  const scripts = Object.entries(manifest(folder).scripts ?? {})
-  expect(scripts).not.toEqual([])
-  for (const [script, command] of scripts) {
-    expect(command).toMatch(/^tsc && /)
-    await run('npm', ['run', script], folder)
+  if (manifest(folder).scripts === undefined) return folder
+  expect(JSON.parse(readFileSync(join(folder, 'tsconfig.json'), 'utf8')).compilerOptions).toMatchObject({
+    strict: true,
+  })
+  await node(['node_modules/typescript/bin/tsc'], folder)
+  return folder
+}
+
+/** Runs what each script of a compiled example runs after `tsc`. */
+async function runScripts(folder: string, [program, ...flags]: Runtime): Promise<void> {
+  for (const script of Object.values(manifest(folder).scripts ?? {})) {
+    const [, command, args = ''] = /^tsc && (node|vitest) (.*)/.exec(script) ?? expect.unreachable(script)
+    const tool = command === 'vitest' ? ['node_modules/vitest/vitest.mjs'] : []
+    await run(program, [...flags, ...tool, ...args.split(' ')], folder)
   }
 }
 
-it.each(['job-queue', 'gpu-scheduler', 'test-cluster', 'mutual-tls', 'deploy-and-follow', 'leader-election'])(
-  'the example %s installs by name, compiles under strict TypeScript and runs',
-  (example) => tryExample(example, project.scope),
-)
+/** Runs the `node` line of the README. It must print the text after "prints", or the file to which it is redirected. */
+async function runReadmeCommand(folder: string, [program, ...flags]: Runtime, code: number): Promise<void> {
+  const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
+  const [, args = '', file] = /^node (.*?)(?: > (.*))?$/m.exec(read('README.md')) ?? []
+  const printed = file === undefined ? /\nprints\n\n```text\n(.*?)```/s.exec(read('README.md'))?.[1] : read(file)
+  const ended = await runToEnd(program, [...flags, ...args.split(' ')], folder)
+  expect(ended).toEqual({ code, stdout: printed, output: printed })
+}
+
+const examples = tracked.flatMap((path) => /^examples\/([^/]+)\/package\.json$/.exec(path)?.[1] ?? [])
+
+describe.each(examples)('the example %s, installed by name', (example) => {
+  let folder: string
+  beforeAll(async () => {
+    folder = await installExample(example, project.scope)
+  })
+
+  it.each(Object.entries(runtimes))('runs under %s', (_, runtime) =>
+    manifest(folder).scripts === undefined
+      ? // The README of ci-gate shows a pull request that fails.
+        runReadmeCommand(folder, runtime, example === 'ci-gate' ? 1 : 0)
+      : runScripts(folder, runtime),
+  )
+})
 
 it('another scope leaves no trace of the first, and gives working packages', async () => {
   const only = ['replica', 'testing']
   const renamed = await packPackages({ ...project, scope: '@acme' }, { output: join(work, 'renamed'), only })
   expect(renamed.filter(({ file }) => gunzipSync(readFileSync(file)).includes('@cluster/'))).toEqual([])
   await publishTarballs(renamed, registry, () => {})
-  await tryExample('job-queue', '@acme')
+  await runScripts(await installExample('job-queue', '@acme'), runtimes.Node)
 })
 
 /** Compiles programs of strict users. */
@@ -304,34 +342,18 @@ it('the example of replica compiles, and runs with its worker threads from the i
   expect(await node(['example.js'], folder)).toBe(`a worker\n${printed}`)
 })
 
-describe('the example programs, from the installed packages', () => {
-  const examples = join(projectRoot, 'examples')
-  const readme = (example: string): string => readFileSync(join(examples, example, 'README.md'), 'utf8')
-  /** The arguments in its README, run in a copy of its folder beside the installed scheduler. */
-  const runExample = (example: string) => {
-    const folder = join(folderOf('@cluster/scheduler'), example)
-    cpSync(join(examples, example), folder, { recursive: true })
-    const [, args = ''] = /^node ([^>\n]*)/m.exec(readme(example)) ?? []
-    return runToEnd(process.execPath, args.trim().split(' '), folder)
-  }
-  const printed = (example: string): string => /\nprints\n\n```text\n(.*?)```/s.exec(readme(example))?.[1] ?? 'nothing'
-
-  it('ci-gate fails for units that would not fit, and says why', async () => {
-    expect(await runExample('ci-gate')).toEqual({ code: 1, stdout: printed('ci-gate'), output: printed('ci-gate') })
-  })
-
-  it('capacity-report says how many more fit', async () => {
-    const wanted = printed('capacity-report')
-    expect(await runExample('capacity-report')).toEqual({ code: 0, stdout: wanted, output: wanted })
-  })
-
-  it('expand-specifiers prints a path for each instance and host', async () => {
-    const wanted = printed('expand-specifiers')
-    expect(await runExample('expand-specifiers')).toEqual({ code: 0, stdout: wanted, output: wanted })
-  })
-
-  it('placement-svg draws the picture that its README shows', async () => {
-    const drawn = readFileSync(join(examples, 'placement-svg/placement.svg'), 'utf8')
-    expect(await runExample('placement-svg')).toEqual({ code: 0, stdout: drawn, output: drawn })
-  })
-})
+it.each(Object.entries(runtimes))(
+  'a lock fires its signal at its deadline under %s',
+  async (_, [program, ...flags]) => {
+    const folder = folderOf('@cluster/testing')
+    const source = `import { withLock } from '@cluster/kv'
+    import { createModelKv } from '@cluster/testing'
+    const kv = createModelKv()
+    await withLock(kv, '/lock', { ttlSeconds: 1 }, ({ signal }) => {
+      while (!signal.aborted);
+    }).catch(({ code }) => console.log(code))
+    await kv.close()`
+    writeFileSync(join(folder, 'lock.js'), source)
+    expect(await run(program, [...flags, 'lock.js'], folder)).toBe('kv/lock-lost\n')
+  },
+)
