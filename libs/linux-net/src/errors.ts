@@ -15,7 +15,6 @@ export type LinuxNetErrorCode =
   | 'linux-net/filter'
   /** A program did not answer in time. */
   | 'linux-net/timeout'
-
   /** No link matches the interface options, or there is no default route. */
   | 'linux-net/no-interface'
   /** This host cannot call into the C library: only the udp tunnel needs that. */

@@ -4,7 +4,7 @@ import type { Repository } from '../repository.ts'
 
 type ErrorCode = { readonly name: string; readonly meaning: string }
 
-const union = /(?<=\btype \w+ErrorCode =).*(?:\n .*)*/g
+const union = /(?<=\btype \w+ErrorCode =).*(?:\n+ .*)*/g
 /** Unions of a protocol's own codes, such as etcd's, have no `package/` prefix and are left out. */
 const member = /(?:\/\*\*((?:(?!\*\/).)*)\*\/[\s|]*)?'([a-z-]+\/[a-z-]+)'/gs
 const thrown = /(?<=(?:new \w+Error(?:<\w+>)?|\bsuper)\(\s*')[a-z-]+\/[a-z-]+(?=')/g
