@@ -31,6 +31,8 @@ export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
 async function isFree(port: number, host: string): Promise<boolean> {
   // Skip these ports: recorded test scripts expect connections to them to be refused.
   if (port >= 21_990 && port <= 21_999) return false
+  // `fetch` and browsers refuse to connect to this one (Fetch standard, "Port blocking"). The list has no higher port.
+  if (port === 10_080) return false
   // A program may take seconds to listen. An abstract Unix socket reserves the port against other tests until this
   // process exits.
   if (process.platform === 'linux' && !(await listen({ path: `\0cluster-test-port-${port}` }))?.unref()) return false

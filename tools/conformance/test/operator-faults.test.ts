@@ -1,20 +1,26 @@
 /** Mistakes of operators, made with real kvd processes: lost and copied disks, forced clusters, wrong addresses. */
+
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { describeError } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { openPrograms, type Program } from './programs.ts'
 
 const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`
 const ask = (url: string, init?: RequestInit): Promise<string> =>
-  fetch(url, init).then((answer) => answer.text(), String)
+  fetch(url, init).then(
+    (answer) => answer.text(),
+    (error) => describeError(error).join(': '),
+  )
 
 /** The members `n0`, `n1`, …, which are stopped when the test ends. The first `founderCount` found the cluster. */
 async function createMembers(founderCount: number) {
   const programs = openPrograms()
   onTestFinished(() => programs[Symbol.asyncDispose]())
+  onTestFailed(() => console.error(programs.said()))
   const create = async (at: number) => {
     const name = `n${at}`
     const [url, peerUrl] = [await freeUrl(), await freeUrl()]
@@ -55,7 +61,12 @@ async function createMembers(founderCount: number) {
       wipe: () => rmSync(member.directory, { recursive: true }),
       put: (key: string) =>
         expect.poll(() => ask(`${url}/v2/keys/${key}?value=1`, { method: 'PUT' })).toContain('"set"'),
-      keys: async () => (await ask(`${url}/v2/keys?quorum=true&sorted=true`)).match(/(?<="key":"\/)\w+/g),
+      /** The keys, or else the answer, so that a failure tells an empty store from one that cannot be reached. */
+      keys: async () => {
+        const answer = await ask(`${url}/v2/keys?quorum=true&sorted=true`)
+        return answer.match(/(?<="key":"\/)\w+/g) ?? answer
+      },
+      id: async (): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id,
       status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
         JSON.parse(await ask(`${member.peerUrl}/status`)),
       knowsLeader: async () => (await ask(`${member.peerUrl}/status`)).includes('"leader"'),
@@ -219,13 +230,8 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
   cpSync(b.directory, `${b.directory}.copy`, { recursive: true })
   await b.start()
   // Waits until c has seen the new entries of b, and saved that.
-  const seen = (): number =>
-    Math.min(
-      ...[...readFileSync(join(c.directory, '.peer-logs'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) =>
-        Number(index),
-      ),
-    )
-  const { lastIndex } = await b.status()
+  const [id, { lastIndex }] = [await b.id(), await b.status()]
+  const seen = (): number => JSON.parse(readFileSync(join(c.directory, '.peer-logs'), 'utf8')).peers[id]?.index
   await expect.poll(seen).toBeGreaterThanOrEqual(lastIndex)
   await c.stop()
   await a.put('acknowledged')
@@ -284,8 +290,7 @@ it('--force-new-cluster is refused while the others have a leader or a longer lo
 it('--force-new-cluster is not undone by an uncommitted addition, and works on a removed member', async () => {
   const [a, b, c] = await createMembers(2)
   const [first] = await startAll(a, b)
-  const idOf = async ({ url }: Member): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id
-  await ask(`${a.url}/v2/members/${await idOf(a)}`, { method: 'DELETE' })
+  await ask(`${a.url}/v2/members/${await a.id()}`, { method: 'DELETE' })
   expect(await first?.ended).toBe(0)
   await b.put('kept')
   await b.stop()
@@ -329,7 +334,7 @@ it('a backup keeps a clock reset, and is restored beside the marker of an earlie
 it('cluster-health does not call a member healthy when a restored backup answers at its URL', async () => {
   const [a, b, c] = await createMembers(3)
   await startAll(a, b, c)
-  const { id } = JSON.parse(await ask(`${c.url}/v2/stats/self`))
+  const id = await c.id()
   await c.stop()
   expect(await c.kvctl(`backup --data-dir ${c.directory} --backup-dir ${c.directory}.backup`)).toBe('')
   c.wipe()
@@ -356,7 +361,7 @@ it('members with new addresses say so while they wait, and find each other by th
 it('a removed member that reaches only a member that it knows as a learner reports that it may have been removed', async () => {
   const [a, b, c] = await createMembers(2)
   await startAll(a, b)
-  const { id } = JSON.parse(await ask(`${a.url}/v2/stats/self`))
+  const id = await a.id()
   await a.add(c.peerUrl, '?learner=true')
   await expect.poll(b.memberCount).toBe(3)
   await stopAll(a)

@@ -26,6 +26,8 @@ export function openPrograms() {
   const started: Program[] = []
   return {
     folder,
+    /** The output of all programs so far. */
+    said: (): string => started.map(({ pid, said }) => `process ${pid}:\n${said()}`).join('\n'),
     /** @param line the name of the program and its arguments, none of them with a blank */
     start(line: string, { input, variables, before }: ProgramInput = {}): Program {
       const [name, ...args] = line.trim().split(/\s+/)
