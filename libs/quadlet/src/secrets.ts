@@ -68,11 +68,15 @@ export function secretLauncherOf(unit: Quadlet): string {
   return renderSecretLauncher(new Map(secrets.map(({ name, target }) => [target, `${secretsPlaceholder}/${name}`])))
 }
 
+/** Patterns of the variables that podman, its Go runtime, systemd or the cluster read. Only proxies have a lower case. */
+const hostVariables = `PATH HOME TMPDIR LD_.* XDG_.* DBUS_.* NOTIFY_SOCKET LISTEN_(?:PID|PIDFDID|FDS|FDNAMES)
+  GO(?:DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK) SSL_CERT_(?:FILE|DIR) (?:HTTPS?|FTP|NO|ALL)_PROXY (?:https?|ftp|no|all)_proxy
+  PODMAN_.* BUILDAH_.* _?CONTAINERS_.* CONTAINER_(?:HOST|CONNECTION|SSHKEY|PASSPHRASE|PROXY|TLS_.*) STORAGE_(?:DRIVER|OPTS)
+  REGISTRY_AUTH_FILE DOCKER_(?:HOST|CONFIG|CERT_PATH|TLS_VERIFY) PORT_.* FLEET_.* fleet_value`
+
 /** Whether a variable in a unit's own environment would configure podman or systemd, and not only the container. */
 export const isHostVariable = (name: string): boolean =>
-  /^(?:PATH|HOME|USER|TMPDIR|PORT_.*|NOTIFY_SOCKET|GO(?:DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK)|(?:HTTPS?|FTP|NO|ALL)_PROXY|STORAGE_(?:DRIVER|OPTS)|REGISTRY_AUTH_FILE|(?:LD|XDG|LISTEN|DBUS|DOCKER|CONTAINERS?|PODMAN|BUILDAH|SSL_CERT|FLEET)_.*)$/i.test(
-    name,
-  )
+  new RegExp(`^(?:${hostVariables.replace(/\s+/g, '|')})$`).test(name)
 
 function clusterSecretWords(unit: Quadlet, { line, name, type, target, otherKeys }: Secret): readonly string[] {
   if (otherKeys.length > 0) {

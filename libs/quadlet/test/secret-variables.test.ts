@@ -42,7 +42,17 @@ it('podman does not run without a secret', () => {
   expect(start()).toMatchObject({ status: 1, stdout: '' })
 })
 
-it('a variable that would configure podman itself is refused', () => {
-  const text = '[Container]\nImage=a.org/db\nSecret=proxy,type=env,target=HTTPS_PROXY\n[X-Fleet]\nSecret=proxy'
-  expect(translateQuadlet([{ path: 'db.container', text }]).problems).toMatchObject([{ severity: 'error', line: 3 }])
-})
+const problemsWith = (target: string) => {
+  const text = `[Container]\nImage=a.org/db\nSecret=a,type=env,target=${target}\n[X-Fleet]\nSecret=a`
+  return translateQuadlet([{ path: 'db.container', text }]).problems
+}
+
+it.each(['HTTPS_PROXY', 'no_proxy', 'DOCKER_CONFIG', 'CONTAINER_HOST', 'LD_PRELOAD', 'fleet_value'])(
+  '%s is refused, because it would configure podman or its launcher',
+  (target) => expect(problemsWith(target)).toMatchObject([{ severity: 'error', line: 3 }]),
+)
+
+it.each(['DOCKER_PASSWORD', 'USER', 'CONTAINER_TOKEN', 'LISTEN_ADDRESS', 'SSL_CERT_PASSWORD', 'path'])(
+  '%s is accepted, because only the container reads it',
+  (target) => expect(problemsWith(target)).toEqual([]),
+)
