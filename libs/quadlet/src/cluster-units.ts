@@ -53,7 +53,9 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const standIns = standInsFor(sources, cluster, set.name)
   const files = [...sources, ...standIns].map(({ path, text }) => ({ path: `${place}/${path}`, text }))
   const secrets = set.secrets && { application: set.name, names: set.secrets }
-  const translated = translateQuadlet(files, { oldestPodman: '4.3', isRootful: true, secrets })
+  // A pod that stopped with its last container would cancel that container's restart, through `BindsTo=`.
+  const options = { oldestPodman: '4.3', isRootful: true, podExitPolicy: 'continue', secrets } as const
+  const translated = translateQuadlet(files, options)
   const generated = translated.services.map((service) => ({ ...service, path: fromFolder(service.path) }))
   const copies = generated.filter(
     (service) => service.path !== set.only && isCopyOfSharedNetwork(service, cluster, set.name),

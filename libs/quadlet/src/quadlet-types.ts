@@ -92,7 +92,7 @@ const pod = defineQuadletType({
     service('ExecStop', ['stop', '--ignore', `--time=${lastValue(unit, 'StopTimeout') || '10'}`, name])
     service('ExecStopPost', ['rm', '--ignore', '--force', name])
     const options = [
-      ...(lastValue(unit, 'ExitPolicy') === '' ? ['--exit-policy', 'stop'] : []),
+      ...(lastValue(unit, 'ExitPolicy') === '' ? ['--exit-policy', unit.options.podExitPolicy ?? 'stop'] : []),
       ...buildPodmanArguments(unit, podTable),
       ...['--infra-name', `${name}-infra`, '--name', name],
       ...buildPodmanArguments(unit, [podmanArgsMapping]),

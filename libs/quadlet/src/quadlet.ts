@@ -15,6 +15,8 @@ export type TranslateOptions = {
   readonly oldestPodman?: '4.3' | '5' | undefined
   /** Whether root runs the services. Lines that are written for a user's own podman then get a warning. */
   readonly isRootful?: boolean | undefined
+  /** The exit policy of a pod without `ExitPolicy=`. Default `stop`, as in podman. */
+  readonly podExitPolicy?: 'stop' | 'continue' | undefined
   /** Whether the machine has an optional device (`AddDevice=-…`). If absent, optional devices are left out. */
   readonly hasDevice?: ((path: string) => boolean) | undefined
   /** The secrets that the application has in the cluster. `Secret=` of `[Container]` means these, and not podman's. */

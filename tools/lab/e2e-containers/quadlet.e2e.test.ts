@@ -65,6 +65,27 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
     expect([await whereRuns('systemd-front'), await whereRuns('systemd-app-infra')]).toEqual([[], []])
   })
 
+  it('containers: the only container of a pod restarts in the same pod, on request and after a crash', async () => {
+    await writeOnM1('/tmp/solo', {
+      'solo.pod': '[Pod]\nPublishPort=8093:80\n',
+      'only.container': `${nginx}Pod=solo.pod\n[Service]\nRestart=always\n`,
+    })
+    await fleetctlDone('start /tmp/solo/solo.pod', { timeoutMs: 200_000 })
+    const machine = await theOnePlaceOf('systemd-only')
+    const runOf = async (unit: string) =>
+      (await theLab().run(machine, ['systemctl', 'show', '--property=InvocationID,ActiveState', unit])).stdout
+    const pod = await runOf('solo-pod')
+    await fleetctlDone('restart only.service')
+    const crashed = await runOf('only')
+    await theLab().run(machine, ['podman', 'kill', 'systemd-only'])
+    await expect.poll(async () => (await runOf('only')).replace(crashed, ''), { timeout: 60_000 }).toContain('=active')
+    expect([await pageOf('systemd-only', 8093), await runOf('solo-pod')]).toEqual([
+      expect.stringMatching(/^nginx/),
+      pod,
+    ])
+    await fleetctlDone('destroy /tmp/solo/solo.pod')
+  })
+
   it('containers: a .kube file runs the YAML beside it', async () => {
     const container = '{ name: web, image: docker.io/library/nginx, ports: [{ containerPort: 80, hostPort: 8092 }] }'
     await writeOnM1('/tmp/kube', {
