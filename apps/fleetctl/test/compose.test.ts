@@ -1,12 +1,14 @@
 /** Compose projects and overlays, from the command line to the machines. */
+
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createFleetOps } from '@cluster/fleet-ops'
-import { createFileReader } from '@cluster/fleet-ops/node'
+import { createFileReader, writeTree } from '@cluster/fleet-ops/node'
+import { createSourceTree } from '@cluster/rollout'
 import { createTestCluster } from '@cluster/testing'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { assert, describe, expect, it, onTestFinished } from 'vitest'
 import { readApplication } from '../src/files/quadlet-files.ts'
 import { fleetctlIn, machines, worldAround } from './world.ts'
 
@@ -142,6 +144,15 @@ describe('a Compose project', () => {
     ])
     expect(readFileSync(`${root}/units/shop-web.container`, 'utf8')).not.toContain('sesame')
     expect(await readApplication(createFileReader(root), 'units/', { name: 'shop' })).toMatchObject({ ok: true })
+  })
+
+  it('is converted without reading a large file whole', async () => {
+    const text = '0123456'.repeat(400_000)
+    const root = createDirectory({ large: text })
+    const entry = (await createFileReader(root).openDirectory(''))?.tree.get('large')
+    assert(entry?.kind === 'file')
+    await writeTree(createSourceTree({ large: { ...entry, read: () => expect.unreachable() } }), `${root}/units`)
+    expect(readFileSync(`${root}/units/large`, 'utf8') === text).toBe(true)
   })
 })
 

@@ -3,8 +3,8 @@ import { chmod, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { ensureDirectoryAsync } from '@cluster/fs'
 import { errnoOf } from '@cluster/prelude/internal'
-import type { SourceTree } from '@cluster/rollout'
-import { attributesOf, walkTree } from '@cluster/rollout/internal'
+import type { SourceEntry, SourceTree } from '@cluster/rollout'
+import { attributesOf, streamOfContent, walkTree } from '@cluster/rollout/internal'
 
 /** Creates `target` whole or not at all, and returns the paths at its top. @throws the errors of the file system */
 export async function writeTree(tree: SourceTree, target: string): Promise<readonly string[] | 'not-empty'> {
@@ -14,13 +14,14 @@ export async function writeTree(tree: SourceTree, target: string): Promise<reado
   try {
     const found = walkTree(tree, '', () => false)
     for (const { path, entry } of found) {
-      const content = entry.kind === 'file' ? entry.read() : undefined
-      if (content?.ok === false) throw new Error(`${path}: ${content.error.why}`)
-      await (content ? writeFile(join(temporary, path), content.value) : ensureDirectoryAsync(join(temporary, path)))
+      const isFile = entry.kind === 'file'
+      await (isFile
+        ? writeFile(join(temporary, path), chunksOf(path, entry))
+        : ensureDirectoryAsync(join(temporary, path)))
       // `apply` refuses files that other users may not read, so the umask must not count.
       await chmod(
         join(temporary, path),
-        content ? (attributesOf(entry)?.mode ?? 0o644) : (attributesOf(entry)?.mode ?? 0o755) | 0o700,
+        isFile ? (attributesOf(entry)?.mode ?? 0o644) : (attributesOf(entry)?.mode ?? 0o755) | 0o700,
       )
     }
     await rename(temporary, final)
@@ -29,5 +30,18 @@ export async function writeTree(tree: SourceTree, target: string): Promise<reado
     await rm(temporary, { recursive: true, force: true })
     if (['ENOTEMPTY', 'EEXIST', 'ENOTDIR'].includes(errnoOf(error) ?? '')) return 'not-empty'
     throw error
+  }
+}
+
+const chunkBytes = 1024 * 1024
+
+/** A chunk is valid only until the next is asked for. */
+function* chunksOf(path: string, { sizeBytes, read, stream = streamOfContent(read) }: SourceEntry & { kind: 'file' }) {
+  const buffer = new Uint8Array(Math.min(chunkBytes, sizeBytes))
+  for (let offset = 0; offset < sizeBytes; offset += chunkBytes) {
+    const chunk = buffer.subarray(0, sizeBytes - offset)
+    const refusal = stream.readAt(offset, chunk)
+    if (refusal !== undefined) throw new Error(`${path}: ${refusal.why}`)
+    yield chunk
   }
 }
