@@ -310,7 +310,7 @@ describe('the login of a registry', () => {
     failPulls('connection refused')
     await run(login, 0, 'two')
     failPulls('unauthorized')
-    expect(await run(login, 1, 'wrong')).toContain('fleetctl secret login --username USER APP/ a.io')
+    expect(await run(login, 1, 'wrong')).toContain('fleetctl secret login --username USER shop/ a.io')
     expect(texts('web')).toEqual(Array(2).fill(expect.stringContaining('Secret=registry-login.a.io@2')))
   })
 

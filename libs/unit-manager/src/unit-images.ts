@@ -25,6 +25,8 @@ export type ContainerImage = {
   readonly loginDirectory?: string | undefined
   /** The registry is asked also if the machine has the image, so that a wrong login fails before it is needed. */
   readonly isLoginNew?: boolean | undefined
+  /** The unit's application, for the remedy after a refused login. */
+  readonly application?: string | undefined
 }
 
 /** An image with the word that stands for it in the command, such as `app:${VERSION}`. */
@@ -119,8 +121,8 @@ export async function pullMissingImage(
   )
 }
 
-function pullRemedy({ client, image }: ContainerImage, failure: string): string {
-  if (isLoginRefused(failure)) return loginRemedy(image)
+function pullRemedy({ client, image, application }: ContainerImage, failure: string): string {
+  if (isLoginRefused(failure)) return loginRemedy(image, application)
   if (image.includes('@') && /manifest unknown|manifest for .* not found/.test(failure)) return deletedDigestRemedy
   return `check its name, and that "${client} pull ${image}" works on the machine`
 }
@@ -138,8 +140,13 @@ export const refusedLoginPattern =
 
 export const isLoginRefused = (output: string): boolean => refusedLoginPattern.test(output)
 
-export const loginRemedy = (image: string, application = 'APP'): string =>
-  `check the name; if the image is private: fleetctl secret login --username USER ${application}/ ${registryOfImage(image)}`
+/** Units outside an application have no secrets, and so no login of the cluster. */
+export const loginRemedy = (image: string, application: string | undefined): string =>
+  `check the name; if the image is private${
+    application === undefined
+      ? ', set DOCKER_CONFIG in Environment='
+      : `: fleetctl secret login --username USER ${application}/ ${registryOfImage(image)}`
+  }`
 
 const packages: Readonly<Record<string, string>> = { podman: 'podman', docker: 'docker.io' }
 

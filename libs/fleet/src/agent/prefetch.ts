@@ -37,11 +37,14 @@ export function prefetchNeedsOf(
   { name, hash, options }: RegistryUnit,
   runtime: UnitRuntimeState | undefined,
   loaded: readonly UnitOption[] | undefined,
+  application: string | undefined,
 ): PrefetchNeeds | undefined {
   const { fileSet, maxUnavailable } = readFleetSettings(name, options)
   const isLoginNew = loaded !== undefined && loginsOf(options).some((login) => !loginsOf(loaded).includes(login))
   const images =
-    maxUnavailable === undefined ? [] : findUnitImages(name, options).map((image) => ({ ...image, isLoginNew }))
+    maxUnavailable === undefined
+      ? []
+      : findUnitImages(name, options).map((image) => ({ ...image, isLoginNew, application }))
   const secretSet = secretNeedsOf(options)
   if (secretSet === undefined && fileSet === undefined && images.length === 0) return undefined
   const isRunning = classifyActiveState(runtime?.activeState ?? 'inactive') === 'running'

@@ -40,9 +40,9 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
 
   /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
   const diagnosisOf = (
+    view: ClusterView,
     unit: string,
     runtime: UnitRuntimeState,
-    text: string,
     { order, reload, stoppedWith }: Partial<UnitSummary> = {},
   ): Diagnosis | undefined => {
     if (stoppedWith !== undefined && runtime.wasStopped && runtime.job?.result !== 'running') {
@@ -50,6 +50,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     }
     // The failed reload of an earlier text says nothing about the one that is loaded now.
     const reloadFailure = reload?.hash === runtime.hash ? reload?.failure : undefined
+    const [text, application] = [view.units.get(unit)?.text ?? '', view.records.owner.get(unit)]
     const diagnosed = diagnose(unit, text, runtime)
     const reason = diagnosed ?? reloadFailure
     if (reason === undefined) return {}
@@ -61,7 +62,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     if (tail === undefined) return undefined
     const { lines: log, invocationId: invocation } = tail
     if (log.length === 0) return { reason: { ...reason, invocation } }
-    const explained = diagnosed ? explainContainerError(unit, text, diagnosed, log, exit) : reason
+    const explained = diagnosed ? explainContainerError({ unit, text, application }, diagnosed, log, exit) : reason
     return { reason: { ...explained, log, invocation } }
   }
 
@@ -121,9 +122,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const run = runtime?.activeState === 'activating' ? (failed.get(unit)?.runtime ?? runtime) : runtime
       const pause = backupPauseOf(view, unit, runtimes)
       const diagnosis =
-        run === undefined || pause !== undefined
-          ? { reason: pause }
-          : diagnosisOf(unit, run, stored?.text ?? '', summary)
+        run === undefined || pause !== undefined ? { reason: pause } : diagnosisOf(view, unit, run, summary)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
       const history =
         runtime &&

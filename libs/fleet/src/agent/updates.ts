@@ -116,7 +116,7 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
         const found =
           isFetched && runtime
             ? await lostSecretsOf(stored, runtime)
-            : prefetchNeedsOf(stored, runtime, texts.optionsOf(runtime?.hash))
+            : prefetchNeedsOf(stored, runtime, texts.optionsOf(runtime?.hash), view.records.owner.get(name))
         if (found !== undefined) needs.set(name, found)
       }
       // The files and secrets of a text that cannot be read are unknown.

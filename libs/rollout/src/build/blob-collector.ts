@@ -14,7 +14,7 @@ type SourceFile = Extract<SourceEntry, { kind: 'file' }>
 export type BlobCollector = ReturnType<typeof createBlobCollector>
 
 /** The blobs and large files of a revision, and the user's files that they came from. */
-export function createBlobCollector(problems: SourceProblem[]) {
+export function createBlobCollector(application: string, problems: SourceProblem[]) {
   const blobs = new Map<string, Uint8Array>()
   const largeFiles = new Map<string, LargeFile>()
   const sources = new Map<string, FileEntry>()
@@ -39,7 +39,7 @@ export function createBlobCollector(problems: SourceProblem[]) {
   }
 
   function addLargeFile(path: string, entry: SourceFile, at: SourceLine): FileEntry | undefined {
-    const found = digestShareable(path, entry)
+    const found = digestShareable(path, entry, application)
     if (!found.ok) return refuse(path, at, found.error)
     const [{ sha256, readAt }, { sizeBytes }] = [found.value, entry]
     if (!largeFiles.has(sha256)) largeFiles.set(sha256, { path, sizeBytes, at, readAt })
@@ -50,7 +50,7 @@ export function createBlobCollector(problems: SourceProblem[]) {
   function addSource({ path, entry }: FoundEntry, at: SourceLine): FileEntry | undefined {
     if (sources.has(path) || isFull()) return sources.get(path)
     if (entry.kind === 'file' && isLargeSource(entry)) return addLargeFile(path, entry, at)
-    const content = readShareable(path, entry)
+    const content = readShareable(path, entry, application)
     if (!content.ok) return refuse(path, at, content.error)
     const added = keep({ path, sha256: add(content.value), isExecutable: isExecutable(entry) })
     const tooMuch = `with ${path}, the files of up to 1 MiB have more than ${revisionLimits.totalBytesMax / 2 ** 20} MiB`
@@ -62,7 +62,7 @@ export function createBlobCollector(problems: SourceProblem[]) {
     const { archivedBytesMax } = revisionLimits
     if (entry.kind === 'directory') return { path }
     if (archivedBytes > archivedBytesMax) return undefined
-    const content = readShareable(path, entry)
+    const content = readShareable(path, entry, application)
     if (!content.ok) return refuse(path, at, content.error)
     archivedBytes += content.value.length
     if (archivedBytes <= archivedBytesMax) return { path, content: content.value, isExecutable: isExecutable(entry) }
@@ -106,11 +106,15 @@ export function readContent(entry: SourceEntry): FileContent {
     : entry.read()
 }
 
-/** Reads a file that every machine of the cluster, and every user there, may see. */
-export function readShareable(path: string, entry: SourceEntry): FileContent {
+/**
+ * Reads a file that every machine of the cluster, and every user there, may see.
+ *
+ * @param application for the remedy; a placeholder if the file belongs to none yet
+ */
+export function readShareable(path: string, entry: SourceEntry, application = 'APP'): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
-  const refusal = refuseToShare(path, entry, holdsPrivateKey(content.value))
+  const refusal = refuseToShare(application, path, entry, holdsPrivateKey(content.value))
   return refusal === undefined ? content : err(refusal)
 }
 
@@ -118,6 +122,7 @@ export function readShareable(path: string, entry: SourceEntry): FileContent {
 function digestShareable(
   path: string,
   entry: SourceFile,
+  application: string,
 ): Result<Pick<LargeFile, 'readAt'> & { readonly sha256: string }, FileRefusal> {
   const { largeFileBytesMax } = revisionLimits
   if (entry.sizeBytes > largeFileBytesMax)
@@ -125,14 +130,19 @@ function digestShareable(
   const { digest, readAt } = entry.stream ?? streamOfContent(entry.read)
   const found = digest()
   if (!found.ok) return found
-  const refusal = refuseToShare(path, entry, found.value.holdsPrivateKey)
+  const refusal = refuseToShare(application, path, entry, found.value.holdsPrivateKey)
   return refusal === undefined ? ok({ sha256: found.value.sha256, readAt }) : err(refusal)
 }
 
-function refuseToShare(path: string, { privateAt }: SourceFile, hasKey: boolean): FileRefusal | undefined {
+function refuseToShare(
+  application: string,
+  path: string,
+  { privateAt }: SourceFile,
+  hasKey: boolean,
+): FileRefusal | undefined {
   const secrets = isUnitSourcePath(path)
     ? 'store its secrets with "fleetctl secret set", and name them with Secret='
-    : secretFileRemedy(path)
+    : secretFileRemedy(application, path)
   if (hasKey) return { why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets }
   if (privateAt === undefined) return undefined
   return {

@@ -91,14 +91,17 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
   const read = readUnits({ name: usableName, files: unitFiles, only, cluster, secrets, skipsLint: source.skipsLint })
   const problems = [...nameProblems, ...read.problems]
   const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
-  const collector = createBlobCollector(problems)
+  const collector = createBlobCollector(usableName, problems)
   for (const { path } of read.sources) {
     const entry = unitFiles.get(path)
     if (entry?.kind === 'file' && !isLargeSource(entry)) collector.addSource({ path, entry }, { path, line: 1 })
   }
   problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))
   problems.push(
-    ...read.drafts.flatMap((draft) => [...checkSecretNames(draft, lineOf), ...checkVariables(draft, lineOf)]),
+    ...read.drafts.flatMap((draft) => [
+      ...checkSecretNames(draft, lineOf),
+      ...checkVariables(usableName, draft, lineOf),
+    ]),
   )
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(source))
 
@@ -106,6 +109,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     .map(withCredentials)
     .map((draft) => (isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft))
   const withFiles = attachFiles(owned, {
+    application: usableName,
     tree,
     place: placeOf({ name: usableName }),
     collector,

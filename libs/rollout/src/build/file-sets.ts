@@ -25,6 +25,7 @@ export const replaceFilesPlaceholder = (text: string, directory: string): string
   text.replace(/\$?\$\{FLEET_FILES\}/g, directory)
 
 type FileContext = {
+  readonly application: string
   readonly tree: SourceTree
   /** The directory on the machines at which the relative paths of Quadlet files start. It holds what is writable. */
   readonly place: string
@@ -178,14 +179,14 @@ function collect({ path, entries, at }: Named, { collector, usesArchives }: File
 function checkIfEnvironmentFile(
   text: string,
   written: string,
-  { tree, expand }: UnitContext,
+  { application, tree, expand }: UnitContext,
 ): readonly SourceProblem[] {
   const named = text.match(/(?<=--env-file[ =]|^EnvironmentFile=-?)\/\S+/gm) ?? []
   if (!named.some((path) => path.endsWith(`/${written}`))) return []
   return expand(written).flatMap((path) => {
     const entry = tree.get(path)
     const content = entry && readShareable(path, entry)
-    return content?.ok ? checkEnvironmentFile(path, decodeBytes(content.value)) : []
+    return content?.ok ? checkEnvironmentFile(application, path, decodeBytes(content.value)) : []
   })
 }
 

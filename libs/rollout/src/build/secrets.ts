@@ -2,6 +2,7 @@
 import { isLoginSecret, readFleetSettings } from '@cluster/unit-file'
 import {
   isPlainSecret,
+  parseEnvironmentFile,
   relaxedEscapeWordSyntax,
   secretSetsDirectory,
   secretsPlaceholder,
@@ -49,31 +50,31 @@ export const checkSecretNames = (draft: Draft, lineOf: LineFinder): readonly Sou
   })
 
 /** How to turn one of the user's files into a secret. */
-export function secretFileRemedy(path: string): string {
+export function secretFileRemedy(application: string, path: string): string {
   const name = path.replace(/^(?:.*\/)?\.*/, '').replace(/[^\w.-]/g, '-')
-  return `run "fleetctl secret set APP/${name} < ${path}", add Secret=${name} to [X-Fleet], and write ${secretsPlaceholder}/${name} in place of the path`
+  return `run "fleetctl secret set ${application}/${name} < ${path}", add Secret=${name} to [X-Fleet], and write ${secretsPlaceholder}/${name} in place of the path`
 }
 
 const exposure = (variable: string): string =>
   `${variable} looks like a secret, and every machine of the cluster could read it`
 
 /** Warns of the first line of an env file that looks like a password. */
-export function checkEnvironmentFile(path: string, text: string): readonly SourceProblem[] {
+export function checkEnvironmentFile(application: string, path: string, text: string): readonly SourceProblem[] {
   for (const [index, line] of text.split('\n').entries()) {
-    const [, name = '', value = ''] = /^\s*(\w+)\s*=\s*["']?([^"'\s]*)/.exec(line) ?? []
+    const [[name, value] = ['', '']] = parseEnvironmentFile(line).environment
     if (isPlainSecret(name, value))
-      return [warningAt({ path, line: index + 1 }, exposure(name), secretFileRemedy(path))]
+      return [warningAt({ path, line: index + 1 }, exposure(name), secretFileRemedy(application, path))]
   }
   return []
 }
 
 /** Warns of a password in `Environment=` of `[Container]`. Lint has that rule only for `[Service]`. */
-export const checkVariables = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
+export const checkVariables = (application: string, draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
   draft.options
     .filter(({ section, name }) => section === 'X-Container' && name === 'Environment')
     .flatMap(({ value }) => wordsUntilError(value, relaxedEscapeWordSyntax).words)
     .flatMap((pair) => {
       const [name = '', value = ''] = pair.split(/=(.*)/s)
-      const remedy = `run "fleetctl secret set APP/${name}", and write Secret=${name},type=env instead`
+      const remedy = `run "fleetctl secret set ${application}/${name}", and write Secret=${name},type=env instead`
       return isPlainSecret(name, value) ? [warningAt(lineOf(draft, `${name}=`), exposure(name), remedy)] : []
     })

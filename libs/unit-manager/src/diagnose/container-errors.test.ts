@@ -8,7 +8,9 @@ it.each([
   ['web', 'Error: no space left on device', 'it exited'],
 ])('containers: %s ends with "%s": %s', (program, line, text) => {
   const unit = `[Service]\nExecStart=/usr/bin/${program} run web:2\n`
-  expect(explainContainerError('web.service', unit, { kind: 'exited', text: 'it exited' }, [line]).text).toBe(text)
+  expect(
+    explainContainerError({ unit: 'web.service', text: unit }, { kind: 'exited', text: 'it exited' }, [line]).text,
+  ).toBe(text)
 })
 
 const quadlet = `[X-Container]
@@ -34,7 +36,10 @@ it.each([
 ])('containers: the reason is podman’s "%s", at line %i of the Quadlet section', (words, line) => {
   const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 125: a guess', line: 'line 11' } as const
   expect(
-    explainContainerError('web.service', quadlet, reason, [`Error: ${words}`], { kind: 'exited', status: 125 }),
+    explainContainerError({ unit: 'web.service', text: quadlet }, reason, [`Error: ${words}`], {
+      kind: 'exited',
+      status: 125,
+    }),
   ).toMatchObject({
     text: `podman: ${words}`,
     line: `line ${line}: ${quadlet.split('\n')[line - 1]}`,
@@ -45,13 +50,18 @@ it.each([
   ['Error: cannot listen on the TCP port: listen tcp4 :80: bind: address already in use', 'line 7: PublishPort=80:80'],
   ['Error: unknown flag: --retry', 'line 8: Retry=3'],
 ])('containers: the known error "%s" cites %s', (error, line) => {
-  expect(explainContainerError('web.service', quadlet, { kind: 'exited', text: '' }, [error]).line).toBe(line)
+  expect(
+    explainContainerError({ unit: 'web.service', text: quadlet }, { kind: 'exited', text: '' }, [error]).line,
+  ).toBe(line)
 })
 
 it('containers: an error that the container printed is not taken for podman’s', () => {
   const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 1' } as const
   expect(
-    explainContainerError('web.service', quadlet, reason, ['Error: no database'], { kind: 'exited', status: 1 }),
+    explainContainerError({ unit: 'web.service', text: quadlet }, reason, ['Error: no database'], {
+      kind: 'exited',
+      status: 1,
+    }),
   ).toEqual(reason)
 })
 
@@ -65,9 +75,19 @@ it.each([
   ['No secret with name or id db: no such secret', 'db', 'line 4: Secret=db,type=env,target=PASSWORD'],
 ])('containers: "%s" names the secret, its line, and the command that creates it', (error, name, line) => {
   const unit = `[X-Container]\nImage=db:1\nSecret=tls.key\nSecret=db,type=env,target=PASSWORD\n[Service]\nExecStart=/usr/bin/podman run db:1\n`
-  expect(explainContainerError('db.service', unit, { kind: 'exited', text: '' }, [`Error: ${error}`])).toMatchObject({
+  expect(
+    explainContainerError({ unit: 'db.service', text: unit }, { kind: 'exited', text: '' }, [`Error: ${error}`]),
+  ).toMatchObject({
     text: `a secret that it needs is not on this machine: ${name}`,
     line,
     hint: expect.stringContaining(`"podman secret create ${name} FILE"`),
   })
+})
+
+it.each([
+  ['no secret with name or id "pw": no such secret', 'fleetctl secret set shop/pw'],
+  ['reading manifest 1 in a.io/db: unauthorized', 'fleetctl secret login --username USER shop/ a.io'],
+])('the remedy for "%s" names the application of the unit', (error, command) => {
+  const unit = { unit: 'db.service', text: '[Service]\nExecStart=podman run a.io/db\n', application: 'shop' }
+  expect(explainContainerError(unit, { kind: 'exited', text: '' }, [`Error: ${error}`]).hint).toContain(command)
 })

@@ -30,11 +30,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
     'a port that it publishes is taken on this machine',
     'choose another port, or keep the units apart with Conflicts= in [X-Fleet]',
   ],
-  [
-    /no such secret|no secret with name/i,
-    'a secret that it needs is not on this machine{which}',
-    'in an application, run "fleetctl secret set APP/{secret}" and apply again; otherwise run "{client} secret create {secret} FILE" there as root, and start the unit again',
-  ],
+  [/no such secret|no secret with name/i, 'a secret that it needs is not on this machine{which}', '{secretRemedy}'],
   [
     /unknown (?:shorthand )?flag/,
     '{client} on this machine does not know one of its options',
@@ -63,8 +59,11 @@ const missingPath = /\b(?:statfs|l?stat|open|device) .*: no such file or directo
 
 /** Refines `reason` with the docker or podman error in the unit's log tail, if there is one. */
 export function explainContainerError(
-  unit: string,
-  text: string,
+  {
+    unit,
+    text,
+    application,
+  }: { readonly unit: string; readonly text: string; readonly application?: string | undefined },
   reason: UnitFailureReason,
   log: readonly string[],
   exit?: UnitExit,
@@ -96,8 +95,11 @@ export function explainContainerError(
   const values: Readonly<Record<string, string>> = {
     client,
     image: `its image ${run?.image ?? ''}`.trim(),
-    login: `${loginRemedy(run?.image ?? '')}; outside an application, set DOCKER_CONFIG in Environment=`,
-    secret: secret ?? 'NAME',
+    login: loginRemedy(run?.image ?? '', application),
+    secretRemedy:
+      application === undefined
+        ? `run "${client} secret create ${secret ?? 'NAME'} FILE" there as root, and start the unit again`
+        : `run "fleetctl secret set ${application}/${secret ?? 'NAME'}", and apply again`,
     which: secret === undefined ? '' : `: ${secret}`,
   }
   const fill = (template: string) => template.replaceAll(/\{(\w+)\}/g, (_, name: string) => values[name] ?? '')
