@@ -319,6 +319,22 @@ describe('files', () => {
     expect(lines('shop-a.container')).toContain('Secret=a.build.env')
   })
 
+  it("a build has only its local tag, by which the project's other services and builds find it", () => {
+    const { lines } = convert(
+      `services:
+        db: {image: postgres, build: db, pull_policy: build}
+        job: {image: "postgres:latest"}
+        app: {build: {context: app, tags: [ghcr.io/a/b]}}`,
+      { 'db/Dockerfile': 'FROM postgres', 'app/Dockerfile': 'FROM postgres' },
+    )
+    const namesIn = (file: string) => lines(file).filter((line) => /^Image|build-context/.test(line))
+    expect(['shop-db.build', 'shop-job.container', 'shop-app.build'].map(namesIn)).toEqual([
+      ['ImageTag=localhost/shop-db', 'PodmanArgs=--build-context postgres=docker-image://docker.io/library/postgres'],
+      ['Image=shop-db.build'],
+      ['ImageTag=localhost/shop-app', 'PodmanArgs=--build-context postgres=docker-image://localhost/shop-db'],
+    ])
+  })
+
   it('a build gets its context without ignored files, env files and secrets, and the registry of its base images', () => {
     const files = {
       Dockerfile: 'ARG V=20\nFROM node:${V} AS deps\nFROM ghcr.io/a/b\nCOPY --from=deps /a /a\n',

@@ -48,7 +48,7 @@ export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.t
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
 export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
-export { findNeededLogins, loginDirectorySuffix, registryOfLogin } from './fleet/registry-logins.ts'
+export { findNeededLogins, loginDirectorySuffix, qualifyImage, registryOfLogin } from './fleet/registry-logins.ts'
 export { readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,

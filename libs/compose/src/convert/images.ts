@@ -1,5 +1,5 @@
 /** Converts a service's `image` and `build`. */
-import { filesPlaceholder } from '@cluster/unit-file/internal'
+import { filesPlaceholder, qualifyImage } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath, textBytesMax } from '../directory.ts'
 import { interpolate } from '../load/interpolate.ts'
 import type { Service } from '../load/schema.ts'
@@ -9,36 +9,45 @@ import { addPlainFile, type Context } from './context.ts'
 import { parseDockerignore } from './dockerignore.ts'
 import type { Target } from './mounts.ts'
 import { isPassword } from './passwords.ts'
-import { createQuadletWriter, type QuadletWriter } from './quadlet-writer.ts'
+import { createQuadletWriter } from './quadlet-writer.ts'
 import { quoteFleetPath, ship } from './shipping.ts'
 
 type Build = NonNullable<Service['build']>
 
 const imageName = /^[A-Za-z\d][\w.:/-]*[\w](?:@\w+:[\da-f]+)?$|^[a-z\d]$/
 
-/** Docker's registry is the default of Docker only: podman would search others, or refuse a short name. */
-function qualify(image: string): string {
-  const [registry = '', ...path] = image.split('/')
-  if (path.length === 0) return `docker.io/library/${image}`
-  return /[.:A-Z]|^localhost$/.test(registry) ? image : `docker.io/${image}`
+/** A build gets no other name than this, or it would replace a registry's image for all applications on its machine. */
+const localTagOf = ({ project }: Context, service: string): string =>
+  `localhost/${project.name}-${service}`.toLowerCase()
+
+const buildOf = ({ build, image, pull_policy: policy }: Service): Build | undefined =>
+  !image?.text || policy?.text === 'build' ? build : undefined
+
+/** The service whose build has this name in `image` or `tags`. */
+function findBuilder({ project }: Context, image: string) {
+  const normalize = (name: string): string => qualifyImage(name).replace(/:latest$/, '')
+  for (const [name, service] of project.services) {
+    const build = buildOf(service)
+    const tags = [service.image ?? [], build?.tags ?? []].flat()
+    if (build && tags.some(({ text }) => normalize(text) === normalize(image))) return { name, service, build }
+  }
+  return undefined
 }
 
 export function writeImage(context: Context, target: Target): undefined {
   const { problems } = context
   const { service, unit } = target
   const { build, image, pull_policy: policy } = service
-  if (build !== undefined && (!image?.text || policy?.text === 'build')) {
+  if (build !== undefined && buildOf(service) !== undefined) {
     useBuild(context, target, build, build.at)
     return
   }
   if (!image?.text) return problems.error(service.at, `${target.name} has no image`, 'add image or build')
   if (!imageName.test(image.text))
     problems.error(image.at, `${image.text} is not the name of an image`, 'write NAME:TAG')
-  const [builder] = [...context.project.services].filter(
-    ([, other]) => other.build && other.pull_policy?.text === 'build' && other.image?.text === image.text,
-  )
-  if (builder?.[1].build !== undefined) {
-    useBuild(context, { name: builder[0], service: builder[1], unit }, builder[1].build, image.at)
+  const builder = findBuilder(context, image.text)
+  if (builder !== undefined) {
+    useBuild(context, { ...builder, unit }, builder.build, image.at)
     return
   }
   if (build !== undefined)
@@ -47,7 +56,8 @@ export function writeImage(context: Context, target: Target): undefined {
       'build is ignored, and the image is pulled',
       'to build it on the machine, write pull_policy: build',
     )
-  unit.set('Image', derive(qualify(image.text), image))
+  // podman would search other registries for a short name, or refuse it.
+  unit.set('Image', derive(qualifyImage(image.text), image))
   if (policy?.text === 'always' || policy?.text === 'never') unit.set('Pull', policy)
   else if (policy !== undefined && !/^(?:missing|if_not_present|)$/.test(policy.text))
     problems.warn(policy.at, 'pull_policy is ignored', 'to get a newer image, run "fleetctl apply --pull"')
@@ -65,9 +75,7 @@ function useBuild(context: Context, target: Target, build: Build, at: Place): vo
 function writeBuild(context: Context, { name, service }: Target, build: Build): string {
   const file = `${context.project.name}-${name}.build`
   const unit = createQuadletWriter(context, file, `${name}.build`, build.at)
-  unit.set('ImageTag', literal(`localhost/${context.project.name}-${name}`.toLowerCase(), build.at))
-  for (const tag of [service.image ?? [], build.tags ?? []].flat())
-    unit.set('ImageTag', derive(tag.text && qualify(tag.text), tag))
+  unit.set('ImageTag', literal(localTagOf(context, name), build.at))
   // The OCI format has no SHELL and no HEALTHCHECK.
   unit.flag('format', literal('docker', build.at))
   const { context: source = literal('.', build.at), dockerfile } = build
@@ -129,11 +137,19 @@ function writeLocalContext(context: Context, { name, unit }: Target, build: Buil
   for (const each of [root.path || '.', path, ...hidden]) unit.add('X-Fleet', 'File', quoteFleetPath(each), at)
   unit.add('Build', 'SetWorkingDirectory', `${filesPlaceholder}/${root.path}`.replace(/\/$/, ''), source.at)
   unit.add('Build', 'File', `${filesPlaceholder}/${path}`, (dockerfile ?? source).at)
-  qualifyBaseImages(unit, text, build)
+  qualifyBaseImages(context, { name, unit }, text, build)
 }
 
-/** Tells podman the registry of each short name after `FROM` and `COPY --from`, without a change to the Dockerfile. */
-function qualifyBaseImages(unit: QuadletWriter, dockerfile: string, { args, at }: Build): void {
+/**
+ * Tells podman what each name after `FROM` and `COPY --from` means, without a change to the Dockerfile: the build of another
+ * service, or an image of Docker Hub.
+ */
+function qualifyBaseImages(
+  context: Context,
+  { name: own, unit }: Pick<Target, 'name' | 'unit'>,
+  dockerfile: string,
+  { args, at }: Build,
+): void {
   const values = new Map<string, string>()
   const stages = new Set(['scratch'])
   const expand = (text: string): string =>
@@ -144,14 +160,16 @@ function qualifyBaseImages(unit: QuadletWriter, dockerfile: string, { args, at }
     const [, written = '', stage] =
       /^(?:FROM\s+(?:--\S+\s+)*|COPY\s+(?:--\S+\s+)*?--from=)(\S+)(?:\s+AS\s+(\S+))?/i.exec(line) ?? []
     const image = expand(written)
+    const builder = findBuilder(context, image)?.name ?? own
+    const meant = builder === own ? qualifyImage(image) : localTagOf(context, builder)
     if (
       imageName.test(image) &&
       !/^\d+$/.test(image) &&
       !stages.has(image.toLowerCase()) &&
       image !== stage &&
-      qualify(image) !== image
+      meant !== image
     )
-      unit.flag('build-context', literal(`${image}=docker-image://${qualify(image)}`, at))
+      unit.flag('build-context', literal(`${image}=docker-image://${meant}`, at))
     if (stage !== undefined) stages.add(stage.toLowerCase())
   }
 }

@@ -25,9 +25,15 @@ export const loginSecretOf = (registry: string): string =>
 /** The reverse of `loginSecretOf`. */
 export const registryOfLogin = (secret: string): string => secret.slice(prefix.length).replace('_', ':')
 
-/** The `HOST[:PORT]` of an image. A name without one is Docker Hub's. */
+/** The name of an image with its registry. By Docker's rule, a name without one is Docker Hub's. */
+export function qualifyImage(image: string): string {
+  if (/^(?:[^/]*[.:A-Z][^/]*|localhost)\//.test(image)) return image
+  return image.includes('/') ? `docker.io/${image}` : `docker.io/library/${image}`
+}
+
+/** The `HOST[:PORT]` of an image. */
 export const registryOfImage = (image: string): string =>
-  /^(?:docker:\/\/)?([^/]*[.:][^/]*|localhost)\//.exec(image)?.[1] ?? 'docker.io'
+  qualifyImage(image.replace(/^docker:\/\//, '')).replace(/\/.*/s, '')
 
 /**
  * Those of `logins` that a unit needs: all if it builds, or if its text does not show the registry. It gets none if it
