@@ -1,4 +1,5 @@
 /** Compose projects and overlays, from the command line to the machines. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of Compose files
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -98,6 +99,26 @@ describe('a Compose project', () => {
     for (const { failCheck } of cluster.machines) failCheck('a-a.service', 'no')
     expect(await run('apply --yes src/a/', 1)).toContain('fleetctl apply --retry a/')
     await run('destroy --yes src/a/')
+  })
+
+  it('is found by its file and by ".", under the name that the file gives it', async () => {
+    const yaml = 'name: blog\nservices: {a: {image: localhost/a}}'
+    const { run, world } = await open({ 'compose.yaml': yaml, 'src/prod.yml': yaml })
+    await run('apply --yes compose.yaml')
+    world.files.set('src/prod.yml', yaml.replace('localhost/a', '"${IMAGE:?}"'))
+    for (const path of ['compose.yaml', '.', './', 'src/prod.yml'])
+      expect(await run(`status ${path}`)).toContain('blog/')
+    await run('status other.yaml', 1)
+  })
+
+  it('is not taken for an application that has its units in a subdirectory "compose"', async () => {
+    const { run } = await open({
+      'one/a/compose/web.service': '[Service]\nExecStart=/bin/web\n',
+      'two/a/compose.yaml': 'services: {a: {image: localhost/a}}',
+    })
+    await run('apply --yes one/a/')
+    await run('status one/a/')
+    await run('status two/a/', 1)
   })
 
   it('cites the line of the Compose file for what the cluster refuses', async () => {

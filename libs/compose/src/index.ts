@@ -7,7 +7,7 @@
 export type { GeneratedFile, NewStorage } from './convert/context.ts'
 export { type Conversion, type ConvertOptions, convertProject } from './convert/convert-project.ts'
 export { createProjectDirectory, type DirectoryEntry, type ProjectDirectory } from './directory.ts'
-export { type LoadOptions, loadProject, type Project, type TextFile } from './load/load-project.ts'
+export { type LoadOptions, loadProject, type Project, readProjectName, type TextFile } from './load/load-project.ts'
 export type { Network, Service, Volume } from './load/schema.ts'
 export type { ComposeProblem, Place } from './problem.ts'
 export type { Value } from './value.ts'

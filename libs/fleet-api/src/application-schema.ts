@@ -66,6 +66,7 @@ export const revision = v.object({
     entriesMax,
   ),
   sources: fileEntries,
+  isFromCompose: flag,
 })
 
 export const hasBackupPassword = booleanParameter(
@@ -294,6 +295,7 @@ export const status = wireObject({
   wanted: withOpenApiDescription('The target revision', count),
   good: withOpenApiDescription('The last successful revision, to which a failed update returns', optionalCount),
   rollbackFailure: failure,
+  isFromCompose: withOpenApiDescription('The target revision was made from a Compose project', flag),
   kept: withOpenApiDescription('After a rollback: the groups that still have a failed revision', optionalTexts),
   downgrades: withOpenApiDescription(
     'After a failure: the groups with data that go back to the good revision only if a rollback names them',

@@ -108,7 +108,7 @@ export function withKeptGroups(base: Revision, kept: readonly KeptGroup[]): Revi
         taken.set(other.name, { group: other, from })
     }
   }
-  return { groups: sortedValues(groups), sources: sortedValues(sources) }
+  return { ...base, groups: sortedValues(groups), sources: sortedValues(sources) }
 }
 
 /** @param stays whether a unit keeps the text that it has; `old` is its text in `base` */

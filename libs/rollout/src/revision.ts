@@ -41,7 +41,12 @@ export type RevisionGroup = {
 }
 
 /** The groups of an application, sorted by name, and the user's files that they were made from. */
-export type Revision = { readonly groups: readonly RevisionGroup[]; readonly sources: readonly FileEntry[] }
+export type Revision = {
+  readonly groups: readonly RevisionGroup[]
+  readonly sources: readonly FileEntry[]
+  /** The sources were generated from a Compose project, which also brings the values of its secrets. */
+  readonly isFromCompose?: true | undefined
+}
 
 /** Size limits of a revision, in bytes. */
 export const revisionLimits = {

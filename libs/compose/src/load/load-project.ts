@@ -60,12 +60,8 @@ type Loader = ReadContext & {
   readonly read: (path: string, at: Place) => string | undefined
 }
 
-/**
- * Loads a project. Variables come from `.env` and never from a shell, so the same files give the same project everywhere.
- *
- * @returns on failure all errors and warnings, sorted by file and line
- */
-export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
+/** Reads `.env` and the Compose files, and finds the project's name in them. */
+function readFiles(options: LoadOptions) {
   const { directory, file, overrides = [] } = options
   const problems = createProblems()
   const inputs = new Map([options.envFile ?? [], overrides].flat().map(({ path, text }) => [path, text]))
@@ -99,6 +95,20 @@ export function loadProject(options: LoadOptions): Result<Project, readonly Comp
       .toLowerCase()
       .replace(/[^a-z\d_-]/g, '')
       .replace(/^[_-]+/, '')
+  return { name, given, problems, inputs, read, envText, variables, top, parse }
+}
+
+/** The name that `loadProject` gives a project. It is found also if the project has errors, such as a missing variable. */
+export const readProjectName = (options: LoadOptions): string => readFiles(options).name
+
+/**
+ * Loads a project. Variables come from `.env` and never from a shell, so the same files give the same project everywhere.
+ *
+ * @returns on failure all errors and warnings, sorted by file and line
+ */
+export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
+  const { directory, file } = options
+  const { name, given, problems, inputs, read, envText, variables, top, parse } = readFiles(options)
   // `$PWD/data` is a common way to write `./data`, and root runs the containers.
   const defaults = new Map(Object.entries({ PWD: '.', HOME: '/root' }))
   const lookup: Lookup = (variable) =>

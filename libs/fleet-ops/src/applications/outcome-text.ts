@@ -5,7 +5,6 @@ import { isLoginSecret } from '@cluster/unit-file'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
-import { isFromCompose } from '../files/compose-file.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
 
@@ -60,7 +59,7 @@ export const haltedRemedy = (status: ApplicationStatus): Remedy => {
   return good === undefined || rollbackFailure !== undefined || downgrades !== undefined
     ? {
         text: 'correct the cause, then apply it again; if no file changes',
-        command: `fleetctl apply --retry ${isFromCompose(status) ? '' : withFiles('--secret')}${name}/`,
+        command: `fleetctl apply --retry ${status.isFromCompose ? '' : withFiles('--secret')}${name}/`,
       }
     : { text: `apply a corrected version, or go back to revision ${good}`, command: `fleetctl rollback ${name}/` }
 }

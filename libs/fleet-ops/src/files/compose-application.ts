@@ -11,8 +11,10 @@ import {
   type SourceTree,
 } from '@cluster/rollout'
 import type { ApplicationSource, BuiltApplication } from './application-source.ts'
-import { composeSubdirectory } from './compose-file.ts'
 import { layerTrees } from './overlay.ts'
+
+/** Where the generated Quadlet files are. `apply` keeps a subdirectory on one machine, also its templates. */
+const composeSubdirectory = 'compose'
 
 export function buildComposeApplication(
   file: string,
@@ -42,6 +44,7 @@ export function buildComposeApplication(
   if (!built.ok) return err([...warnings, ...built.error.filter(isError).map(cite)])
   return ok({
     ...built.value,
+    revision: { ...built.value.revision, isFromCompose: true },
     warnings: [...warnings, ...built.value.warnings.map(cite)],
     name: project.value.name,
     files: layerTrees(shipped, unitFiles),

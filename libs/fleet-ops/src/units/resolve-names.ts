@@ -6,7 +6,7 @@ import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@
 import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
-import { composeFileOf, isFromCompose } from '../files/compose-file.ts'
+import { composeFileOf, isComposePath } from '../files/compose-file.ts'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
 import {
   baseName,
@@ -59,7 +59,7 @@ export type ResolveOptions = {
 
 /** Classifies an argument without asking the cluster. */
 export function parseName(typed: string): ParsedName {
-  if (typed.endsWith('/')) return { kind: 'application', typed, name: typed.replace(/\/+$/, '') }
+  if (/\/$|(?:^|\/)\.\.?$/.test(typed)) return { kind: 'application', typed, name: typed.replace(/\/+$/, '') }
   if (isGlobPattern(typed)) return { kind: 'pattern', typed, name: typed }
   const name = baseName(withDefaultServiceSuffix(typed))
   return { kind: isTemplate(name) ? 'template' : 'unit', typed, name }
@@ -72,7 +72,7 @@ const isApplicationName = (text: string): boolean => /^[A-Za-z0-9][\w.-]{0,62}$/
 
 /**
  * Looks up what each argument means. An unknown name is a result. The working directory plays no part, except for a path
- * such as `../shop/`.
+ * such as `../shop/`, `.` or `compose.yaml`.
  *
  * @throws FleetApiError
  */
@@ -184,15 +184,28 @@ export function unknownNameText({ kind, name }: ParsedName): string {
   return kind === 'pattern' ? `No unit has a name like ${name}.` : `Unit ${name} does not exist.`
 }
 
-/** A path names an application only if that directory has one of its files: `one/app/` and `two/app/` may be unrelated. */
+/**
+ * A path names an application only if that was made from a Compose project too, or if the directory has one of its files:
+ * `one/app/` and `two/app/` may be unrelated.
+ */
 async function findApplication({ fleet, files, signal }: NameContext, nameOrPath: string) {
-  const directory = isApplicationName(nameOrPath) ? undefined : await files?.openDirectory(`${nameOrPath}/`)
-  const name = directory?.name ?? nameOrPath
-  if (!isApplicationName(name)) return undefined
-  const status = await catchUnsupportedRoute(fleet.getApplication(name, signal))
-  if (typeof status === 'string') return undefined
-  if (directory === undefined || (isFromCompose(status) && composeFileOf(directory.tree) !== undefined)) return status
-  return status.groups.some(({ source }) => source !== undefined && directory.tree.get(source) !== undefined)
+  const readStatus = async (name: string) => {
+    const status = isApplicationName(name) ? await catchUnsupportedRoute(fleet.getApplication(name, signal)) : undefined
+    return typeof status === 'string' ? undefined : status
+  }
+  const named = isComposePath(nameOrPath) ? baseName(nameOrPath) : undefined
+  if (named === undefined && isApplicationName(nameOrPath)) return await readStatus(nameOrPath)
+  const directory = await files?.openDirectory(named ? nameOrPath.slice(0, -named.length) : `${nameOrPath}/`)
+  if (directory === undefined || directory.tree.get(named ?? '') === undefined) return await readStatus(nameOrPath)
+  const { name, tree } = directory
+  const file = named ?? composeFileOf(tree)
+  if (file !== undefined) {
+    const { readProjectName } = await import('@cluster/compose')
+    const project = await readStatus(readProjectName({ directory: tree, directoryName: name, file }))
+    if (project?.isFromCompose) return project
+  }
+  const status = named === undefined ? await readStatus(name) : undefined
+  return status?.groups.some(({ source }) => source !== undefined && tree.get(source) !== undefined)
     ? status
     : undefined
 }

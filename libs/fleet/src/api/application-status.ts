@@ -176,7 +176,13 @@ export function* describeApplication(
   const status = { name: stored.name, state, newest, wanted, good, rollbackFailure: toFailure(rollbackFailure), groups }
   const left = hasFailed(application) ? groupsLeftAhead(stored, view) : {}
   const leastCopied = findLeastCopied(view, revision)
-  return { ...status, ...left, leastCopied, isStuck: isStuck(status, view, nowMs) || undefined }
+  return {
+    ...status,
+    ...left,
+    leastCopied,
+    isFromCompose: revision?.isFromCompose,
+    isStuck: isStuck(status, view, nowMs) || undefined,
+  }
 }
 
 function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {

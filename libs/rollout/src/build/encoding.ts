@@ -24,7 +24,7 @@ const canonicalEntries = (files: readonly FileEntry[]): readonly FileEntry[] =>
 export const encodeFileSet = ({ files }: FileSet): Uint8Array => encodeJson({ files: canonicalEntries(files) })
 
 /** The JSON of a revision, with its lists sorted and its fields in a fixed order. */
-export const encodeRevision = ({ groups, sources }: Revision): Uint8Array =>
+export const encodeRevision = ({ groups, sources, isFromCompose }: Revision): Uint8Array =>
   encodeJson({
     groups: sortedBy(groups, ({ name }) => name).map(({ name, text, targetState, replicas, instances, source }) => ({
       name,
@@ -36,4 +36,5 @@ export const encodeRevision = ({ groups, sources }: Revision): Uint8Array =>
       source,
     })),
     sources: canonicalEntries(sources),
+    isFromCompose,
   })
