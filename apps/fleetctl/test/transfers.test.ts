@@ -298,6 +298,30 @@ it('the instances of a template have a backup each, and move within their budget
   }, 250)
 })
 
+it("a move of a unit that is down waits for its companion's budget", async () => {
+  const shop = await openBackupWorld()
+  const { world, cluster, succeed, backup, until } = shop
+  world.files.clear()
+  world.files.set('shop/q@.service', serviceText('StateDirectory=q-%i', 'Replicas=2\nBackup=daily'))
+  world.files.set(
+    'shop/web@.service',
+    serviceText('', 'Replicas=2\nMachineOf=q@%i.service\nHealthCheck=exec /bin/check'),
+  )
+  await succeed('apply --yes shop/')
+  const [home, other] = ['q@1.service', 'q@2.service'].flatMap(cluster.runsOn).map((at) => cluster.machine(at))
+  assert(home !== undefined && other !== undefined)
+  other.failCheck('web@2.service', 'no')
+  await succeed('stop --yes q@1.service')
+  await advance(world, 60_000)
+  const to = cluster.machines.find(({ systemd }) => systemd.upNames().length === 0)?.id
+  await cluster.client.startTransfer('q@1.service', { kind: 'move', to })
+  await advance(world, 20_000)
+  expect((await backup('q@1.service'))?.transfer?.phase).toBe('admission')
+  expect(home.systemd.upNames()).toContain('web@1.service')
+  other.failCheck('web@2.service', undefined)
+  await until(async () => (await backup('q@1.service'))?.transfer?.phase === 'done')
+})
+
 it('a failed backup keeps the last good one, and only a set without a good one may create its repository', async () => {
   const { cluster, backup, until, faultsOf } = await openDatabase()
   const good = (await backup())?.latest

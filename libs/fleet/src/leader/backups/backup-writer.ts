@@ -83,6 +83,9 @@ function observeBackup(
   const machine = units.get(unit)?.machine
   const isJobRunning = (name: string): boolean =>
     units.get(name)?.settings?.isOneshot === true && unitStatesOnLiveMachines(view, name).some(isExecuting)
+  const isServing = (name: string): boolean =>
+    units.get(name)?.targetState === 'launched' && unitStatesOnLiveMachines(view, name).some(isUnitReady)
+  const hasBudget = (name: string): boolean => units.get(name)?.settings?.maxUnavailable !== undefined
   return {
     set,
     hasUnits: [job, ...names].some((name) => units.has(name)),
@@ -93,10 +96,10 @@ function observeBackup(
     isAdmitted({ id, isForced }) {
       const steps = records.steps.get(groupOf(unit))?.steps ?? []
       if (steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id)) return true
-      const isServing =
-        units.get(unit)?.targetState === 'launched' && unitStatesOnLiveMachines(view, unit).some(isUnitReady)
       // A unit that its backup has paused is about to serve again.
-      return !isServing && (isForced === true || !names.some(isJobRunning))
+      if (isServing(unit) || (isForced !== true && names.some(isJobRunning))) return false
+      // The companions stop too, and the step counts in their budgets.
+      return isForced === true || !names.some((name) => hasBudget(name) && isServing(name))
     },
     objection(to) {
       // While a machine is not registered, the scheduler's answer about it is not final.
