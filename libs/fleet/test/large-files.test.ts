@@ -1,11 +1,13 @@
 /** Files above 1 MiB, from the SDK over the members' disks to the machines that run the units. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
+
 import { createHash } from 'node:crypto'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
 import { commitRevision, createFleetOps, type UploadProgress } from '@cluster/fleet-ops'
 import { ok } from '@cluster/prelude'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import { createTestCluster, type TestClusterOptions, testMachineId } from '@cluster/testing'
+import { createOciImage } from '@cluster/testing/support/oci-image'
 import { describe, expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
@@ -214,6 +216,17 @@ describe('an apply', () => {
       hint: expect.stringContaining('free some space'),
     })
     expect([cluster.holdersOf(program(1)), await cluster.client.listApplications()]).toEqual([[], []])
+  })
+
+  it('is not loaded as an image by a member that would then have less than 1 GiB free', async () => {
+    await using cluster = await openCluster()
+    const image = createOciImage('image', { layers: ['l'.repeat(2 * mebibyte)] })
+    const text = `[Container]\nImage=oci:\${FLEET_FILES}/image\n[X-Fleet]\nMachineID=${testMachineId(0)}`
+    cluster.machine(0).largeFiles.availableBytes = 2 ** 30 + 7 * mebibyte
+    expect(JSON.stringify(await cluster.apply({ ...image, 'web.container': text }).catch(String))).toContain(
+      '8M are needed',
+    )
+    expect(cluster.machine(0).files.sets.size).toBe(0)
   })
 
   it('names the members with a full disk if they are a majority, and reports the last one until it has a copy', async () => {

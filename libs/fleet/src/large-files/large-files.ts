@@ -3,7 +3,9 @@
  *
  * @see docs/decisions/053-large-files.md
  */
+
 import { createTrigger } from '@cluster/prelude/internal'
+import { imageDirectoryOf, type LargeFileEntry } from '@cluster/rollout/internal'
 import type { Controller } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { createCopyCollector } from './copy-collector.ts'
@@ -13,6 +15,11 @@ import type { LargeFileContext, LargeFileId, MemberContext } from './ports.ts'
 import { createReplicationRound, refetchAfterMs } from './replication.ts'
 import { createLargeFileServer } from './serve.ts'
 import { createUploads } from './uploads.ts'
+
+/** An estimate, because a manifest has only the compressed sizes. */
+const unpackedLayerRatio = 3
+
+const bytesOf = (files: readonly LargeFileId[]): number => files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 
 export type LargeFiles = ReturnType<typeof createLargeFiles>
 
@@ -42,17 +49,18 @@ export function createLargeFiles(context: LargeFileContext, listFileSets: () => 
     controllers: [collecting, ...(member === undefined ? [] : [{ run: member.replicate }])],
     read: storage.read,
     /**
-     * Runs `install` while this machine has intact copies of the files, and the space to copy them once more.
+     * Runs `install` while this machine has intact copies of the files, and the space to copy them once more. A member
+     * also needs the space to load the images among them, because the engine knows nothing of its reserve.
      *
      * @throws FleetError `fleet/unit-files`, `fleet/no-space`
      */
-    withCopies: (files: readonly LargeFileId[], signal: AbortSignal, install: () => Promise<void>): Promise<void> =>
+    withCopies: (files: readonly LargeFileEntry[], signal: AbortSignal, install: () => Promise<void>): Promise<void> =>
       collector.whilePinned(
         files.map(({ sha256 }) => sha256),
         async () => {
           for (const file of files) await download(file, signal)
-          const totalBytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-          await requireSpace(context, totalBytes)
+          const layers = member === undefined ? [] : files.filter(({ path }) => imageDirectoryOf(path) !== undefined)
+          await requireSpace(context, bytesOf(files) + unpackedLayerRatio * bytesOf(layers))
           await install()
         },
       ),
