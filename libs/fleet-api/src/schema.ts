@@ -794,6 +794,7 @@ export const clusterInfo = wireObject({
 export type FleetClusterInfo = DecodedValue<typeof clusterInfo>
 
 const logLine = wireObject({
+  isOomKill: withOpenApiDescription("systemd's report of a kill for lack of memory", v.optional(v.boolean())),
   message: v.string(),
   pid: v.optional(v.number()),
   priority: withOpenApiDescription('syslog priority: 0 emergency … 7 debug', v.optional(v.number())),

@@ -90,6 +90,7 @@ const logLineSchema = v.object({
   program: v.optional(sanitizedLineSchema),
   pid: v.optional(nonNegativeIntegerSchema),
   priority: v.optional(nonNegativeIntegerSchema),
+  isOomKill: v.optional(v.boolean()),
 })
 /** The reply is untrusted, like every value in the store. */
 export const answerSchema = caseInsensitiveObjectSchema({
@@ -121,9 +122,9 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   const readHere = async ({ unit, invocation, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {
     const found: FleetLogLine[] = []
     const query = { unit, invocationId: invocation, lines, ...(afterMs !== undefined && { sinceMs: afterMs }) }
-    for await (const { timeMs, message, pid, program, priority } of readLog(query)) {
+    for await (const { timeMs, message, pid, program, priority, isOomKill } of readLog(query)) {
       if (afterMs === undefined || timeMs > afterMs) {
-        found.push({ timeMs, message: message.slice(0, messageLengthMax), pid, program, priority })
+        found.push({ timeMs, message: message.slice(0, messageLengthMax), pid, program, priority, isOomKill })
       }
     }
     let length = 0

@@ -164,3 +164,10 @@ describe('scanJournal', () => {
     expect(parseJournalLine(line({ ...fields, UNIT: 'b.service' }), ['a.service', 'b.service'])?.unit).toBe(unit)
   })
 })
+
+it("knows systemd's report of an OOM kill by its ID, which the unit itself cannot imitate", () => {
+  const fields = { MESSAGE: 'any words', MESSAGE_ID: 'fe6faa94e7774663a0da52717891d8ef', UNIT: 'a.service' }
+  const isOomKill = (writer: string) =>
+    parseJournalLine(line({ ...fields, _SYSTEMD_UNIT: writer }), ['a.service'])?.isOomKill
+  expect(['init.scope', 'a.service'].map(isOomKill)).toEqual([true, undefined])
+})

@@ -30,8 +30,10 @@ const stderrLengthMax = 2000
 const entryLengthMax = 256 * 1024
 /** The length of all other fields of an entry. */
 const otherFieldsLengthMax = 4096
+/** `SD_MESSAGE_UNIT_OUT_OF_MEMORY` of sd-messages.h. The words of that message depend on systemd's version. */
+const outOfMemoryMessageId = 'fe6faa94e7774663a0da52717891d8ef'
 const outputFields =
-  `MESSAGE PRIORITY SYSLOG_IDENTIFIER SYSLOG_PID _PID _UID _COMM _SYSTEMD_UNIT UNIT OBJECT_SYSTEMD_UNIT
+  `MESSAGE MESSAGE_ID PRIORITY SYSLOG_IDENTIFIER SYSLOG_PID _PID _UID _COMM _SYSTEMD_UNIT UNIT OBJECT_SYSTEMD_UNIT
   COREDUMP_UNIT INVOCATION_ID _SYSTEMD_INVOCATION_ID`.split(/\s+/)
 
 /**
@@ -224,6 +226,7 @@ export function parseJournalLine(line: string, units: readonly string[]): Journa
     pid: numberOf(text('_PID') ?? text('SYSLOG_PID')),
     priority: numberOf(text('PRIORITY')),
     program: text('SYSLOG_IDENTIFIER') ?? text('_COMM'),
+    isOomKill: (subject !== undefined && text('MESSAGE_ID') === outOfMemoryMessageId) || undefined,
     invocationId: text('INVOCATION_ID') ?? text('_SYSTEMD_INVOCATION_ID'),
   }
 }

@@ -11,6 +11,8 @@ export type JournalEntry = {
   readonly priority?: number | undefined
   /** Name of the program that logged, such as `systemd` or `sleep`. */
   readonly program?: string | undefined
+  /** The entry is systemd's report that the OOM killer has killed a process of the unit. */
+  readonly isOomKill?: boolean | undefined
   /** The invocation ID of the unit when the entry was logged. */
   readonly invocationId?: string | undefined
 }

@@ -69,8 +69,7 @@ it('keeps the last lines if they have the error', () => {
 })
 
 it("quotes none of systemd's lines, except that of a kill for lack of memory", () => {
-  const messages = ["Failed with result 'exit-code'.", 'A process of this unit has been killed by the OOM killer.']
-  expect(messages.map((message) => isQuotable({ program: 'systemd', message }))).toEqual([false, true])
+  expect([undefined, true].map((isOomKill) => isQuotable({ program: 'systemd', isOomKill }))).toEqual([false, true])
 })
 
 it('strips escape sequences and control characters', () => {

@@ -12,8 +12,8 @@ const lineLengthMax = 200
  * Whether an entry may be quoted. "Started …" and "Failed with result …" would take the place of the program's own error.
  * With `OOMPolicy=continue`, the default for containers, only systemd's line tells of a kill for lack of memory.
  */
-export const isQuotable = ({ program, message }: Pick<JournalEntry, 'program' | 'message'>): boolean =>
-  (program !== 'systemd' && program !== 'supervisor') || message.includes('OOM killer')
+export const isQuotable = ({ program, isOomKill }: Pick<JournalEntry, 'program' | 'isOomKill'>): boolean =>
+  (program !== 'systemd' && program !== 'supervisor') || isOomKill === true
 
 /** The last non-empty lines, oldest first. They are not shortened, so that a secret in them can still be masked. */
 export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {

@@ -107,7 +107,7 @@ export const readProjectName = (options: LoadOptions): string => readFiles(optio
  * @returns on failure all errors and warnings, sorted by file and line
  */
 export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
-  const { directory, file } = options
+  const { directory } = options
   const { name, given, problems, inputs, read, envText, variables, top, parse } = readFiles(options)
   // `$PWD/data` is a common way to write `./data`, and root runs the containers.
   const defaults = new Map(Object.entries({ PWD: '.', HOME: '/root' }))

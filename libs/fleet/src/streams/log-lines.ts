@@ -27,6 +27,7 @@ const lineSchema = v.object({
   program: v.optional(v.pipe(v.string(), v.maxLength(batchLimits.programLengthMax))),
   pid: v.optional(v.pipe(v.number(), v.finite())),
   priority: v.optional(v.pipe(v.number(), v.finite())),
+  isOomKill: v.optional(v.boolean()),
 })
 
 export const logReplySchema = v.variant('kind', [

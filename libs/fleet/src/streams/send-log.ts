@@ -75,7 +75,7 @@ async function* selectLines(
     await nextTurn(signal)
     const masks = new Map<string, readonly [mask: (text: string) => string, withheldUntilMs: number]>()
     const lines: UnitLine[] = []
-    for (const { timeMs, unit: writer, message, program, pid, priority } of entries) {
+    for (const { timeMs, unit: writer, message, program, pid, priority, isOomKill } of entries) {
       const unit = asked.has(writer) ? writer : slice
       if (unit === undefined) continue
       const found = masks.get(writer) ?? [await masker(writer), query.isAdmin ? 0 : await unmaskedUntilMs(writer)]
@@ -94,6 +94,7 @@ async function* selectLines(
         program: program && mask(program).slice(0, batchLimits.programLengthMax),
         pid,
         priority,
+        isOomKill,
       })
     }
     yield lines.filter(isWanted)
