@@ -36,6 +36,8 @@ export type FleetErrorResponse = {
   readonly body: string
   /** `error.message` of the body; `''` where the daemon gives none (it does so for every 500). */
   readonly message: string
+  /** The two parts of a `message` that ends with a remedy. */
+  readonly refusal?: { readonly text: string; readonly hint: string } | undefined
   /** The daemon's diagnosis, from its `Warning` headers. An original fleetd sends none. */
   readonly reasons?: readonly string[]
   /** The code of that diagnosis, such as `kv/timeout`. */

@@ -1,7 +1,14 @@
 /** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
 
 import { renderGoJson } from '@cluster/go-text'
-import { FleetApiError, type FleetApiErrorCode, storeEndpointHint, wrongServerHint } from './errors.ts'
+import { tryOrUndefined } from '@cluster/prelude/internal'
+import {
+  FleetApiError,
+  type FleetApiErrorCode,
+  type FleetErrorResponse,
+  storeEndpointHint,
+  wrongServerHint,
+} from './errors.ts'
 import { currentApiPrefix, type Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
@@ -127,15 +134,16 @@ function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, 
   throw invalidAnswer(place, endpoint, decoded.error)
 }
 
-/** The message in an error body; `''` if there is none. */
-export function messageOf(body: string): string {
-  try {
-    const decoded = decode(errorBody, JSON.parse(body))
-    return decoded.ok ? decoded.value.error.message : ''
-  } catch {
-    return ''
-  }
+function decodeErrorBody(body: string): Pick<FleetErrorResponse, 'message' | 'refusal'> {
+  const decoded = decode(
+    errorBody,
+    tryOrUndefined(() => JSON.parse(body)),
+  )
+  return decoded.ok ? decoded.value.error : { message: '' }
 }
+
+/** The message in an error body; `''` if there is none. */
+export const messageOf = (body: string): string => decodeErrorBody(body).message
 
 const otherVersionHint = 'during an upgrade, use the fleetctl of the same version as that fleetd'
 
@@ -150,11 +158,12 @@ const isFromStore = ({ status, body }: Pick<FleetResponse, 'status' | 'body'>): 
   status === 404 && body.startsWith('404 page not found')
 
 function failure(place: string, endpoint: string, { status, body, warnings, errorCode }: FleetResponse): FleetApiError {
-  const message = messageOf(body)
+  const { message, refusal } = decodeErrorBody(body)
   const answer = {
     status,
     body: body.slice(0, 4096),
     message,
+    refusal,
     code: errorCode,
     reasons: warnings.flatMap((text) => text.split('\n')),
   }

@@ -55,7 +55,16 @@ const invalidMachineId = 'machine ID invalid: expect letters, digits, dots, dash
 export const machineIdSchema = (message = invalidMachineId): Schema<string> =>
   v.pipe(v.string(message), v.regex(/^(?!\.+$)[A-Za-z0-9_.-]{1,256}$/, message))
 
-export const errorBody = wireObject({ error: wireObject({ code: v.number(), message: v.string() }) })
+export const errorBody = wireObject({
+  error: wireObject({
+    code: v.number(),
+    message: v.string(),
+    refusal: withOpenApiDescription(
+      'Extension: the two parts of a message that ends with a remedy',
+      v.optional(v.object({ text: v.string(), hint: v.string() })),
+    ),
+  }),
+})
 
 type Page<Item> = { readonly items: readonly DecodedValue<Schema<Item>>[]; readonly nextPageToken?: string | undefined }
 

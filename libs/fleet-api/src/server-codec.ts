@@ -1,12 +1,14 @@
 /** The encoders that the daemon needs outside of a route's reply. */
+
 import { renderGoJson } from '@cluster/go-text'
+import type { FleetErrorResponse } from './errors.ts'
 import { errorBody } from './schema.ts'
 import { type ServerEvent, watchEventSchemas } from './watch-schema.ts'
 import { encode, type Schema } from './wire.ts'
 
 /** The body of an error reply. */
-export const renderError = (code: number, message: string): string =>
-  renderGoJson(encode(errorBody, { error: { code, message } }))
+export const renderError = (code: number, message: string, refusal?: FleetErrorResponse['refusal']): string =>
+  renderGoJson(encode(errorBody, { error: { code, message, refusal } }))
 
 /** One server-sent event of `GET watch`. Without an ID, the client keeps that of the event before. */
 export function renderServerSentEvent(event: ServerEvent, id?: string): string {

@@ -91,8 +91,9 @@ function explain(error: unknown): FileRefusal {
     return { why: 'this fleetd takes no file above 1 MiB', remedy: 'upgrade all machines first' }
   if (answer?.status === 422)
     return { why: 'it has changed during the upload', remedy: 'wait until it is complete, and try again' }
-  const [why = '', ...rest] = answer?.message ? answer.message.split('\n') : describeError(error)
-  return { why, remedy: rest.map((line) => line.trim()).join('\n') }
+  if (answer?.refusal !== undefined) return { why: answer.refusal.text, remedy: answer.refusal.hint }
+  const [why = '', ...rest] = answer?.message ? [answer.message] : describeError(error)
+  return { why, remedy: rest.join('\n') }
 }
 
 const uploadError = ({ at, path }: LargeFile, { why, remedy }: FileRefusal): FleetOpsError =>

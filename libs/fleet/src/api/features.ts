@@ -11,7 +11,7 @@ import {
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { baseEngineVersion } from '../registry/codec.ts'
 import type { ApiContext } from './context.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 
 const machinesNamedMax = 10
 /** A conflict means that another writer has raised the version, which happens only once for each version. */
@@ -61,7 +61,7 @@ export async function enableFeatures(
     const stored = await key.get(signal)
     if ((stored ?? baseEngineVersion) >= version) return undefined
     const refusal = featureRefusal(await readView(1, signal), features)
-    if (refusal !== undefined) return errorReply(409, `${refusal.text}\n  ${refusal.hint}`)
+    if (refusal !== undefined) return refusalReply(409, refusal)
     if (isDryRun) return undefined
     if ((await key.swap(stored, version, signal)) === undefined) continue
     events.clusterVersionRaised({ version, features: features.join() })

@@ -11,11 +11,7 @@ import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { chargedBytes, isMajority, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { enableFeatures } from './features.ts'
-import { customReply, type ErrorReply, errorReply } from './reply.ts'
-
-type Reason = Pick<Refusal, 'text' | 'hint'>
-
-const replyOf = (status: number, { text, hint }: Reason): ErrorReply => errorReply(status, `${text}\n  ${hint}`)
+import { customReply, type ErrorReply, errorReply, type Reason, refusalReply } from './reply.ts'
 
 const noMembers: Reason = {
   text: "files above 1 MiB are kept on the members' disks, but this cluster has an external store, or members without certificates",
@@ -41,12 +37,12 @@ const describeFailures = (view: ClusterView, failures: LargeFileRecord['failures
 export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name, input, request, user, signal }) => {
   const { largeFiles, largeFileQuotaBytes, readView } = context
   const { sizeBytes, offset } = input
-  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return replyOf(409, noMembers)
+  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return refusalReply(409, noMembers)
   if (sizeBytes < 1 || sizeBytes > revisionLimits.largeFileBytesMax)
     return errorReply(413, `a large file has 1 to ${revisionLimits.largeFileBytesMax} bytes`)
   const admit = async (): Promise<ErrorReply | undefined> => {
     const excess = checkQuota(await readView(1, signal), [input], largeFileQuotaBytes)
-    return excess === undefined ? await enableFeatures(context, ['largeFiles'], { signal }) : replyOf(409, excess)
+    return excess === undefined ? await enableFeatures(context, ['largeFiles'], { signal }) : refusalReply(409, excess)
   }
   const part = { sha256: name, sizeBytes, offset, user, body: request.body, admit }
   try {
@@ -61,10 +57,13 @@ export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name
       case 'wrong-content':
         return errorReply(422, `the content does not have the SHA-256 ${name} and ${sizeBytes} bytes`)
       case 'too-many':
-        return errorReply(429, `${user} has ${outcome.uploadsMax} unfinished uploads\n  they expire after five minutes`)
+        return refusalReply(429, {
+          text: `${user} has ${outcome.uploadsMax} unfinished uploads`,
+          hint: 'they expire after five minutes',
+        })
       case 'no-majority': {
         const text = `no majority of the members can store it${describeFailures(await readView(1, signal), outcome.failures)}`
-        return replyOf(409, { text, hint: 'correct that, or start the members that are down, and try again' })
+        return refusalReply(409, { text, hint: 'correct that, or start the members that are down, and try again' })
       }
     }
   } catch (error) {
@@ -72,7 +71,7 @@ export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name
     const text = describeError(error).filter((line) => line !== error.hint)
     const here = context.describeServer?.().hostName ?? 'the member'
     // After a status of 500 or more, a client with several endpoints asks the next member.
-    return replyOf(507, { text: `on ${here}, ${text.join(': ')}`, hint: error.hint ?? '' })
+    return refusalReply(507, { text: `on ${here}, ${text.join(': ')}`, hint: error.hint ?? '' })
   }
 }
 
@@ -170,7 +169,7 @@ export async function checkCopiesWithout(
   const name = machineNamer(view)(leaving)
   const failures = pending.find((record) => record.failures.length > 0)?.failures ?? []
   const text = `the other members have yet to copy ${renderBytes(chargedBytes(pending))} of large files from ${name}${describeFailures(view, failures)}`
-  const reply = replyOf(409, {
+  const reply = refusalReply(409, {
     text,
     hint: `wait for that, or give the copies up: fleetctl store remove --force ${name}`,
   })

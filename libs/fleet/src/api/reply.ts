@@ -4,11 +4,15 @@ import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http/internal
 import { runYielding } from '../yielding.ts'
 import { renderGoJsonYielding } from './render-json.ts'
 
+/** Why a request is refused, and what to do. */
+export type Reason = { readonly text: string; readonly hint: string }
+
 /** A reply with an error status. */
 export type ErrorReply = {
   readonly kind: 'error-reply'
   readonly status: number
   readonly message: string
+  readonly refusal?: Reason
   readonly headers: HttpHeaders
 }
 
@@ -17,6 +21,12 @@ export const errorReply = (status: number, message: string, headers: HttpHeaders
   status,
   message,
   headers,
+})
+
+/** The message has both parts, for clients that print it as it is. */
+export const refusalReply = (status: number, { text, hint }: Reason): ErrorReply => ({
+  ...errorReply(status, `${text}\n  ${hint}`),
+  refusal: { text, hint },
 })
 
 /** A route's reply with extra headers, or with a status other than 200 (204 if it has no body). */
@@ -38,10 +48,10 @@ const hasKind = <Reply extends { readonly kind: string }>(value: unknown, kind: 
 
 export const jsonContentType = ['Content-Type', 'application/json'] as const
 
-export const errorResponse = ({ status, message, headers }: ErrorReply): HttpResponse => ({
+export const errorResponse = ({ status, message, refusal, headers }: ErrorReply): HttpResponse => ({
   status,
   headers: [jsonContentType, ...headers],
-  body: renderError(status, message),
+  body: renderError(status, message, refusal),
 })
 
 /** Encodes a handler's result as its route declares. */

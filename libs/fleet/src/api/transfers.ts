@@ -24,7 +24,7 @@ import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { planMove } from './plan-move.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 import { unitNotFoundReply } from './units.ts'
 
 type Asked = RouteInput<Routes['startTransfer']>
@@ -32,7 +32,7 @@ type Asked = RouteInput<Routes['startTransfer']>
 /** The leader writes a record at each phase, and after each backup. */
 const attemptsMax = 5
 
-const refuse = (message: string, remedy: string) => err(errorReply(409, `${message}\n  ${remedy}`))
+const refuse = (text: string, hint: string) => err(refusalReply(409, { text, hint }))
 
 export const startTransfer: RouteHandler<'startTransfer'> = async (context, call) => {
   const { name, input, signal } = call
