@@ -64,6 +64,7 @@ export {
   transferDeadlineMs,
   withFailedTransfer,
 } from './data/plan-backup.ts'
+export { isEligibleMachine } from './eligibility.ts'
 export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export { quoteLengthMax } from './facts/failure.ts'

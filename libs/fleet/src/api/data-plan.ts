@@ -1,7 +1,9 @@
 /** What the plan of a proposal says about data: where new units find it, and when they must not start. Pure. */
+
 import { isPathWithin } from '@cluster/prelude/internal'
 import type { GroupPlan, Plan, Refusal } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout'
+import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import {
   areKeptApart,
@@ -10,7 +12,6 @@ import {
   deriveConstraints,
   findInheritedData,
   indexDataCopies,
-  matchesMetadata,
 } from '@cluster/scheduler/internal'
 import { findSharedInstanceData } from '@cluster/unit-file/internal'
 import { backupRecordOf } from '../registry/backup-records.ts'
@@ -129,10 +130,7 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
       const [home, group] = [homeOf(name), withCompanions(after, name).flatMap((each) => after.units.get(each) ?? [])]
       if (home === undefined) return undefined
       const fits = (machine: ReturnType<typeof toSchedulerMachine>): boolean =>
-        !machine.isCordoned &&
-        group.every(
-          (unit) => machine.id.startsWith(unit.requirements.machineId ?? '') && matchesMetadata(unit, machine),
-        )
+        !machine.isCordoned && group.every((unit) => isEligibleMachine(unit, machine))
       const fitting = [...view.machines.values()].map(toSchedulerMachine).filter(fits)
       const to = fitting.find(({ id }) => id !== home)?.id
       const holders = group.flatMap(({ name: unit }) => {

@@ -4,10 +4,11 @@
  *
  * @see docs/decisions/055-host-paths.md
  */
+
 import type { Application, GroupPlan } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout'
+import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Planner } from '@cluster/scheduler'
-import { matchesMetadata } from '@cluster/scheduler/internal'
 import { findHostPaths } from '@cluster/unit-file/internal'
 import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
@@ -40,15 +41,7 @@ export async function surveyHostPaths(
   const scoreOf = (id: string, path: string): number => answers?.get(id)?.[positions.get(path) ?? -1] ?? 0
   const machines = [...after.machines.values()].map(toSchedulerMachine)
   const eligibleFor = (together: readonly RegistryUnit[]): readonly string[] =>
-    machines
-      .flatMap((machine) =>
-        together.every(
-          (unit) => machine.id.startsWith(unit.requirements.machineId ?? '') && matchesMetadata(unit, machine),
-        )
-          ? machine.id
-          : [],
-      )
-      .sort()
+    machines.flatMap((machine) => (together.every((unit) => isEligibleMachine(unit, machine)) ? machine.id : [])).sort()
 
   /** The machines that have the most of the paths of a unit and its companions. */
   function bestFor(name: string): { readonly best: readonly string[]; readonly isPreference: boolean } {

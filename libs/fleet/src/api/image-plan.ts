@@ -9,8 +9,8 @@ import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Revision, RevisionGroup, StoredApplication } from '@cluster/rollout'
 import { groupOf } from '@cluster/rollout'
-import { keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
-import { matchesMetadata, readPlacementSettings } from '@cluster/scheduler/internal'
+import { isEligibleMachine, keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
+import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
 import {
@@ -150,7 +150,7 @@ function createTagFinder({ groups }: Revision) {
 /** Returns a function that lists the machines on which one of these groups may run, first those that have one. */
 function createMachineFinder({ groups }: Revision, { units, machines }: ClusterView) {
   const texts = new Map(groups.map(({ name, text }) => [name, text]))
-  const parsed = new Map<string, Parameters<typeof matchesMetadata>[0]>()
+  const parsed = new Map<string, Parameters<typeof isEligibleMachine>[0]>()
   const rulesOf = (group: string) =>
     getOrCreate(parsed, group, () => {
       const options = readOptionsOrEmpty(texts.get(group) ?? units.get(group)?.text ?? '')
@@ -163,9 +163,7 @@ function createMachineFinder({ groups }: Revision, { units, machines }: ClusterV
     for (const each of chain)
       for (const peer of rulesOf(each).requirements.machineOf) if (chain.size < peersMax) chain.add(groupOf(peer))
     const rules = Array.from(chain, rulesOf)
-    const admits = (machine: (typeof all)[number]) => (unit: (typeof rules)[number]) =>
-      matchesMetadata(unit, machine) && machine.id.startsWith(unit.requirements.machineId ?? '')
-    return all.filter((machine) => rules.every(admits(machine))).map(({ id }) => id)
+    return all.filter((machine) => rules.every((unit) => isEligibleMachine(unit, machine))).map(({ id }) => id)
   }
   return (names: ReadonlySet<string>): string[] => {
     const admitted = new Set([...names].flatMap(admittedBy))

@@ -1,7 +1,9 @@
 /** Keeps a unit on the machines whose processor can run its shipped images and programs. */
+
 import { type Machine, unitFromText } from '@cluster/scheduler'
-import { architectureKey, matchesMachineId, matchesMetadata } from '@cluster/scheduler/internal'
+import { architectureKey } from '@cluster/scheduler/internal'
 import { renderOptions } from '@cluster/unit-file'
+import { isEligibleMachine } from '../eligibility.ts'
 import { type Draft, withLines } from './draft.ts'
 import { streamOfContent } from './large-file.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem } from './problem.ts'
@@ -44,11 +46,8 @@ export function withArchitecture(draft: Draft, needs: readonly PlatformNeed[], c
   const [first] = needs
   if (first === undefined || !isPublished) return draft
   const unit = unitFromText(draft.name, renderOptions(draft.options))
-  const { machineId, metadata } = unit.requirements
-  if (metadata.has(architectureKey)) return draft
-  const allowed = machines.filter(
-    (each) => matchesMetadata(unit, each) && matchesMachineId(machineId ?? each.id, each.id),
-  )
+  if (unit.requirements.metadata.has(architectureKey)) return draft
+  const allowed = machines.filter((each) => isEligibleMachine(unit, each))
   // If the unit's own lines leave no machine, the plan reports that.
   const present = [...new Set(allowed.flatMap(({ metadata }) => metadata[architectureKey] ?? []))].sort()
   let possible = hostsOf(first)

@@ -4,7 +4,7 @@ import type { Fleet, LargeFileOptions } from '@cluster/fleet'
 type Peers = NonNullable<LargeFileOptions['peers']>
 type Machine = { readonly id: string; readonly isRunning: () => boolean; readonly fleet: () => Fleet }
 
-/** Who keeps the large files of a test cluster. */
+/** The members of a test cluster, which keep its large files, and their connections. */
 export type MemberNetwork = {
   /** The IDs of the members. At first these are all machines but the agents. */
   readonly members: Set<string>
