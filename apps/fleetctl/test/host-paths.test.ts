@@ -6,7 +6,6 @@ import { fleetctlIn, loseMachine, worldAround } from './world.ts'
 const service = (...fleet: string[]): string =>
   ['[Service]', 'ExecStart=/bin/a', '[X-Fleet]', 'MinReadySec=0', ...fleet, ''].join('\n')
 const library = service('CreateHostPath=/srv/media')
-const [empty, filled] = [1, 2]
 
 async function open(files: Readonly<Record<string, string>>, options: { readonly unlinked?: number } = {}) {
   const cluster = await createStreamCluster(options)
@@ -30,7 +29,7 @@ it('places a unit and the database that leads it on the machine that has the pat
     'db.service': '[Service]\nExecStart=/bin/db\nStateDirectory=films\n[X-Fleet]\nMinReadySec=0\n',
     'web.service': service('CreateHostPath=/srv/media "/srv/new one"', 'MachineOf=db.service', 'StartAfter=db.service'),
   })
-  cluster.hostPaths[2].set('/srv/media', filled)
+  cluster.hostPaths[2].set('/srv/media', 'filled')
   const plan = await apply()
   expect(plan).toMatch(/\/srv\/media exists on (\S+)\n +\/srv\/new one is created, empty, on \1\n/)
   expect([machinesOf('db'), machinesOf('web')]).toEqual([[2], [2]])
@@ -39,8 +38,8 @@ it('places a unit and the database that leads it on the machine that has the pat
 
 it('prefers a path with content to an empty one', async () => {
   const { cluster, apply, machinesOf } = await open({ 'web.service': library })
-  cluster.hostPaths[1].set('/srv/media', empty)
-  cluster.hostPaths[2].set('/srv/media', filled)
+  cluster.hostPaths[1].set('/srv/media', 'empty')
+  cluster.hostPaths[2].set('/srv/media', 'filled')
   await apply()
   expect(machinesOf('web')).toEqual([2])
 })
@@ -54,7 +53,7 @@ it('succeeds if no machine has the path, and names the machines that could not b
 
 it('lets no claim of a path override a requirement', async () => {
   const { cluster, apply, machinesOf } = await open({})
-  cluster.hostPaths[2].set('/srv/media', filled)
+  cluster.hostPaths[2].set('/srv/media', 'filled')
   const plan = await apply({ 'web.service': `${library}MachineID=${cluster.machine(1).id}\n` })
   expect(plan).toMatch(/\/srv\/media is created, empty, on \S+; it exists on \S+\n/)
   expect(machinesOf('web')).toEqual([1])
@@ -63,14 +62,14 @@ it('lets no claim of a path override a requirement', async () => {
 it('does not move a running unit to a path that it gets later', async () => {
   const { cluster, apply, machinesOf } = await open({ 'web.service': service() })
   await apply()
-  cluster.hostPaths[2].set('/srv/media', filled)
+  cluster.hostPaths[2].set('/srv/media', 'filled')
   expect(await apply({ 'web.service': library })).toMatch(/is created, empty, on \S+; it exists on/)
   expect(machinesOf('web')).toEqual([0])
 })
 
 it('keeps the preference through an update, and uses it when the machine is lost', async () => {
   const { cluster, world, apply, machinesOf } = await open({ 'web.service': library })
-  for (const index of [1, 2] as const) cluster.hostPaths[index].set('/srv/media', filled)
+  for (const index of [1, 2] as const) cluster.hostPaths[index].set('/srv/media', 'filled')
   await apply()
   expect(await apply({ 'web.service': library.replace('/bin/a', '/bin/b') })).not.toContain('/srv/media exists')
   expect(machinesOf('web')).toEqual([1])

@@ -23,7 +23,7 @@ import {
   secretFlag,
 } from '@cluster/daemon'
 import { createKeyspace, fleetDefaults } from '@cluster/fleet'
-import { defaultPrefix } from '@cluster/fleet/internal'
+import { defaultLargeFileQuotaBytes, defaultPrefix } from '@cluster/fleet/internal'
 import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api/internal'
 import { isLocalOnly, parseListenAddress } from '@cluster/http'
 import { localStoreSockets } from '@cluster/kv-client/internal'
@@ -207,7 +207,7 @@ const options = {
   largeFilesQuota: defineFlag<number>(
     {
       help: 'the most that a member keeps of files above 1 MiB, for all applications',
-      default: 10 * 2 ** 30,
+      default: defaultLargeFileQuotaBytes,
     },
     {
       placeholder: 'SIZE',

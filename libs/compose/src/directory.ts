@@ -1,6 +1,7 @@
 /** The project's directory, and the paths that a Compose file names in it. */
+
 import { ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { listDirectories } from '@cluster/prelude/internal'
 
 /** Why an entry cannot be used, and what to do. */
 type Refusal = { readonly why: string; readonly remedy: string }
@@ -29,15 +30,11 @@ export type ProjectDirectory = {
 /** A directory in memory, from the texts of its files by path. */
 export function createProjectDirectory(files: Readonly<Record<string, string>>): ProjectDirectory {
   const entries = new Map<string, DirectoryEntry>()
-  const children = new Map([['', new Set<string>()]])
   for (const [path, text] of Object.entries(files)) {
     const bytes = new TextEncoder().encode(text)
     entries.set(path, { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes) })
-    const parts = path.split('/')
-    for (const [at, name] of parts.entries())
-      getOrCreate(children, parts.slice(0, at).join('/'), () => new Set()).add(name)
   }
-  for (const [path, names] of children) entries.set(path, { kind: 'directory', names: [...names] })
+  for (const [path, names] of listDirectories(Object.keys(files))) entries.set(path, { kind: 'directory', names })
   return entries
 }
 

@@ -13,7 +13,7 @@ import {
 } from '@cluster/unit-file'
 import {
   findNeededLogins,
-  loginDirectorySuffix,
+  loginAssignmentOf,
   mayRunContainers,
   secretSetsDirectory,
   secretsPlaceholder,
@@ -68,7 +68,7 @@ export const bindSecrets = (revision: Revision, application: string, versions: S
     ]
   })
 
-const loginAssignment = `DOCKER_CONFIG=${secretsPlaceholder}${loginDirectorySuffix}`
+const loginAssignment = loginAssignmentOf(secretsPlaceholder)
 
 function withLogins(options: readonly UnitOption[], logins: readonly string[]): readonly UnitOption[] {
   const needed = findNeededLogins(options, logins).map((name) => setting('Secret', name))

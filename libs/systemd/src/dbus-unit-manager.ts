@@ -24,6 +24,7 @@ import {
   confinedRestartRecordScript,
   createUnitChangeEmitter,
   defaultUnitsDirectory,
+  type PathState,
   pullMissingImage,
   requireManageableName,
   resolveImageTag,
@@ -75,7 +76,7 @@ export type DbusUnitManager = ProbingUnitManager & {
   /** Pulls a tag as root, and tells its digest. Calls for one tag must not overlap. */
   readonly resolveTag: (image: ContainerImage) => Promise<TagResolution>
   /** For each absolute path of the machine: 0 if it is missing, 1 if it is empty, and otherwise 2. */
-  readonly probePaths: (paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>
+  readonly probePaths: (paths: readonly string[], signal: AbortSignal) => Promise<readonly PathState[]>
 }
 
 /**

@@ -55,5 +55,10 @@ it('tells missing, empty and other paths apart', async () => {
   const capture = async ([program = '', ...args]: readonly string[]) =>
     ok(execFileSync(program, args, { encoding: 'utf8' }))
   const paths = ['missing', 'empty', 'file', ''].map((name) => `${root}/${name}`)
-  expect(await probePaths(paths, new AbortController().signal, capture)).toEqual([0, 1, 2, 2])
+  expect(await probePaths(paths, new AbortController().signal, capture)).toEqual([
+    'missing',
+    'empty',
+    'filled',
+    'filled',
+  ])
 })

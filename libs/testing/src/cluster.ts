@@ -1,7 +1,7 @@
 /** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
 
 import type { FleetConfig } from '@cluster/fleet'
-import { importWhatIf } from '@cluster/fleet/internal'
+import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet/internal'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createHandle, type Handle } from '@cluster/prelude'
@@ -74,7 +74,7 @@ export async function createTestCluster({
   config,
   logsRefreshes,
   health,
-  largeFileQuotaBytes: quotaBytes = 10 * 2 ** 30,
+  largeFileQuotaBytes: quotaBytes = defaultLargeFileQuotaBytes,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   // fleetd yields to the event loop during long work. A loop of `advance` calls alone would never let it continue.
   const clock = createManualClock(undefined, waitForPendingYields)

@@ -1,4 +1,5 @@
 /** A test cluster whose machines have stream connections to the first one, and journals in memory. */
+
 import type { FleetOptions } from '@cluster/fleet'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createMessageSocketPair, type HttpRequest } from '@cluster/http/internal/portable'
@@ -11,6 +12,7 @@ import type {
   UnitSession,
   UnitSessionRequest,
 } from '@cluster/unit-manager'
+import type { PathState } from '@cluster/unit-manager/internal'
 import { createTestCluster } from '../src/cluster.ts'
 import { testMachineId } from '../src/machine.ts'
 import { createApiRequest } from './api-cluster.ts'
@@ -117,7 +119,7 @@ export async function createStreamCluster({
   /** What each machine reports. A test replaces the entries. */
   const usages: (() => Promise<MachineUsage>)[] = journals.map(() => async () => ({ units: [] }))
   /** What each machine answers about a path; 0 if there is no entry. */
-  const hostPaths = [new Map<string, number>(), new Map<string, number>(), new Map<string, number>()] as const
+  const hostPaths = [new Map<string, PathState>(), new Map<string, PathState>(), new Map<string, PathState>()] as const
   const sockets = new Set<{ readonly index: number; readonly close: () => void }>()
   /** Opens a WebSocket to the member, with the certificate of a machine. */
   const connectAs = async (index: number, path: string) => {
@@ -143,7 +145,7 @@ export async function createStreamCluster({
           scanLog,
           resolveTag: resolveTag && ((image: ContainerImage) => resolveTag(index, image)),
           readUsage: () => usages[index]?.() ?? Promise.reject(),
-          probePaths: async (paths: readonly string[]) => paths.map((path) => hostPaths[index]?.get(path) ?? 0),
+          probePaths: async (paths: readonly string[]) => paths.map((path) => hostPaths[index]?.get(path) ?? 'missing'),
           openSession: (sessions[index] ?? sessions[0]).openSession,
         },
         memberDialer: isLinked ? memberDialer : undefined,

@@ -103,7 +103,7 @@ export async function* encodeBackup(
   encrypter.addRecipient(await identityToRecipient(identity))
   const compressed = pipeline(Readable.from(frames(), { objectMode: false }), createGzip({ chunkSize }), ignore)
   try {
-    yield* armorStream(await encrypter.encrypt(toWebStream(appendMac(compressed, identity))))
+    yield* armorStream(await encrypter.encrypt(ReadableStream.from(appendMac(compressed, identity))))
   } finally {
     // Closes the store's snapshot if the reader leaves early.
     compressed.destroy()
@@ -112,16 +112,6 @@ export async function* encodeBackup(
 
 /** An error of a pipeline also fails the iteration of its last stream. */
 const ignore = (): void => undefined
-
-function toWebStream(chunks: AsyncIterator<Uint8Array>): ReadableStream<Uint8Array> {
-  return new ReadableStream({
-    async pull(controller) {
-      const next = await chunks.next()
-      if (next.done === true) controller.close()
-      else controller.enqueue(next.value)
-    },
-  })
-}
 
 const badBackup = (message: string, hint: string): TrustError => new TrustError('trust/bad-backup', message, { hint })
 
@@ -277,7 +267,7 @@ async function* decrypt(source: BackupSource, keys: readonly string[]): AsyncGen
   }
   const file = dearmorStream(source(), notBackup)
   try {
-    yield* await decrypter.decrypt(toWebStream(file))
+    yield* await decrypter.decrypt(ReadableStream.from(file))
   } catch (cause) {
     if (isClusterError(cause)) throw cause
     if ('syscall' in Object(cause))

@@ -48,7 +48,13 @@ export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.t
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions } from './fleet/read-options.ts'
 export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
-export { findNeededLogins, loginDirectorySuffix, qualifyImage, registryOfLogin } from './fleet/registry-logins.ts'
+export {
+  findNeededLogins,
+  loginAssignmentOf,
+  loginDirectorySuffix,
+  qualifyImage,
+  registryOfLogin,
+} from './fleet/registry-logins.ts'
 export { readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,
@@ -88,7 +94,7 @@ export { createSpecifierExpander } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
-export { relaxedEscapeWordSyntax, splitWords, wordsUntilError } from './syntax/words.ts'
+export { quoteWord, relaxedEscapeWordSyntax, splitWords, wordsUntilError } from './syntax/words.ts'
 export { findDropIns } from './systemd/drop-ins.ts'
 export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'

@@ -37,6 +37,7 @@ export {
   withoutEscapeSequences,
 } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
+export { type PathState, pathStates } from './path-state.ts'
 export { canReload, unitReloadError } from './reload.ts'
 export { resolveImageTag } from './resolve-tag.ts'
 export { hasKnownTimeZone, nextCalendarTime } from './rules/calendar.ts'

@@ -8,6 +8,7 @@ import {
   imageLoadCommand,
   imageLoaderName,
   isHostPathCommand,
+  loginAssignmentOf,
   loginDirectorySuffix,
   secretSetsDirectory,
   shippedImageDirectory,
@@ -32,15 +33,18 @@ export type ContainerImage = {
 /** An image with the word that stands for it in the command, such as `app:${VERSION}`. */
 export type WrittenImage = ContainerImage & { readonly written: string }
 
-/** The value of the `Environment=` line by which a commit gives a unit its logins. */
-const loginAssignment = new RegExp(`^DOCKER_CONFIG=(${secretSetsDirectory}/[\\da-f]{64}\\${loginDirectorySuffix})$`)
+/** The directory of the logins, if a commit has written this value of `Environment=`. */
+function loginDirectoryOf(line: string): string | undefined {
+  const [set] = new RegExp(`${secretSetsDirectory}/[\\da-f]{64}`).exec(line) ?? []
+  return set !== undefined && line === loginAssignmentOf(set) ? set + loginDirectorySuffix : undefined
+}
 
 /**
  * The images of a unit's `docker run` and the like, except those whose name only systemd can expand. A confined unit has
  * none, because a pull ahead of its start runs as root.
  */
 export function findUnitImages(unit: string, options: readonly UnitOption[]): readonly ContainerImage[] {
-  const [loginDirectory] = valuesOf(options, /^Environment$/).flatMap((line) => loginAssignment.exec(line)?.[1] ?? [])
+  const [loginDirectory] = valuesOf(options, /^Environment$/).flatMap((line) => loginDirectoryOf(line) ?? [])
   const images = findWrittenImages(unit, options).map(({ client, image }) => ({ client, image, loginDirectory }))
   return [...new Map(images.map((each) => [`${each.client} ${each.image}`, each])).values()]
 }
@@ -76,7 +80,9 @@ const housekeepingCommand =
  * daemon or proxy. A failed pull then does not mean that the unit cannot start.
  */
 export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
-  valuesOf(options, /^Environment$/).some((line) => !loginAssignment.test(line) && engineVariable.test(line)) ||
+  valuesOf(options, /^Environment$/).some(
+    (line) => loginDirectoryOf(line) === undefined && engineVariable.test(line),
+  ) ||
   ownCommands(options, /^ExecStart/)
     .flatMap((line) => findContainerRunCommands(line, ['run', 'create', 'pull']))
     .some(({ hasGlobalOptions, image }) => hasGlobalOptions || image.startsWith('localhost/')) ||

@@ -4,7 +4,7 @@
  */
 import { getOrCreate } from '@cluster/prelude/internal'
 import { isHostVariable } from '@cluster/quadlet/internal'
-import { fileSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
+import { fileSetsDirectory, quoteWord, secretsPlaceholder } from '@cluster/unit-file/internal'
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'
@@ -16,12 +16,6 @@ type Line = { readonly key: string; readonly value: string; readonly at: Place }
 
 /** systemd expands specifiers and variables in the command that Quadlet makes. */
 export const escapeExpansions = (text: string): string => text.replace(/[%$]/g, '$&$&')
-
-/** Quotes a word for the keys that Quadlet splits with C escapes. */
-const quote = (word: string): string =>
-  /^[^\s\p{Cc}"'\\]+$/u.test(word)
-    ? word
-    : `"${word.replace(/["\\]/g, '\\$&').replace(/[\0-\x1f\x7f]/g, (each) => (each === '\n' ? '\\n' : `\\x${each.charCodeAt(0).toString(16).padStart(2, '0')}`))}"`
 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)
@@ -94,12 +88,12 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
     /** Passes a flag to podman. */
     flag(name: string, value: Value): void {
       if (value.text !== '')
-        add(main, 'PodmanArgs', `--${name} ${quote(render(splitSetting('', value), value.at))}`, value.at)
+        add(main, 'PodmanArgs', `--${name} ${quoteWord(render(splitSetting('', value), value.at))}`, value.at)
     },
     /** Sets a key that takes `NAME=VALUE`, once for each name. */
     pairs(key: string, pairs: ReadonlyMap<string, Value> | undefined): void {
       for (const [name, value] of pairs ?? [])
-        add(main, key, quote(`${escapeExpansions(name)}=${render(splitSetting(name, value), value.at)}`), value.at)
+        add(main, key, quoteWord(`${escapeExpansions(name)}=${render(splitSetting(name, value), value.at)}`), value.at)
     },
     /** Sets a key that takes the words of a command. */
     words(key: string, words: readonly Value[], at: Place): void {
@@ -107,7 +101,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
         main,
         key,
         splitCommand(words)
-          .map((parts) => quote(render(parts, at)))
+          .map((parts) => quoteWord(render(parts, at)))
           .join(' '),
         at,
       )
@@ -134,12 +128,12 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
         if (!/^[^\s=#\0][^\s=\0]*$/.test(name))
           problems.error(at, 'this cannot be the name of a variable', 'write NAME=value, without spaces in the name')
         else if (substitutions.length === 0 && !isPassword(name, value) && !isReserved(text))
-          add(main, key, quote(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
+          add(main, key, quoteWord(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
         else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !name.startsWith('COMPOSE_WORD_')) {
           forSystemd.set(name, checkText(text, at))
           add(main, key, name, at)
         } else if (key === 'BuildArg')
-          add(main, key, quote(`${escapeExpansions(name)}=${render([{ text, variable: '' }], at)}`), at)
+          add(main, key, quoteWord(`${escapeExpansions(name)}=${render([{ text, variable: '' }], at)}`), at)
         else if (/[\r\n\0]/.test(text))
           problems.error(
             at,

@@ -1,8 +1,9 @@
 /** Builds the revision of a Compose project, by way of Quadlet files in memory. Loaded only for such a project. */
+
 import { type Conversion, convertProject, loadProject } from '@cluster/compose'
 import { err, ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { directoryOf, fileNameOf, isError } from '@cluster/quadlet/internal'
+import { listDirectories } from '@cluster/prelude/internal'
+import { isError } from '@cluster/quadlet/internal'
 import {
   buildRevision,
   createSourceTree,
@@ -58,16 +59,11 @@ export function buildComposeApplication(
 
 /** The part of the directory that the units need, in which a missing path is an empty directory. */
 function shippedTree(directory: SourceTree, { shipped }: Conversion): SourceTree {
-  const children = new Map([['', new Set<string>()]])
-  for (const start of shipped) {
-    getOrCreate(children, start, () => new Set())
-    for (let path = start; path !== ''; path = directoryOf(path).slice(0, -1))
-      getOrCreate(children, directoryOf(path).slice(0, -1), () => new Set()).add(fileNameOf(path))
-  }
+  const children = new Map([...shipped.map((path) => [path, []] as const), ...listDirectories(shipped)])
   return {
     get(path): SourceEntry | undefined {
       const [names, entry = { kind: 'directory' } as const] = [children.get(path), directory.get(path)]
-      return names && (entry.kind === 'directory' ? { ...entry, names: [...names] } : entry)
+      return names && (entry.kind === 'directory' ? { ...entry, names } : entry)
     },
   }
 }

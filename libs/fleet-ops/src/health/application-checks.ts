@@ -1,5 +1,7 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
+
 import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
+import { isMajority } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout'
 import { isFailingLater } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -81,6 +83,6 @@ export const largeFileProblems = ({
     if (leastCopied === undefined) return []
     const { copies, failures } = leastCopied
     const members = store?.members.filter((member) => member.name !== '').length ?? 1
-    if (2 * copies > members && failures.length === 0) return []
+    if (isMajority(copies, members) && failures.length === 0) return []
     return applicationProblem({ code: copies === 0 ? 'file-lost' : 'few-copies', about: `${name}/`, application })
   })

@@ -10,6 +10,7 @@ import { groupOf } from '@cluster/rollout'
 import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Planner } from '@cluster/scheduler'
 import { findHostPaths } from '@cluster/unit-file/internal'
+import { type PathState, pathStates } from '@cluster/unit-manager/internal'
 import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
 import type { ProbeMachines } from '../streams/probe-paths.ts'
@@ -38,7 +39,7 @@ export async function surveyHostPaths(
   const paths = [...new Set(unitsOf(units).flatMap(pathsOf))]
   const answers = paths.length === 0 ? undefined : await probe?.({ machines: ids, paths })
   const positions = new Map(paths.map((path, at) => [path, at]))
-  const scoreOf = (id: string, path: string): number => answers?.get(id)?.[positions.get(path) ?? -1] ?? 0
+  const stateOf = (id: string, path: string): PathState => answers?.get(id)?.[positions.get(path) ?? -1] ?? 'missing'
   const machines = [...after.machines.values()].map(toSchedulerMachine)
   const eligibleFor = (together: readonly RegistryUnit[]): readonly string[] =>
     machines.flatMap((machine) => (together.every((unit) => isEligibleMachine(unit, machine)) ? machine.id : [])).sort()
@@ -47,7 +48,7 @@ export async function surveyHostPaths(
   function bestFor(name: string): { readonly best: readonly string[]; readonly isPreference: boolean } {
     const together = unitsOf(withCompanions(after, name))
     const [eligible, wanted] = [eligibleFor(together), [...new Set(together.flatMap(pathsOf))]]
-    const totals = eligible.map((id) => wanted.reduce((sum, path) => sum + scoreOf(id, path), 0))
+    const totals = eligible.map((id) => wanted.reduce((sum, path) => sum + pathStates.indexOf(stateOf(id, path)), 0))
     const most = Math.max(...totals)
     const best = eligible.filter((_, at) => totals[at] === most)
     return { best, isPreference: best.length < eligible.length }
@@ -90,11 +91,11 @@ export async function surveyHostPaths(
       const plans = [...new Set(users.flatMap((user) => user.paths))].flatMap((path) => {
         const destinations = new Set(users.flatMap((user) => (user.paths.includes(path) ? user.on : [])))
         const list = (has: (id: string) => boolean): readonly string[] => ids.filter(has).slice(0, machinesMax)
-        if (ids.every((id) => scoreOf(id, path) > 0)) return []
+        if (ids.every((id) => stateOf(id, path) !== 'missing')) return []
         return {
           path,
-          foundOn: list((id) => scoreOf(id, path) > 0),
-          createdOn: list((id) => destinations.has(id) && scoreOf(id, path) === 0),
+          foundOn: list((id) => stateOf(id, path) !== 'missing'),
+          createdOn: list((id) => destinations.has(id) && stateOf(id, path) === 'missing'),
           unknownOn: list((id) => !answers?.has(id)),
         }
       })

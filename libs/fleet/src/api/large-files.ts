@@ -1,14 +1,16 @@
 /** The routes of large files, an extension of fleet's API, and what such files mean for plans, commits and membership. */
+
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
 import { errorCodeHeader } from '@cluster/fleet-api/internal'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { isMajority } from '@cluster/prelude/internal'
 import type { Refusal, Revision } from '@cluster/rollout'
 import { isLargeFile, type LargeFileEntry, revisionLimits, shownPath } from '@cluster/rollout/internal'
 import type { FleetErrorCode } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { renderBytes } from '../large-files/partial-copy.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
-import { chargedBytes, isMajority, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
+import { chargedBytes, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { enableFeatures } from './features.ts'
 import { customReply, type ErrorReply, errorReply, type Reason, refusalReply } from './reply.ts'

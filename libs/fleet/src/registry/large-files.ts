@@ -8,6 +8,7 @@
  *
  * @see docs/decisions/053-large-files.md
  */
+import { isMajority } from '@cluster/prelude/internal'
 import { countSchema } from '@cluster/rollout/internal'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
@@ -27,7 +28,8 @@ export type LargeFileRecord = v.InferOutput<typeof recordSchema>
 
 export const largeFileCodec = jsonCodec<LargeFileRecord>(recordSchema)
 
-export const isMajority = (count: number, members: number): boolean => 2 * count > members
+/** The default of `large_files_quota`. */
+export const defaultLargeFileQuotaBytes = 10 * 2 ** 30
 
 /** What a member knows about its own copy. Without `failure`, one that it has recorded before stays. */
 export type OwnCopy = { readonly machine: string; readonly isHeld: boolean; readonly failure?: string | undefined }

@@ -1,5 +1,7 @@
 /** A member's side of the stream on which a machine says which paths it has. */
+
 import type { Clock } from '@cluster/prelude'
+import { type PathState, pathStates } from '@cluster/unit-manager/internal'
 import * as v from 'valibot'
 import { forEachLimited } from '../for-each-limited.ts'
 import { withTimeLimit } from '../time-limit.ts'
@@ -8,8 +10,8 @@ import { receiveReply } from './protocol.ts'
 
 export type PathQuestion = { readonly machines: readonly string[]; readonly paths: readonly string[] }
 
-/** By machine, a score for each path: 0 if it is missing, 1 if it is empty, else 2. A silent machine has no entry. */
-export type ProbeMachines = (question: PathQuestion) => Promise<ReadonlyMap<string, readonly number[]>>
+/** By machine, the state of each path. A silent machine has no entry. */
+export type ProbeMachines = (question: PathQuestion) => Promise<ReadonlyMap<string, readonly PathState[]>>
 
 /** For all machines together, because an operator waits for the plan. */
 const timeoutMs = 5000
@@ -18,11 +20,11 @@ const machinesAtOnceMax = 32
 export const createPathProber =
   (streams: Pick<StreamHub, 'reaches' | 'open'>, clock: Clock): ProbeMachines =>
   async ({ machines, paths }) => {
-    const schema = v.object({ scores: v.pipe(v.array(v.picklist([0, 1, 2])), v.length(paths.length)) })
-    const answers = new Map<string, readonly number[]>()
+    const schema = v.object({ states: v.pipe(v.array(v.picklist(pathStates)), v.length(paths.length)) })
+    const answers = new Map<string, readonly PathState[]>()
     const ask = async (machine: string, signal: AbortSignal): Promise<void> => {
       const stream = await streams.open(machine, { kind: 'probe-paths', paths: [...paths] }, signal)
-      answers.set(machine, (await receiveReply(stream, schema).finally(stream.close)).scores)
+      answers.set(machine, (await receiveReply(stream, schema).finally(stream.close)).states)
     }
     await withTimeLimit(clock, timeoutMs, (signal) =>
       forEachLimited(machines.filter(streams.reaches), machinesAtOnceMax, (id) =>

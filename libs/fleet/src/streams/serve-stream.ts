@@ -1,8 +1,10 @@
 /** Serves the streams that members open to this machine, within its limits. */
+
 import type { MessageSocket } from '@cluster/http/internal/portable'
 import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
+import type { PathState } from '@cluster/unit-manager/internal'
 import { match } from 'ts-pattern'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
@@ -18,7 +20,7 @@ export type StreamPorts = {
   readonly scanLog: ScanLog
   readonly openSession: OpenUnitSession
   /** For each path: 0 if it is missing, 1 if it is empty, and otherwise 2. */
-  readonly probePaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<readonly number[]>) | undefined
+  readonly probePaths?: ((paths: readonly string[], signal: AbortSignal) => Promise<readonly PathState[]>) | undefined
   readonly readUsage: () => Promise<MachineUsage>
   readonly resolveTag?: ResolveTag | undefined
 }
@@ -53,7 +55,7 @@ export function createStreamServer(ports: StreamPorts, secrets: Masking & LoginK
       .with({ kind: 'read-log' }, (query) => asLogStream(() => sendPastLines(logs, query, socket)))
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
       .with({ kind: 'probe-paths' }, ({ paths }) =>
-        asProbe(async () => socket.send(JSON.stringify({ scores: await ports.probePaths?.(paths, socket.closed) }))),
+        asProbe(async () => socket.send(JSON.stringify({ states: await ports.probePaths?.(paths, socket.closed) }))),
       )
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))

@@ -1,5 +1,6 @@
 /** Keeps a unit on the machines whose processor can run its shipped images and programs. */
 
+import { groupBy } from '@cluster/prelude/internal'
 import { type Machine, unitFromText } from '@cluster/scheduler'
 import { architectureKey } from '@cluster/scheduler/internal'
 import { renderOptions } from '@cluster/unit-file'
@@ -73,23 +74,33 @@ const foreignSystems = [
 ] as const
 
 /**
- * The needs of the shipped programs that the unit's commands start. Other files do not count: a directory may have a
- * library for each architecture.
+ * The shipped programs that the unit's commands start. Other files do not count: a directory may have a library for each
+ * architecture. A program is optional if each of its commands has the prefix `-`.
  *
  * @param root the directory that stands for `${FLEET_FILES}` in the draft
  */
+export function findPrograms({ options }: Draft, root: string, tree: SourceTree) {
+  const command = new RegExp(`^([-@:+!]*)"?${root}/([^\\s"]+)`)
+  const found = options.flatMap(({ name, value }) => {
+    const [, prefix = '', path] = (name.startsWith('Exec') && command.exec(value)) || []
+    return path === undefined ? [] : { prefix, path }
+  })
+  return [...groupBy(found, ({ path }) => path)].flatMap(([path, uses]) => {
+    const entry = tree.get(path)
+    return entry?.kind === 'file' ? { path, entry, isOptional: uses.every(({ prefix }) => prefix.includes('-')) } : []
+  })
+}
+
+/** The needs of the programs of {@link findPrograms} without which the unit fails. */
 export function findProgramNeeds(draft: Draft, root: string, context: ArchitectureContext): readonly PlatformNeed[] {
-  const program = new RegExp(`^[@:+!]*"?${root}/([^\\s"]+)`)
-  const commands = draft.options.filter(({ name }) => name.startsWith('Exec'))
   const isEmulated = () =>
     unitFromText(draft.name, renderOptions(draft.options)).requirements.metadata.has(architectureKey)
-  return [...new Set(commands.flatMap(({ value }) => program.exec(value)?.[1] ?? []))].flatMap((path) => {
-    const entry = context.tree.get(path)
+  return findPrograms(draft, root, context.tree).flatMap(({ path, entry, isOptional }) => {
     const head = new Uint8Array(20)
-    if (entry?.kind !== 'file' || entry.sizeBytes < head.length)
-      return []
-      // A file that cannot be read is refused when it is collected.
-    ;(entry.stream ?? streamOfContent(entry.read)).readAt(0, head)
+    if (isOptional || entry.sizeBytes < head.length) return []
+    const stream = entry.stream ?? streamOfContent(entry.read)
+    // A file that cannot be read is refused when it is collected.
+    stream.readAt(0, head)
     const startsWith = (bytes: readonly number[]): boolean => bytes.every((byte, at) => head[at] === byte)
     const at = context.lineOf(draft, `/${path}`)
     const [system] = foreignSystems.find(([, magic]) => startsWith(magic)) ?? []

@@ -7,7 +7,7 @@ import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/u
 import { decodeBytes, filesPlaceholder, findLocalData, parseFleetName } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
-import { findProgramNeeds, type KnownMachine, withArchitecture } from './architecture.ts'
+import { findProgramNeeds, findPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
 import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet } from './encoding.ts'
@@ -88,7 +88,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const files = new Map(collected.map((file) => [file.path, file]))
   const paths = [...found.flatMap(({ entries }) => entries.map(({ path }) => path)), ...images.directories]
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
-  problems.push(...checkPrograms(draft, text, context))
+  problems.push(...checkPrograms(draft, context))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
@@ -220,18 +220,12 @@ function checkReferences(
 }
 
 /** Warns of a program without its execute bit, which archives and the artifacts of CI systems often lose. */
-function checkPrograms(draft: Draft, text: string, { tree, lineOf }: FileContext): readonly SourceProblem[] {
-  const programs = new RegExp(`^Exec\\w+=[-@:+!]*${pendingFileSetDirectory}/(\\S+)`, 'gm')
-  return [...text.matchAll(programs)].flatMap(([, path = '']) => {
-    const entry = tree.get(path)
-    if (entry?.kind !== 'file' || entry.isExecutable !== false) return []
-    return warningAt(
-      lineOf(draft, `/${path}`),
-      `${path} is not executable, so it cannot start`,
-      `run: chmod +x ${path}`,
+const checkPrograms = (draft: Draft, { tree, lineOf }: FileContext): readonly SourceProblem[] =>
+  findPrograms(draft, pendingFileSetDirectory, tree)
+    .filter(({ entry }) => entry.isExecutable === false)
+    .map(({ path }) =>
+      warningAt(lineOf(draft, `/${path}`), `${path} is not executable, so it cannot start`, `run: chmod +x ${path}`),
     )
-  })
-}
 
 /** The files and directories of a writable mount, with their modes and owners. */
 function collectSeeds(draft: Draft, named: string, context: UnitContext): readonly (readonly [string, LocalFile])[] {

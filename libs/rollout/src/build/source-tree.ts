@@ -1,6 +1,7 @@
 /** The directory that a revision is built from. Only the files that units need are read. */
+
 import { ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { listDirectories } from '@cluster/prelude/internal'
 import { isSkippedName } from '@cluster/quadlet/internal'
 
 /** Why a file cannot be used, and what to do. */
@@ -51,16 +52,12 @@ export type SourceTree = {
 
 /** A directory in memory, from the contents of its files by path. */
 export function createSourceTree(files: Readonly<Record<string, string | Uint8Array | SourceEntry>>): SourceTree {
-  const entries = new Map<string, SourceEntry>([['', { kind: 'directory', names: [] }]])
-  const children = new Map<string, Set<string>>()
+  const entries = new Map<string, SourceEntry>()
   for (const [path, file] of Object.entries(files)) {
     const bytes = typeof file === 'string' ? new TextEncoder().encode(file) : file
     entries.set(path, 'kind' in bytes ? bytes : { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes) })
-    const parts = path.split('/')
-    for (const [at, part] of parts.entries())
-      getOrCreate(children, parts.slice(0, at).join('/'), () => new Set()).add(part)
   }
-  for (const [path, names] of children) entries.set(path, { kind: 'directory', names: [...names] })
+  for (const [path, names] of listDirectories(Object.keys(files))) entries.set(path, { kind: 'directory', names })
   return entries
 }
 

@@ -11,6 +11,9 @@ const prefix = 'registry-login.'
 /** The logins of a secret set are in a directory beside it, so that a container that mounts the set does not see them. */
 export const loginDirectorySuffix = '.auth'
 
+/** The value of the `Environment=` line by which a commit gives a unit the logins beside this secret set. */
+export const loginAssignmentOf = (secretSet: string): string => `DOCKER_CONFIG=${secretSet}${loginDirectorySuffix}`
+
 /** Whether a secret with this name is the login for an image registry. Its value is `USER:PASSWORD`. */
 export const isLoginSecret = (name: string): boolean => name.startsWith(prefix)
 
