@@ -72,8 +72,8 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
     })
     await fleetctlDone('start /tmp/solo/solo.pod', { timeoutMs: 200_000 })
     const machine = await theOnePlaceOf('systemd-only')
-    const runOf = async (unit: string) =>
-      (await theLab().run(machine, ['systemctl', 'show', '--property=InvocationID,ActiveState', unit])).stdout
+    const runOf = (unit: string) =>
+      theLab().run(machine, ['systemctl', 'show', '--property=InvocationID,ActiveState', unit])
     const pod = await runOf('solo-pod')
     await fleetctlDone('restart only.service')
     const crashed = await runOf('only')

@@ -26,7 +26,7 @@ async function* sendAfterCopies(context: OpsContext, send: () => Promise<unknown
       } catch (error) {
         if (isReported || !isFleetApiError(error) || !isRetryable(error)) throw error
         isReported = true
-        yield { kind: 'copies-pending', message: error.answer?.message.split('\n')[0] ?? '' }
+        yield { kind: 'copies-pending', message: error.answer?.refusal?.text ?? error.message }
         throw error
       }
     },

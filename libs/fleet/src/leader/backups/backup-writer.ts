@@ -1,4 +1,5 @@
 /** The leader keeps a record for each backup set, and carries out moves with data and restores. */
+
 import { isUnitReady } from '@cluster/fleet-api/browser'
 import { isExecuting } from '@cluster/fleet-api/internal'
 import { groupOf } from '@cluster/rollout'
@@ -11,6 +12,7 @@ import {
   transferDeadlineMs,
 } from '@cluster/rollout/internal'
 import type { Policy } from '@cluster/scheduler'
+import { readFleetSettings } from '@cluster/unit-file'
 import { isBackupJob } from '../../registry/backup-records.ts'
 import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
 import { swapDataRecord } from '../../registry/key-client.ts'
@@ -85,7 +87,8 @@ function observeBackup(
     units.get(name)?.settings?.isOneshot === true && unitStatesOnLiveMachines(view, name).some(isExecuting)
   const isServing = (name: string): boolean =>
     units.get(name)?.targetState === 'launched' && unitStatesOnLiveMachines(view, name).some(isUnitReady)
-  const hasBudget = (name: string): boolean => units.get(name)?.settings?.maxUnavailable !== undefined
+  const hasBudget = (name: string): boolean =>
+    readFleetSettings(name, units.get(name)?.options ?? []).maxUnavailable !== undefined
   return {
     set,
     hasUnits: [job, ...names].some((name) => units.has(name)),
