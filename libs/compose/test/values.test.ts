@@ -131,7 +131,7 @@ describe('a password', () => {
 
   it('with a space is hidden in each of its words, and gets the warning about ps', () => {
     const converted = convert(service({ command: 'serve $A last' }), { '.env': 'A=open sesame' })
-    expect(converted.lines('shop-a.container')).toContain('Exec=serve ${COMPOSE_WORD_A} ${COMPOSE_WORD_A_2} last')
+    expect(converted.lines('shop-a.container')).toContain('Exec=serve "${COMPOSE_WORD_A}" "${COMPOSE_WORD_A_2}" last')
     expect(start(converted.conversion).command).toEqual(['serve', 'open', 'sesame', 'last'])
     expect(converted.warnings).toEqual([expect.stringContaining('"ps"')])
   })

@@ -117,7 +117,7 @@ describe('in a directory', () => {
   it('the first advice for a private env file is to make it a secret', () => {
     const file = { kind: 'file', sizeBytes: 0, read: () => ok(new Uint8Array()), privateAt: '.env' } as const
     const { problems } = buildAll({ 'a.container': box('EnvironmentFile=.env'), '.env': file })
-    expect(problems).toEqual([expect.stringMatching(/secret set APP\/env < \.env.*\$\{FLEET_SECRETS\}\/env .*chmod/)])
+    expect(problems).toEqual([expect.stringMatching(/secret set shop\/env < \.env.*\$\{FLEET_SECRETS\}\/env .*chmod/)])
   })
 
   it.each([
