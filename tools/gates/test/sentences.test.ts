@@ -67,7 +67,7 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/daemon/src/printable.ts': 2,
   'libs/machine-setup/src/doctor/check-network.ts': 1,
   'libs/rollout/src/build/read-units.ts': 2,
-  'libs/unit-manager/src/log-tail.ts': 5,
+  'libs/unit-manager/src/log-tail.ts': 4,
   // A test of wording: no hint advises deleting data that may be needed.
   'tools/simulate/src/store/machine.ts': 1,
 }
