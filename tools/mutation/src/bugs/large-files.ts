@@ -10,8 +10,8 @@ export const largeFileBugs: readonly PlantedBug[] = [
     about: 'An upload succeeds when one member has the file.',
     promise: ['ARCHITECTURE.md', 'commits a large file that no majority of the members has had on disk'],
     file: 'libs/fleet/src/registry/large-files.ts',
-    find: '2 * count > members',
-    replace: 'count > 0 * members',
+    find: 'isMajority(holders.length, members.length)',
+    replace: 'holders.length > 0',
     test: [tests, 'succeeds only when a majority'],
   },
   {
