@@ -110,6 +110,19 @@ describe('the queue', () => {
     expect(placesOf({ machines, units })).toEqual({ x: 'c', y: 'b', urgent: 'a' })
   })
 
+  it('keeps the room that a rebalance frees for a higher priority', () => {
+    const size = (name: string, slots: number, machine: string) => job(name, 0, { needs: { slots } }, machine)
+    const machines = [runner('large', 20), runner('small', 4), runner('pooled', 10, { pool: 'x' })]
+    const units = [size('nine', 9, 'pooled'), size('four', 4, 'small')]
+    const movesWith = (priority: number) => {
+      const waiting = job('waiting', priority, { needs: { slots: 10 }, metadata: { pool: 'x' } })
+      const state = { machines, units: [...units, waiting] }
+      return planRebalance(state, { maxMoves: 2, movesOnce: true }).moves.filter(({ to }) => to === 'pooled')
+    }
+    expect(movesWith(0)).not.toEqual([])
+    expect(movesWith(9)).toEqual([])
+  })
+
   it('is part of explanations, remedies and what-if', () => {
     const planner = waiting()
     expect(explain(planner, 'urgent').queue).toBeUndefined()
@@ -163,6 +176,15 @@ describe('maxPer', () => {
       { key: 'rack', limit: 1, value: 'a', count: 1, unit: 'db@1' },
     ])
     expect(planRebalance(state, { maxMoves: 1 }).moves).toMatchObject([{ to: 'b1' }])
+  })
+
+  it('is not exceeded between two moves of a rebalance', () => {
+    const shard = (number: number, slots: number, machine: string) =>
+      job(`db@${number}`, 0, { needs: { slots }, maxPer: { rack: 1 } }, machine)
+    const unequal = [runner('a1', 10, { rack: 'a' }), runner('b1', 100, { rack: 'b' })]
+    expect(
+      planRebalance({ machines: unequal, units: [shard(1, 9, 'a1'), shard(2, 1, 'b1')] }, { maxMoves: 5 }).moves,
+    ).toEqual([])
   })
 
   describe('with an instance on an absent machine', () => {

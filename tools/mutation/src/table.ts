@@ -13,6 +13,7 @@ import { leaseBugs } from './bugs/leases.ts'
 import { memoryBugs } from './bugs/memory.ts'
 import { oldImageBugs } from './bugs/old-images.ts'
 import { operatorBugs } from './bugs/operator.ts'
+import { placementBugs } from './bugs/placement.ts'
 import { replicationBugs } from './bugs/replication.ts'
 import { resticBugs } from './bugs/restic.ts'
 import { rolloutBugs } from './bugs/rollout.ts'
@@ -34,6 +35,7 @@ const simulated = (mutations: readonly Mutation[], section: string, title: strin
 export const plantedBugs = Object.entries({
   invariants: invariantBugs,
   guides: guideBugs,
+  placement: placementBugs,
   'data-commands': dataCommandBugs,
   secrets: secretBugs,
   access: accessBugs,
