@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { filesOf } from '../config/system-suites.mjs'
 import { pathWith } from './needs.mjs'
 import { print, Refusal, repository, step } from './prepare.mjs'
+import { labNameOf, removeLab } from './suite-lab.mjs'
 
 export const soakMinutes = 8
 
@@ -16,7 +17,8 @@ const seedsPerRound = 1000
 
 /**
  * `round` gives Node's arguments for some 15 to 60 seconds of work. A round depends only on its seed, so that
- * `npm test -- soak PART --seed N` begins by repeating it.
+ * `npm test -- soak PART --seed N` begins by repeating it. A part that `isContinuous` has one round instead, which lasts
+ * for its share of the minutes, and whose output is printed as it comes.
  */
 export const soakParts = [
   { name: 'store', needs: [], round: (seed) => [...simulate, `--from=${seed}`, '--seeds=340'] },
@@ -40,6 +42,13 @@ export const soakParts = [
     needs: ['lab'],
     round: (seed) => ['tools/chaos/dist/chaos.js', 'storm', `--seed=${seed}`, '--minutes=0.8', '--safety-only'],
   },
+  {
+    name: 'week',
+    needs: ['package', 'rootfs-shop'],
+    isContinuous: true,
+    // Its machines take two minutes to set up, which a shorter round would not repay.
+    round: (seed, minutes) => ['tools/lab/dist/week.js', `--seed=${seed}`, `--minutes=${Math.max(minutes, 2)}`],
+  },
 ]
 
 /** `count` of the test files whose source matches, chosen by the seed. */
@@ -59,30 +68,42 @@ function draw(seed, count, source) {
 export async function runSoak(parts, { minutes, seed, signal }) {
   print(`soak: seed ${seed}`)
   const startMs = performance.now()
+  const shareMinutes = minutes / parts.length
   const results = []
   for (const [index, part] of parts.entries()) {
-    const endMs = startMs + ((index + 1) * minutes * 60_000) / parts.length
+    const endMs = startMs + (index + 1) * shareMinutes * 60_000
     for (let roundSeed = seed; !signal.aborted; roundSeed += seedsPerRound) {
-      const failure = await runRound(part, roundSeed)
+      const failure = await runRound(part, roundSeed, shareMinutes)
       if (signal.aborted) break
       results.push(failure === undefined ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 })
-      if (failure !== undefined) print(`${failure}\nagain: npm test -- soak ${part.name} --seed ${roundSeed}`)
-      if (failure !== undefined || performance.now() >= endMs) break
+      const flags = `--seed ${roundSeed}${part.isContinuous ? ` --minutes ${shareMinutes}` : ''}`
+      if (failure !== undefined) print(`${failure}\nagain: npm test -- soak ${part.name} ${flags}`)
+      if (failure !== undefined || part.isContinuous || performance.now() >= endMs) break
     }
   }
   return results
 }
 
 /** Gives the output of a round that has failed. */
-async function runRound({ name, needs, round }, seed) {
+async function runRound(part, seed, minutes) {
+  const { name, needs, round, isContinuous } = part
   const variables = { CLUSTER_TEST_SAMPLE: 'full', CLUSTER_TEST_SEED: seed, FUZZ_SEED: seed, FUZZ_MINUTES: 0.1 }
   // Without nx's variable, vitest prints its own report, and the soak's closing line is the only one.
-  const env = { ...process.env, ...variables, PATH: pathWith(needs), NX_TASK_HASH: '' }
+  const env = {
+    ...process.env,
+    ...variables,
+    PATH: pathWith(needs),
+    NX_TASK_HASH: '',
+    CLUSTER_LAB_NAME: labNameOf(part),
+  }
+  const onLine = isContinuous ? print : undefined
   try {
-    await step(`${name}, seed ${seed}`, process.execPath, round(seed), { env })
+    await step(`${name}, seed ${seed}`, process.execPath, round(seed, minutes), { env, onLine })
     return undefined
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
-    return error.message
+    return isContinuous ? error.message.split('\n').at(-1) : error.message
+  } finally {
+    removeLab(part)
   }
 }

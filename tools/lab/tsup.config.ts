@@ -7,6 +7,7 @@ export default defineConfig(
     prepare: 'src/prepare-main.ts',
     demo: 'src/demo-main.ts',
     'local-demo': 'src/local-demo-main.ts',
+    week: 'src/week/main.ts',
     registry: 'src/containers/registry-main.ts',
   }),
 )

@@ -1,18 +1,44 @@
 /** What the tests of backups share: a cluster with restic, whose first machine keeps the store and the repositories. */
 import type { EngineChoice } from '../src/plain-machines.ts'
 import { until } from '../src/until.ts'
-import { type GuideLab, openPackagedCluster } from './guide.ts'
-import { installPackages } from './names-lab.ts'
+import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
 
 /** The machines that run the units. */
 export const workers = ['m2', 'm3'] as const
 
-/** The secret of an application whose repository is on `m1`, reached by sftp. */
-export const resticEnvironment = (application: string, password = 'correct#horse'): string =>
-  `RESTIC_REPOSITORY=sftp:172.30.0.11:/home/restic/${application}\nRESTIC_PASSWORD=${password}\n`
+/** The secret of an application whose repository is reached by sftp, by default on `m1`. */
+export const resticEnvironment = (application: string, password = 'correct#horse', host = '172.30.0.11'): string =>
+  `RESTIC_REPOSITORY=sftp:${host}:/home/restic/${application}\nRESTIC_PASSWORD=${password}\n`
 
-/** Starts the server of the repositories on `m1`. It does not survive a reboot. */
+/** Starts the server of the repositories. It does not survive a reboot. */
 export const startRepository = 'mkdir -p /run/sshd; systemd-run --quiet --unit repository /usr/sbin/sshd -D'
+
+/** Installs restic and these Debian packages on all machines, sets up their names, and serves repositories on `server`. */
+export async function prepareDataMachines(cluster: GuideLab, server: string, packages: readonly string[]) {
+  const { lab, sh } = cluster
+  const machines = lab.machines.map(({ name }) => name)
+  const withoutDefaultDatabase =
+    'mkdir /etc/postgresql-common; echo create_main_cluster = false > /etc/postgresql-common/createcluster.conf'
+  for (const machine of machines) await sh(machine, withoutDefaultDatabase)
+  await installPackages(cluster, machines, 'restic', ...packages)
+  const key = await sh(
+    server,
+    `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic
+    echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
+    mkdir -p /home/restic; ${startRepository}`,
+  )
+  const settings =
+    'IdentityFile /etc/ssh/restic\nStrictHostKeyChecking no\nLogLevel ERROR\nKexAlgorithms curve25519-sha256'
+  await Promise.all(
+    machines.map((machine) =>
+      sh(
+        machine,
+        `(umask 077; printf %s '${key}' > /etc/ssh/restic); echo '${settings}' > /etc/ssh/ssh_config.d/restic.conf
+        echo 'nameserver 172.30.0.1' > /etc/resolv.conf; fleetctl names setup`,
+      ),
+    ),
+  )
+}
 
 /** Three machines with podman, restic and these Debian packages. `m1` is cordoned. */
 export async function openDataCluster(
@@ -20,31 +46,9 @@ export async function openDataCluster(
   engine: EngineChoice = 'podman',
 ): Promise<GuideLab> {
   const cluster = await openPackagedCluster({ members: 1, agents: 2, engine })
-  const { sh } = cluster
-  const machines = ['m1', ...workers]
   try {
-    const withoutDefaultDatabase =
-      'mkdir /etc/postgresql-common; echo create_main_cluster = false > /etc/postgresql-common/createcluster.conf'
-    for (const machine of machines) await sh(machine, withoutDefaultDatabase)
-    await installPackages(cluster, machines, 'restic', ...packages)
-    const key = await sh(
-      'm1',
-      `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic
-      echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
-      mkdir -p /home/restic; ${startRepository}
-      fleetctl secret init > /dev/null; fleetctl cordon node1 > /dev/null`,
-    )
-    const settings =
-      'IdentityFile /etc/ssh/restic\nStrictHostKeyChecking no\nLogLevel ERROR\nKexAlgorithms curve25519-sha256'
-    await Promise.all(
-      machines.map((machine) =>
-        sh(
-          machine,
-          `(umask 077; printf %s '${key}' > /etc/ssh/restic); echo '${settings}' > /etc/ssh/ssh_config.d/restic.conf
-          echo 'nameserver 172.30.0.1' > /etc/resolv.conf; fleetctl names setup`,
-        ),
-      ),
-    )
+    await prepareDataMachines(cluster, 'm1', packages)
+    await cluster.sh('m1', 'fleetctl secret init; fleetctl cordon node1')
     return cluster
   } catch (error) {
     await cluster[Symbol.asyncDispose]()

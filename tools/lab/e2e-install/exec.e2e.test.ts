@@ -1,8 +1,7 @@
 /** `fleetctl exec` and `run` through a laptop's login: PostgreSQL on an agent, as a service and in a podman container. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { until } from '../src/until.ts'
-import { type GuideLab, lastLine, openPackagedCluster } from './guide.ts'
-import { installPackages } from './names-lab.ts'
+import { type GuideLab, installPackages, lastLine, openPackagedCluster } from './guide.ts'
 
 const [member, agent, laptop] = ['m1', 'm2', 'm3']
 const bin = '/usr/lib/postgresql/15/bin'

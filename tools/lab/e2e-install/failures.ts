@@ -1,6 +1,5 @@
 /** Applications whose second revision fails, each in another way, and a packaged cluster that can run them. */
-import { type GuideLab, openPackagedCluster } from './guide.ts'
-import { installPackages } from './names-lab.ts'
+import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
 
 export type FailingDeployment = {
   /** The directory, and the name of the application. */

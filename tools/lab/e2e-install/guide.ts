@@ -1,8 +1,9 @@
 /** docs/getting-started.md as a program: machines that have the package at hand, on which its blocks are typed. */
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { runOrThrow } from '../src/command.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
 import { ensurePackage } from '../src/package-cache.ts'
@@ -161,4 +162,27 @@ export async function openPackagedCluster({
     await guideLab[Symbol.asyncDispose]()
     throw error
   }
+}
+
+/** Installs packages on machines, which have no network: the host downloads what the first one lacks, from its mirror. */
+export async function installPackages({ downloads, sh }: GuideLab, machines: readonly string[], ...names: string[]) {
+  const [state, archives] = [`${downloads}/apt`, `${downloads}/${names[0]}`]
+  const isFirstUse = !existsSync(state)
+  for (const folder of [`${state}/lists`, archives]) mkdirSync(`${folder}/partial`, { recursive: true })
+  writeFileSync(`${state}/status`, await sh(machines[0] ?? '', 'cat /var/lib/dpkg/status'))
+  writeFileSync(`${state}/sources.list`, await sh(machines[0] ?? '', 'cat /etc/apt/sources.list'))
+  const options = [
+    `Dir::State=${state}`,
+    `Dir::State::status=${state}/status`,
+    `Dir::Cache=${state}`,
+    `Dir::Cache::archives=${archives}`,
+    `Dir::Etc::sourcelist=${state}/sources.list`,
+    'Dir::Etc::sourceparts=/dev/null',
+    'Acquire::Languages=none',
+    'Debug::NoLocking=1',
+    'APT::Sandbox::User=root',
+  ].flatMap((setting) => ['-o', setting])
+  if (isFirstUse) await runOrThrow('apt-get', [...options, 'update'])
+  await runOrThrow('apt-get', [...options, 'install', '--yes', '--download-only', '--no-install-recommends', ...names])
+  await Promise.all(machines.map((machine) => sh(machine, `dpkg --install download/${names[0]}/*.deb`)))
 }

@@ -2,8 +2,8 @@
 import type { HostProblemKind } from '@cluster/machine-setup/doctor'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest'
 import { until } from '../src/until.ts'
-import { type GuideLab, openPackagedCluster } from './guide.ts'
-import { commandOf, doctor, formerResolvConf, installPackages, prepareResolvers, upstream } from './names-lab.ts'
+import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
+import { commandOf, doctor, formerResolvConf, prepareResolvers, upstream } from './names-lab.ts'
 
 let cluster: GuideLab
 beforeAll(async () => {

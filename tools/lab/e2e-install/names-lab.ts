@@ -1,34 +1,10 @@
-/** What the tests of the name server share: more Debian packages, an upstream server, and clients that keep asking. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+/** What the tests of the name server share: an upstream server, and clients that keep asking. */
+import { writeFileSync } from 'node:fs'
 import type { HostCheckResult } from '@cluster/machine-setup/doctor'
 import { expect, it } from 'vitest'
-import { runOrThrow } from '../src/command.ts'
 import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
-import { type GuideLab, openPackagedCluster } from './guide.ts'
-
-/** Installs packages on machines, which have no network: the host downloads what the first one lacks, from its mirror. */
-export async function installPackages({ downloads, sh }: GuideLab, machines: readonly string[], ...names: string[]) {
-  const [state, archives] = [`${downloads}/apt`, `${downloads}/${names[0]}`]
-  const isFirstUse = !existsSync(state)
-  for (const folder of [`${state}/lists`, archives]) mkdirSync(`${folder}/partial`, { recursive: true })
-  writeFileSync(`${state}/status`, await sh(machines[0] ?? '', 'cat /var/lib/dpkg/status'))
-  writeFileSync(`${state}/sources.list`, await sh(machines[0] ?? '', 'cat /etc/apt/sources.list'))
-  const options = [
-    `Dir::State=${state}`,
-    `Dir::State::status=${state}/status`,
-    `Dir::Cache=${state}`,
-    `Dir::Cache::archives=${archives}`,
-    `Dir::Etc::sourcelist=${state}/sources.list`,
-    'Dir::Etc::sourceparts=/dev/null',
-    'Acquire::Languages=none',
-    'Debug::NoLocking=1',
-    'APT::Sandbox::User=root',
-  ].flatMap((setting) => ['-o', setting])
-  if (isFirstUse) await runOrThrow('apt-get', [...options, 'update'])
-  await runOrThrow('apt-get', [...options, 'install', '--yes', '--download-only', '--no-install-recommends', ...names])
-  await Promise.all(machines.map((machine) => sh(machine, `dpkg --install download/${names[0]}/*.deb`)))
-}
+import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
 
 /** `m1` serves `www.example.org` to the others, as the name server of a provider would. */
 export const upstream = { address: '172.30.0.11', name: 'www.example.org', answer: '192.0.2.80' }
