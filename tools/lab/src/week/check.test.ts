@@ -10,7 +10,7 @@ const mebibyte = 2 ** 20
 type Series = { machine: Machine; subject: string; metric: Metric; valueAt: (minute: number) => number }
 
 /** A heap between its collections. */
-const sawtooth = (minute: number): number => (100 + 4 * (minute % 4)) * mebibyte
+const sawtooth = (minute: number): number => (100 + 12 * (minute % 9)) * mebibyte
 
 const levelSeries: readonly Series[] = [
   ...(['m1', 'm3', 'm5'] as const).flatMap((machine): Series[] => [
@@ -96,15 +96,15 @@ it('a daemon that systemd has restarted is reported once', () => {
 })
 
 describe('the second half', () => {
-  const leak = (minute: number): number => sawtooth(minute) + 0.5 * minute * mebibyte
+  const leak = (minute: number): number => sawtooth(minute) + 1.5 * minute * mebibyte
 
   it.each<Omit<Series, 'subject'>>([
     { machine: 'm1', metric: 'memory', valueAt: leak },
-    { machine: 'm5', metric: 'open files', valueAt: (minute) => 40 + Math.floor(minute / 6) },
-    { machine: 'm1', metric: 'store content', valueAt: (minute) => 200_000 + 1000 * minute },
+    { machine: 'm5', metric: 'open files', valueAt: (minute) => 40 + Math.floor(minute / 3) },
+    { machine: 'm1', metric: 'store content', valueAt: (minute) => 200_000 + 2000 * minute },
     { machine: 'm1', metric: 'store directory', valueAt: (minute) => 64 * mebibyte * Math.ceil(minute / 10) },
     // A process that loads ever more after each start.
-    { machine: 'm3', metric: 'memory', valueAt: (minute) => sawtooth(minute) + 2 * minute * mebibyte },
+    { machine: 'm3', metric: 'memory', valueAt: (minute) => sawtooth(minute) + 6 * minute * mebibyte },
   ])('a leak of $metric on $machine is found', (planted) => {
     const trend = { machine: planted.machine, metric: planted.metric }
     expect(violationsOf({ samples: samplesWith(planted) })).toMatchObject([{ kind: 'growth', trend }])

@@ -75,15 +75,13 @@ function checkRows({ requests, rows }: History): readonly Violation[] {
 }
 
 function checkTrends(trends: readonly Trend[]): readonly Violation[] {
-  const continuous = trends.filter(({ kind }) => kind === 'continuous')
+  const continuous = trends.filter(({ isRestarted }) => !isRestarted)
   const lacking = requiredTrends.filter(
     ([machine, subject, metric]) =>
       !continuous.some((trend) => trend.machine === machine && trend.subject === subject && trend.metric === metric),
   )
   return [
-    ...trends
-      .filter(({ growth, growthMax }) => growth > growthMax)
-      .map((trend) => ({ kind: 'growth', trend }) as const),
+    ...trends.filter(({ after, afterMax }) => after > afterMax).map((trend) => ({ kind: 'growth', trend }) as const),
     ...lacking.map(([machine, , metric]) => ({ kind: 'no-trend', machine, metric }) as const),
   ]
 }

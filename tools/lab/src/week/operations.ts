@@ -16,6 +16,9 @@ export async function findMachine(cluster: GuideLab, target: Target): Promise<Ma
   return machine
 }
 
+/** Only requests and scheduled work go on. That is long enough for a daemon to release its garbage (decision 049). */
+const nightMs = 60_000
+
 const update = 'date +%s > store/site/index.html; fleetctl apply --yes store/'
 
 /**
@@ -65,6 +68,8 @@ export async function perform(
       await cluster.lab.kill(machine)
       await delay(operation.offSeconds * 1000)
       return cluster.lab.boot(machine)
+    case 'night':
+      return delay(nightMs)
     default:
       return operation satisfies never
   }

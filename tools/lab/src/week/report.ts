@@ -41,7 +41,7 @@ export function renderReport(history: History, { excused, trends, violations }: 
     renderTable([['OPERATION', 'TIMES', 'LONGEST', 'REQUESTS', 'FAILED', 'SLOWEST'], ...operations]),
     trends.length === 0
       ? `Trends are judged only in a run of ${trendRunMsMin / 60_000} minutes or more.\n`
-      : renderTable([['SECOND HALF', 'OF', 'ON', 'MEDIAN', 'GROWTH', 'LIMIT'], ...trends.map(trendRow)]),
+      : renderTable([['SECOND HALF', 'OF', 'ON', 'BEFORE', 'AFTER', 'LIMIT', 'PEAK'], ...trends.map(trendRow)]),
     `${(lengthMs(history) / 60_000).toFixed(1)} minutes, ${steps.length} operations, ${rows.length} rows`,
     `${requests.length} requests, ${failures(requests)} failed, ${excused.length} of them at ${powerCutsAtMs.length} power cuts`,
     `load of the host: median ${median(loads).toFixed(1)}, highest ${Math.max(...loads).toFixed(1)}`,
@@ -54,9 +54,9 @@ export function renderReport(history: History, { excused, trends, violations }: 
 const amount = (metric: Metric, value: number): string =>
   metric === 'open files' ? value.toFixed(0) : `${Math.round(value / 1024)} KiB`
 
-function trendRow({ kind, machine, subject, metric, level, growth, growthMax }: Trend): readonly string[] {
-  const amounts = [level, growth, growthMax].map((value) => amount(metric, value))
-  return [metric, subject, machine, ...amounts, kind === 'restarted' ? "restarted: against the first half's peak" : '']
+function trendRow({ machine, subject, metric, isRestarted, before, after, afterMax, peak }: Trend): readonly string[] {
+  const amounts = [before, after, afterMax, peak].map((value) => amount(metric, value))
+  return [metric, subject, machine, ...amounts, ...(isRestarted ? ['restarted'] : [])]
 }
 
 function describeViolation(violation: Violation): string {
@@ -72,8 +72,8 @@ function describeViolation(violation: Violation): string {
     case 'crash':
       return `${clock(violation.sample.atMs)} systemd has restarted ${violation.sample.subject} on ${violation.sample.machine}`
     case 'growth': {
-      const { metric, subject, machine, growth } = violation.trend
-      return `${metric} of ${subject} on ${machine} has grown by ${amount(metric, growth)}`
+      const { metric, subject, machine, before, after } = violation.trend
+      return `${metric} of ${subject} on ${machine} has grown from ${amount(metric, before)} to ${amount(metric, after)}`
     }
     case 'no-writes':
       return 'no row was acknowledged'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { daysWithLeaderFaults, type Operation, scheduleOperations } from './schedule.ts'
 
-const operationsPerDay = 14
+const operationsPerDay = 15
 const seeds = Array.from({ length: 50 }, (_, index) => index + 1)
 
 function weekOf(seed: number): readonly (readonly Operation[])[] {
@@ -18,9 +18,10 @@ it('one seed gives one order, and other seeds and other days give others', () =>
   expect(new Set(orders).size).toBe(orders.length)
 })
 
-it('each day has every kind, a short and a long power cut, and takes the database down', () => {
+it('each day has every kind, a short and a long power cut, takes the database down, and ends with a night', () => {
   for (const day of seeds.flatMap(weekOf)) {
-    expect(new Set(day.map(({ kind }) => kind)).size).toBe(12)
+    expect(new Set(day.map(({ kind }) => kind)).size).toBe(13)
+    expect(day.at(-1)).toEqual({ kind: 'night' })
     expect(day.flatMap((one) => (one.kind === 'power-cut' ? [one.offSeconds] : [])).sort()).toEqual([2, 40])
     expect(targetsDown(day)).toContain('database')
   }

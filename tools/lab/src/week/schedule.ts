@@ -22,7 +22,7 @@ const routineKinds = [
 ] as const
 
 export type Operation =
-  | { readonly kind: (typeof routineKinds)[number] }
+  | { readonly kind: (typeof routineKinds)[number] | 'night' }
   | { readonly kind: 'drain' | 'reboot'; readonly target: Target }
   | { readonly kind: 'power-cut'; readonly target: Target; readonly offSeconds: number }
 
@@ -35,7 +35,7 @@ const offSeconds = [2, 40]
  */
 export const daysWithLeaderFaults = 2
 
-/** The operations, without end. Each day has every kind, in an order of its own. */
+/** The operations, without end. Each day has every kind, in an order of its own, and ends with its night. */
 export function* scheduleOperations(seed: number): Generator<Operation, never> {
   const random = seededRandom(seed)
   for (let day = 0; ; day += 1) {
@@ -49,6 +49,7 @@ export function* scheduleOperations(seed: number): Generator<Operation, never> {
     })
     const drain: Operation = { kind: 'drain', target: pick(machines, random) }
     yield* shuffle([...routineKinds.map((kind) => ({ kind })), drain, ...faults], random)
+    yield { kind: 'night' }
   }
 }
 
