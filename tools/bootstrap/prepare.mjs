@@ -80,14 +80,14 @@ function requireNode() {
 
 /**
  * Runs a program to its end. On a terminal its output is the program's own; elsewhere it is held back and shown only
- * when it fails, while a line every ten seconds says that it is still at work.
+ * when it fails, while a line every ten seconds says that it is still at work. `onLine` replaces that line.
  */
-export function step(title, file, args, { env = process.env, onLine } = {}) {
+export function step(title, file, args, { env = process.env, onLine, signal } = {}) {
   const startMs = performance.now()
   const seconds = () => `${Math.round((performance.now() - startMs) / 1000)} s`
   process.stderr.write(`${title} …\n`)
   return new Promise((resolve, reject) => {
-    const child = spawn(file, args, { cwd: repository, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(file, args, { cwd: repository, env, signal, stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
     let rest = ''
     let last = ''
@@ -103,7 +103,7 @@ export function step(title, file, args, { env = process.env, onLine } = {}) {
     child.stdout.setEncoding('utf8').on('data', take)
     child.stderr.setEncoding('utf8').on('data', take)
     const pulse = setInterval(
-      () => process.stderr.write(`  ${seconds()}: ${last === '' ? 'still running' : last.slice(0, 100)}\n`),
+      () => onLine ?? process.stderr.write(`  ${seconds()}: ${last === '' ? 'still running' : last.slice(0, 100)}\n`),
       10_000,
     )
     child.on('error', (error) => {

@@ -73,7 +73,7 @@ export async function runSoak(parts, { minutes, seed, signal }) {
   for (const [index, part] of parts.entries()) {
     const endMs = startMs + (index + 1) * shareMinutes * 60_000
     for (let roundSeed = seed; !signal.aborted; roundSeed += seedsPerRound) {
-      const failure = await runRound(part, roundSeed, shareMinutes)
+      const failure = await runRound(part, roundSeed, shareMinutes, signal)
       if (signal.aborted) break
       results.push(failure === undefined ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 })
       const flags = `--seed ${roundSeed}${part.isContinuous ? ` --minutes ${shareMinutes}` : ''}`
@@ -85,7 +85,7 @@ export async function runSoak(parts, { minutes, seed, signal }) {
 }
 
 /** Gives the output of a round that has failed. */
-async function runRound(part, seed, minutes) {
+async function runRound(part, seed, minutes, signal) {
   const { name, needs, round, isContinuous } = part
   const variables = { CLUSTER_TEST_SAMPLE: 'full', CLUSTER_TEST_SEED: seed, FUZZ_SEED: seed, FUZZ_MINUTES: 0.1 }
   // Without nx's variable, vitest prints its own report, and the soak's closing line is the only one.
@@ -98,7 +98,7 @@ async function runRound(part, seed, minutes) {
   }
   const onLine = isContinuous ? print : undefined
   try {
-    await step(`${name}, seed ${seed}`, process.execPath, round(seed, minutes), { env, onLine })
+    await step(`${name}, seed ${seed}`, process.execPath, round(seed, minutes), { env, onLine, signal })
     return undefined
   } catch (error) {
     if (!(error instanceof Refusal)) throw error

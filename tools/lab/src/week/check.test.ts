@@ -10,7 +10,7 @@ const mebibyte = 2 ** 20
 type Series = { machine: Machine; subject: string; metric: Metric; valueAt: (minute: number) => number }
 
 /** A heap between its collections. */
-const sawtooth = (minute: number): number => (100 + 12 * (minute % 9)) * mebibyte
+const sawtooth = (minute: number): number => (100 + 24 * (minute % 5)) * mebibyte
 
 const levelSeries: readonly Series[] = [
   ...(['m1', 'm3', 'm5'] as const).flatMap((machine): Series[] => [
@@ -96,7 +96,7 @@ it('a daemon that systemd has restarted is reported once', () => {
 })
 
 describe('the second half', () => {
-  const leak = (minute: number): number => sawtooth(minute) + 1.5 * minute * mebibyte
+  const leak = (minute: number): number => sawtooth(minute) + minute * mebibyte
 
   it.each<Omit<Series, 'subject'>>([
     { machine: 'm1', metric: 'memory', valueAt: leak },
