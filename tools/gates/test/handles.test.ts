@@ -16,6 +16,7 @@ const exceptions: Readonly<Record<string, string>> = {
   Http2Connection: 'a port: the listener closes it',
   KvStoreUnderTest: 'a port: the contract suite closes it',
   TestMachine: '`stop` is one of its faults, and `start` undoes it',
+  openDirectory: 'reads each file whole, and keeps none open',
   openSnapshots: 'keeps no file open between calls',
   openTrustManager: 'works only within `run(signal)`',
   openTrustMember: 'works only within `run(signal)`',

@@ -17,7 +17,7 @@ import { connectFleet, defaultEndpoint, type FleetClient } from '@cluster/fleet-
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import type { Clock } from '@cluster/prelude'
+import type { Clock, Handle } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { HostProbe } from '../doctor/host-probe.ts'
@@ -26,7 +26,7 @@ import { parseFleetConf } from '../fleet-conf.ts'
 /** The options of `createLocalHostProbe`. */
 export type LocalProbeOptions = {
   /** Opens a client of this machine's fleetd, which the probe closes. Default: the one of its socket. */
-  readonly openFleet?: (() => Promise<FleetClient & AsyncDisposable>) | undefined
+  readonly openFleet?: (() => Promise<FleetClient & Handle>) | undefined
   readonly clock?: Clock | undefined
   readonly signal?: AbortSignal | undefined
 }
