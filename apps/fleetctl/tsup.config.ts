@@ -29,6 +29,7 @@ export default defineConfig(
   commandFiles({ fleetctl: 'src/main.ts' }, [
     ...commands,
     ...rarelyNeeded,
+    '../../libs/fleet-ops/src/node/compose-name.ts',
     '../../libs/fleet-ops/src/node/glob-files.ts',
     '../../libs/fleet-ops/src/node/source-tree.ts',
     lazyFiles.watch,

@@ -36,6 +36,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     dropIns: async (path) => (await localFiles()).dropIns(path),
     exists: async (path) => (await localFiles()).exists(path),
     openDirectory: async (path) => (await localFiles()).openDirectory(path),
+    readProjectName: async (...given) => (await localFiles()).readProjectName?.(...given),
     glob: async (pattern) => (await localFiles()).glob(pattern),
   },
   host: {

@@ -4,6 +4,7 @@ import { basename } from 'node:path'
 import { Readable } from 'node:stream'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
+import { createFileReader } from '@cluster/fleet-ops/node'
 import type { Clock } from '@cluster/prelude'
 import { createSourceTree } from '@cluster/rollout'
 import { selectDropIns } from '@cluster/unit-file/internal'
@@ -117,6 +118,7 @@ export async function runFleetctl(
   const canAnswer = isTerminal || options.answer !== undefined
   const io = { ...memoryIo({ env, isTerminal, stdin }), ...(canAnswer && { askAtTerminal: ask }) }
   const files: UnitFileReader = {
+    readProjectName: async (...given) => createFileReader('/').readProjectName?.(...given),
     exists: async (path) => world.files.has(path),
     openDirectory: async (path) => {
       const prefix = `${path || '.'}/`.replace(/\/+$/, '/').replace(/^\.\//, '')

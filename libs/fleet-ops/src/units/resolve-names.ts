@@ -199,11 +199,9 @@ async function findApplication({ fleet, files, signal }: NameContext, nameOrPath
   if (directory === undefined || directory.tree.get(named ?? '') === undefined) return await readStatus(nameOrPath)
   const { name, tree } = directory
   const file = named ?? composeFileOf(tree)
-  if (file !== undefined) {
-    const { readProjectName } = await import('@cluster/compose')
-    const project = await readStatus(readProjectName({ directory: tree, directoryName: name, file }))
-    if (project?.isFromCompose) return project
-  }
+  const project =
+    file === undefined ? undefined : await readStatus((await files?.readProjectName?.(directory, file)) ?? name)
+  if (project?.isFromCompose) return project
   const status = named === undefined ? await readStatus(name) : undefined
   return status?.groups.some(({ source }) => source !== undefined && tree.get(source) !== undefined)
     ? status
