@@ -1,8 +1,9 @@
 /** VitePress's configuration. The Markdown is written for GitHub, so it must mean the same here. */
 import footnote from 'markdown-it-footnote'
 import type { DefaultTheme, MarkdownRenderer, UserConfig } from 'vitepress'
+import type { Guide } from './guides.ts'
 import type { Navigation } from './navigation.ts'
-import { renderForSearch, searchOptions } from './search.ts'
+import { configureSearch } from './search.ts'
 
 /** What the generator knows. It reaches VitePress as JSON, in a generated configuration file. */
 export type SiteFacts = {
@@ -11,9 +12,10 @@ export type SiteFacts = {
   readonly base: string
   readonly outDir: string
   readonly navigation: Navigation
+  readonly guides: readonly Guide[]
 }
 
-export const configure = ({ title, base, outDir, navigation }: SiteFacts): UserConfig<DefaultTheme.Config> => ({
+export const configure = ({ title, base, outDir, navigation, guides }: SiteFacts): UserConfig<DefaultTheme.Config> => ({
   title,
   description: 'systemd for a whole cluster',
   lang: 'en',
@@ -35,7 +37,7 @@ export const configure = ({ title, base, outDir, navigation }: SiteFacts): UserC
     logo: { src: '/logo.svg', alt: '' },
     outline: [2, 3],
     footer: { message: 'Released under the Apache License 2.0.' },
-    search: { provider: 'local', options: { _render: renderForSearch, miniSearch: { searchOptions } } },
+    search: { provider: 'local', options: configureSearch(guides, base) },
   },
   vite: { logLevel: 'warn', build: { reportCompressedSize: false, chunkSizeWarningLimit: 4000 } },
 })

@@ -1,7 +1,6 @@
 /** The pages that are written by hand: docs/, the READMEs of libraries and examples, and the documents at the root. */
 import { posix } from 'node:path'
 import { withCharts } from './charts.ts'
-import type { Guide } from './guides.ts'
 import { blocks, code, fence, type Page, titleOf } from './page.ts'
 import type { Library, Repository } from './repository.ts'
 
@@ -19,16 +18,16 @@ const folderTitles: Readonly<Record<string, string>> = { 'coming-from': 'Coming 
 /** For pages that are mostly code, whose lines have 120 columns. */
 const wide = { aside: false, pageClass: 'wide' }
 
-export function documentPages(repository: Repository, guides: readonly Guide[]): readonly Page[] {
+export function documentPages(repository: Repository): readonly Page[] {
   const { files, read, libraries } = repository
   const documents = files
     .filter((source) => /^docs\/.*\.md$/.test(source) && !(source in rootDocuments))
-    .map((source) => {
-      const route = source.replaceAll(/^docs\/|\.md$/g, '').replace(/README$/, 'index')
-      const description = guides.find((guide) => guide.route === route)?.description
-      const markdown = route === 'benchmarks' ? withCharts(read(source)) : read(source)
-      return { route, source, markdown, frontmatter: { description, ...(route === 'libraries' && wide) } }
-    })
+    .map((source) => ({
+      route: source.replaceAll(/^docs\/|\.md$/g, '').replace(/README$/, 'index'),
+      source,
+      ...(source === 'docs/libraries.md' && { frontmatter: wide }),
+      markdown: source === 'docs/benchmarks.md' ? withCharts(read(source)) : read(source),
+    }))
   return [
     ...Object.entries(rootDocuments).map(([source, route]) => ({ route, source, markdown: read(source) })),
     ...documents,

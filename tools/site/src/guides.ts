@@ -5,7 +5,7 @@ export type Guide = {
   readonly route: string
   /** The heading above its table. */
   readonly task: string
-  /** What it covers, in the words that a reader would search for. Plain text. */
+  /** What it covers, in the words that a reader would search for. */
   readonly description: string
 }
 
@@ -15,6 +15,6 @@ export const parseGuides = (contents: string): readonly Guide[] =>
     const [task = '', ...lines] = section.split('\n')
     return lines.map(cellsOf).flatMap(([page = '', description = '']) => {
       const [, route] = /^\[.*\]\((.*)\.md\)$/.exec(page) ?? []
-      return route === undefined ? [] : [{ route, task, description: description.replaceAll('`', '') }]
+      return route === undefined ? [] : [{ route, task, description }]
     })
   })

@@ -41,7 +41,7 @@ async function writeProject(repository: Repository, folder: string): Promise<rea
     [
       frontPage(repository),
       playgroundPage,
-      ...documentPages(repository, guides),
+      ...documentPages(repository),
       referenceOverviewPage(),
       ...programPages(),
       fleetKeysPage(repository),
@@ -63,7 +63,7 @@ async function writeProject(repository: Repository, folder: string): Promise<rea
   cpSync(join(work, 'playground'), join(folder, 'public/playground-app'), { recursive: true })
 
   const navigation = planNavigation(pages, guides, repository.url)
-  const facts: SiteFacts = { title: repository.scope, base, outDir, navigation }
+  const facts: SiteFacts = { title: repository.scope, base, outDir, navigation, guides }
   const own = (path: string): string => JSON.stringify(join(root, 'tools/site', path))
   write(
     '.vitepress/config.ts',

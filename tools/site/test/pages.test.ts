@@ -12,7 +12,7 @@ const repository = readRepository(join(import.meta.dirname, '../../..'))
 
 describe('the sidebar', () => {
   const guides = parseGuides(repository.read('docs/README.md'))
-  const pages = documentPages(repository, guides)
+  const pages = documentPages(repository)
 
   it('has the guides under the tasks of docs/README.md, and above the background', () => {
     const groups = planNavigation(pages, guides, '').sidebar['/'] ?? []
