@@ -1,5 +1,5 @@
 /** `MaxPer=` and `Priority=`, as an operator types them, against the real leader and agents. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { advance, first, fleetctlIn, loseMachine, second, type World, worldWith } from './world.ts'
 
 const type = (world: World, line: string) => fleetctlIn(world, line.split(' '))
@@ -102,4 +102,61 @@ it('places units beyond the CPU of a machine, and predicts the same', async () =
   expect((await type(world, 'why a.service')).stdout).toContain('if started, it would run on')
   expect(await type(world, 'start a')).toMatchObject({ exit: 0 })
   expect(await type(world, 'status')).toMatchObject({ exit: 0 })
+})
+
+it('places the unit that a limited template follows within that limit', async () => {
+  const side = service('Replicas=2', 'MachineOf=app@%i.service', 'MaxPer=rack=1')
+  const world = await inRacks({ 'shop/app@.service': service('Replicas=2'), 'shop/side@.service': side })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
+  expect(counts(world)).toEqual([2, 0, 2])
+})
+
+it('apply accepts a new limit that only the instances which it removes would exceed', async () => {
+  const world = await inRacks({ 'shop/web@.service': web(3) })
+  await type(world, 'machine label --yes m2 rack=b')
+  await type(world, 'apply --yes shop/')
+  world.files.set('shop/web@.service', web(2, 'MaxPer=rack=1'))
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
+})
+
+it('apply advises moving data only to a machine that the limit allows', async () => {
+  const world = await inRacks({ 'shop/db@.service': service('Replicas=2', 'Sticky=yes') })
+  await type(world, 'apply --yes shop/')
+  world.files.set('shop/db@.service', service('Replicas=2', 'Sticky=yes', 'MaxPer=rack=1'))
+  const { stderr } = await type(world, 'apply --yes shop/')
+  const move = /fleetctl (move .*--leave-data)/.exec(stderr)?.[1]
+  expect(await type(world, `${move} --yes`)).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
+})
+
+describe('with room for one of two units, the higher priority gets it', () => {
+  const pair = (directory: string, ...fleet: string[]) => ({
+    [`${directory}a.service`]: service(...fleet),
+    [`${directory}z.service`]: service('Priority=100', ...fleet),
+  })
+
+  it.each([
+    ['shop/', 'apply --yes --force --no-block shop/'],
+    ['', 'start --no-block a z'],
+  ])('when they are new: %j %s', async (directory, line) => {
+    const world = await worldWith(pair(directory, 'Memory=10G', `MachineID=${first}`))
+    await type(world, line)
+    await advance(world, 10_000)
+    expect(world.cluster.machine(first).systemd.upNames()).toEqual(['z.service'])
+  })
+
+  it.each(['drain --yes --timeout 60s m1', 'machine label --yes m1 pool-'])('when they must leave: %s', async (line) => {
+    const filler = service('Memory=8G', `MachineID=${second}`)
+    const world = await worldWith({ ...pair('shop/', 'Memory=5G', 'MachineMetadata=pool=a'), 'filler.service': filler })
+    for (const step of [
+      'machine label --yes m1 pool=a',
+      'apply --yes shop/',
+      'start filler',
+      'machine label --yes m2 pool=a',
+    ])
+      expect(await type(world, step)).toMatchObject({ exit: 0 })
+    await type(world, line)
+    await advance(world, 30_000)
+    expect(world.cluster.machine(second).systemd.upNames().toSorted()).toEqual(['filler.service', 'z.service'])
+  })
 })

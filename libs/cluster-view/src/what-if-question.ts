@@ -31,8 +31,6 @@ export function questionOfRemedy(remedy: RemedyAction, nameOf: (machineId: strin
       return { kind: 'edit', args: [remedy.unit, '-Port'] }
     case 'lower-needs':
       return { kind: 'edit', args: [remedy.unit, ...remedy.lines] }
-    case 'raise-limit':
-      return { kind: 'edit', args: [remedy.unit, `MaxPer=${remedy.key}=${remedy.limit}`] }
     case 'add-capacity':
       return { kind: 'relabel', args: [nameOf(remedy.machine), ...amounts] }
     case 'add-machine':

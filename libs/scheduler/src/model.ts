@@ -31,7 +31,10 @@ export type Machine<Data = unknown> = WithData<Data> & {
   readonly capacity?: Amounts | undefined
   /** A cordoned machine keeps its units and gets no further scheduled ones. */
   readonly isCordoned?: boolean | undefined
-  /** A drained machine's units are moved to other machines. */
+  /**
+   * A drained machine is cordoned too. `explain` and `planRebalance` assume that its units leave. To get the tasks that
+   * move them, remove it from the state, as fleetd does.
+   */
   readonly isDrained?: boolean | undefined
   /** The [X-Fleet] keys that its fleetd is too old to implement. Absent: none. */
   readonly unsupportedKeys?: readonly string[] | undefined

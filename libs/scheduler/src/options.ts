@@ -147,6 +147,9 @@ export function checkMachine(machine: Machine): void {
       "write metadata: { rack: '1' }; amounts go in capacity",
     )
   }
+  if (typeof (machine.isCordoned ?? false) !== 'boolean' || typeof (machine.isDrained ?? false) !== 'boolean') {
+    throw invalid(`isCordoned or isDrained of ${id} is not a boolean`, 'write isCordoned: true')
+  }
   checkAmounts(capacity, 'capacity', id)
 }
 

@@ -87,6 +87,10 @@ describe('the queue', () => {
     ).toEqual({ small: 'r' })
   })
 
+  it('gets no place on a drained machine', () => {
+    expect(placesOf({ machines: [{ ...runner('r'), isDrained: true }], units: [job('a')] })).toEqual({})
+  })
+
   it('places a follower in its own turn', () => {
     const units = [job('lead', 9), job('low', 0, { machineOf: ['lead'] }), job('middle', 5)]
     expect(placesOf({ machines: [runner('r', 2)], units })).toEqual({ lead: 'r', middle: 'r' })
@@ -151,9 +155,14 @@ describe('maxPer', () => {
       'bare: at most 1 per rack is allowed, and the machine has no rack in its metadata',
     ])
     expect(findRemedies(planner, 'db@3').map(remedyText)).toEqual([
+      'relabel bare rack=new-rack',
       'one more machine with rack=new-rack and room for 1 slots',
-      'raise the limit of db@3 to MaxPer=rack=2',
     ])
+  })
+
+  it('takes the end of a name for a suffix only if it is the type of a unit', () => {
+    const units = ['db@10.0.0.1', 'db@10.0.0.2', 'db@1.timer'].map((name) => job(name, 0, { maxPer: { rack: 1 } }))
+    expect(planCluster({ machines: machines.slice(0, 2), units }).unplaced).toEqual(['db@10.0.0.2'])
   })
 
   it('is read from a unit file, whose line an explanation cites', () => {
@@ -196,6 +205,13 @@ describe('maxPer', () => {
       expect(placesOf({ machines, units: known })).toEqual({ 'db@1': 'a0', 'db@2': 'b1' })
     })
 
+    it.each([2, 6])('lets one of %i that were above the limit there take another machine of that rack', (count) => {
+      const lost = Array.from({ length: count }, (_, index) => replica(index, 'a0'))
+      const known = withConstraints(lost, { homes: new Map(), metadataOf: () => ({ rack: 'a' }) })
+      const { tasks } = planCluster({ machines: machines.slice(0, 2), units: known })
+      expect(tasks.filter(({ kind }) => kind === 'schedule')).toMatchObject([{ unit: 'db@0', machine: 'a1' }])
+    })
+
     it('otherwise waits until the loss is confirmed, and then unschedules it, so that its return breaks no limit', () => {
       expect(placesOf({ machines, units, unconfirmedMachines: ['a0'] })).toEqual({ 'db@1': 'a0' })
       expect(placesOf({ machines, units })).toEqual({ 'db@2': 'a1', 'db@3': 'b1' })
@@ -208,6 +224,7 @@ describe('bad input', () => {
 
   it.each<[object, string]>([
     [{ cordoned: true }, 'isCordoned'],
+    [{ isCordoned: 'true' }, 'isCordoned: true'],
     [{ capacty: {} }, 'did you mean “capacity”'],
     [{ metadata: { rack: 1 } }, "rack: '1'"],
     [{ id: undefined }, "id: 'm1'"],

@@ -10,6 +10,7 @@ import { findMachineOfCycles, indexCompanions, isTargetState } from '@cluster/sc
 import {
   hashOptions,
   parseUnitFile,
+  readFleetSettings,
   renderOptions,
   type UnitFileText,
   type UnitOption,
@@ -133,8 +134,13 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
   }
   const cycle = newCycle(steps)
   if (cycle !== undefined) return { notices, outcome: err(cycle) }
+  // The engine may place a unit as soon as it is sent, so the higher priorities come first.
+  const priorities = new Map(steps.map((step) => [step, priorityOf(unitAfter(step))]))
+  steps.sort((one, other) => (priorities.get(other) ?? 0) - (priorities.get(one) ?? 0))
   return { notices: input.verb === 'submit' ? notices : [...notices, ...dataNotices(steps)], outcome: ok(steps) }
 }
+
+const priorityOf = ({ name, options }: FleetUnit): number => readFleetSettings(name, options).priority ?? 0
 
 const unitAfter = (step: SubmissionStep): FleetUnit =>
   step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }

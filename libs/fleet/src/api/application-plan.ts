@@ -139,12 +139,19 @@ export async function planInCluster(
   if (isForced) return { ...plan, groups, preferredMachines }
 
   // A running instance is never evicted for its needs or limits, so only a new placement shows whether new ones fit.
-  const state = toSchedulerState(after)
+  const proposedState = toSchedulerState(after)
+  const hasNewLimit = ({ name, settings }: Unit): boolean =>
+    view.units.has(name) && JSON.stringify(settings?.maxPer) !== JSON.stringify(view.units.get(name)?.settings?.maxPer)
+  // The instances that this revision removes do not count against its new limits.
+  const limited = new Set(proposedState.units.filter(hasNewLimit).map(({ name }) => groupOf(name)))
+  const state = {
+    ...proposedState,
+    units: proposedState.units.filter(({ name }) => instances.has(name) || !limited.has(groupOf(name))),
+  }
   const isOvercommitted = createOvercommitCheck(after)
   const needsMore = (unit: Unit): boolean => affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit)
   const overLimit = new Set(findExceededLimits(state).map(({ unit }) => unit))
-  const exceedsNewLimit = ({ name, settings }: Unit): boolean =>
-    overLimit.has(name) && JSON.stringify(settings?.maxPer) !== JSON.stringify(view.units.get(name)?.settings?.maxPer)
+  const exceedsNewLimit = (unit: Unit): boolean => overLimit.has(unit.name) && hasNewLimit(unit)
   const mayNotFit = (unit: Unit): boolean => (needsMore(unit) && isOvercommitted(unit)) || exceedsNewLimit(unit)
   const units = state.units.map((unit) =>
     unit.machine !== undefined && mayNotFit(unit) ? { ...unit, machine: undefined } : unit,
@@ -241,7 +248,9 @@ function noMachineRefusal(
     groupBy(machines, ({ verdict }) => verdictText(verdict)),
     ([text, all]) => `${all.length > 1 ? `${all.length} machines` : all[0]?.machine}: ${text}`,
   )
-  const advice = adviceOnHome(first)
+  const advice = adviceOnHome(first, (machine) =>
+    planner.failedRules(first, machine).some(({ kind }) => kind === 'max-per'),
+  )
   return {
     kind: 'no-machine',
     text: `${first}${others.length === 0 ? '' : ` and ${others.length} more`} would fit on no machine`,

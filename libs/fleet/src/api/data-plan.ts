@@ -126,11 +126,14 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     },
 
     /** What to add to the refusal of a unit that fits nowhere, if it has a home. */
-    adviceOnHome(name: string): { readonly reasons: readonly string[]; readonly hint: string } | undefined {
+    adviceOnHome(
+      name: string,
+      isAtLimit: (machine: string) => boolean,
+    ): { readonly reasons: readonly string[]; readonly hint: string } | undefined {
       const [home, group] = [homeOf(name), withCompanions(after, name).flatMap((each) => after.units.get(each) ?? [])]
       if (home === undefined) return undefined
       const fits = (machine: ReturnType<typeof toSchedulerMachine>): boolean =>
-        !machine.isCordoned && group.every((unit) => isEligibleMachine(unit, machine))
+        !machine.isCordoned && !isAtLimit(machine.id) && group.every((unit) => isEligibleMachine(unit, machine))
       const fitting = [...view.machines.values()].map(toSchedulerMachine).filter(fits)
       const to = fitting.find(({ id }) => id !== home)?.id
       const holders = group.flatMap(({ name: unit }) => {

@@ -111,15 +111,13 @@ function placeTogether(
   const isTiedByUser = units.every(
     ({ name, path }) => !isQuadletFile(path) && (name === leader || placement.get(name)?.length === 0),
   )
-  // A follower can be placed only after its leader, so its priority would have no effect unless they share it.
-  const priorities = units.flatMap(({ name, options }) => readFleetSettings(name, options).priority ?? [])
   problems.push(...checkColocation(units, sources), ...warnOfTiedTemplates(units, leader))
   return tied.map((unit) => ({
     name: unit.name,
     lines: [
       ...instancePeerLines(unit, groups),
       ...(isTiedByUser ? [] : (placement.get(unit.name) ?? [])),
-      ...(hasFleetKey(unit, 'Priority') || priorities.length === 0 ? [] : [`Priority=${Math.max(...priorities)}`]),
+      ...sharedRuleLines(unit, units, leader),
       ...(unit.name === leader ? companionPortLines(units.filter(({ name }) => name !== leader)) : []),
     ],
     sticky: sticky.get(unit.name) ?? [],
@@ -127,6 +125,26 @@ function placeTogether(
     keepsData: withData.has(unit.name),
     isAnchored: companions.some((name) => withData.has(name)),
   }))
+}
+
+/**
+ * The leader is placed first, and before its followers exist. So it gets their highest `Priority=` and their lowest
+ * `MaxPer=`. A follower without a priority gets that one too, because the others may not start without it.
+ */
+function sharedRuleLines(unit: Draft, all: readonly Draft[], leader: string): readonly string[] {
+  const own = readFleetSettings(unit.name, unit.options)
+  const settings = all.map(({ name, options }) => readFleetSettings(name, options))
+  const highest = Math.max(...settings.map(({ priority = 0 }) => priority))
+  const isRaised = highest > (own.priority ?? 0) && (own.priority === undefined || unit.name === leader)
+  const limits = new Map<string, number>()
+  for (const [key, limit] of settings.flatMap(({ maxPer }) => Object.entries(maxPer)))
+    limits.set(key, Math.min(limit, limits.get(key) ?? limit))
+  const lowered =
+    unit.name === leader && leader.includes('@') ? [...limits].filter(([key, limit]) => own.maxPer[key] !== limit) : []
+  return [
+    ...(isRaised && highest > 0 ? [`Priority=${highest}`] : []),
+    ...lowered.map(([key, limit]) => `MaxPer=${key}=${limit}`),
+  ]
 }
 
 /**

@@ -73,7 +73,11 @@ export function planApplication(
   const context = contextOf(name, application)
   // The home unit is created first, so that the engine knows its home when it places the unit that it follows.
   const rankOf = (group: GroupSpecs): number => (group.name === homeUnitOf(name) ? 0 : 1)
-  const specs = groupSpecs(round, application, contents).toSorted((one, other) => rankOf(one) - rankOf(other))
+  // The engine may place a unit as soon as it is created, so the higher priorities come first.
+  const priorityOf = ({ goal }: GroupSpecs): number => (goal && settingsOf(goal.text).priority) ?? 0
+  const specs = groupSpecs(round, application, contents).toSorted(
+    (one, other) => rankOf(one) - rankOf(other) || priorityOf(other) - priorityOf(one),
+  )
   const foreign = new Map(
     specs.flatMap((group) => foreignUnit(round, name, group).map((failure) => [group.name, failure])),
   )

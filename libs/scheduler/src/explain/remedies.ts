@@ -35,8 +35,6 @@ export type RemedyAction =
   | { readonly kind: 'change-port'; readonly unit: string; readonly port: string }
   /** Lowers some needs of `unit` to the largest amounts that fit. `lines` say so in `[X-Fleet]`. */
   | { readonly kind: 'lower-needs'; readonly unit: string; readonly needs: Amounts; readonly lines: readonly string[] }
-  /** Raises the limit of `MaxPer=` for `key` to `limit`. */
-  | { readonly kind: 'raise-limit'; readonly unit: string; readonly key: string; readonly limit: number }
   /** Raises some amounts of the machine by `added`, to `capacity`. */
   | { readonly kind: 'add-capacity'; readonly machine: string; readonly added: Amounts; readonly capacity: Amounts }
   /**
@@ -54,7 +52,7 @@ export type RemedyAction =
 
 /** A suggested action that a dry run has shown to place the unit. */
 export type Remedy = RemedyAction & {
-  /** The size of the change: the number of labels for `relabel`, the increase for `raise-limit`, otherwise 1. */
+  /** The size of the change: the number of labels for `relabel`, otherwise 1. */
   readonly size: number
   /** The action as a change for the planner. The ID of an added machine is a placeholder. */
   readonly change: ClusterChange
@@ -107,7 +105,6 @@ function takeOfEveryKind<Item extends RemedyAction>(items: readonly Item[], coun
 /** Equal for ideas that the user would see as one piece of advice. */
 function causeOf(idea: Idea): string {
   if (idea.kind === 'drop-conflict') return `${groupNameOf({ name: idea.unit }) ?? idea.unit} ${idea.globs.join(' ')}`
-  if (idea.kind === 'raise-limit') return `${idea.kind} ${idea.key}`
   return idea.kind === 'add-machine' || idea.kind === 'add-capacity' ? idea.kind : remedyText(idea)
 }
 
@@ -144,8 +141,6 @@ export function remedyText(repair: RemedyAction): string {
       return `give ${repair.unit} another port than ${repair.port}, such as Port=auto`
     case 'lower-needs':
       return `lower the needs of ${repair.unit} to ${repair.lines.join(' and ')}`
-    case 'raise-limit':
-      return `raise the limit of ${repair.unit} to MaxPer=${repair.key}=${repair.limit}`
     case 'add-capacity':
       return `add ${amountTexts(repair.added).join(' and ')} to ${repair.machine}`
     case 'add-machine': {
@@ -176,7 +171,6 @@ const order = [
   'lower-needs',
   'add-capacity',
   'add-machine',
-  'raise-limit',
 ] as const satisfies readonly Remedy['kind'][]
 
 function bySize(one: Remedy, other: Remedy): number {
@@ -194,9 +188,10 @@ function bySize(one: Remedy, other: Remedy): number {
 /** The candidate changes without duplicates: by kind, then for the machines that fail the fewest rules, then by size. */
 function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   const trials = planner.machines().map((machine) => ({ machine, failed: planner.failedRules(unit.name, machine.id) }))
+  const domains = openDomains(unit, trials)
   const ideas = new Map<string, { readonly idea: Idea; readonly failures: number }>()
   for (const { machine, failed } of trials) {
-    const idea = failed[0] && ideaFor(unit, failed[0], machine, planner)
+    const idea = failed[0] && ideaFor(unit, failed[0], machine, planner, domains)
     if (idea === undefined) continue
     // Dropping a glob costs a step per unit that it matches, and is one change for all these units.
     const key = remedyText(idea.kind === 'drop-conflict' ? { ...idea, other: '' } : idea)
@@ -260,11 +255,21 @@ function enlarge(planner: Planner, together: readonly Unit[], machine: Machine) 
   })
 }
 
-function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unitByName }: Planner): Idea | undefined {
+/** @param domains see `openDomains` */
+function ideaFor(
+  unit: Unit,
+  verdict: PlacementVerdict,
+  machine: Machine,
+  { unitByName }: Planner,
+  domains: Machine['metadata'],
+): Idea | undefined {
   const { requirements } = unit
   switch (verdict.kind) {
     case 'cordoned': {
-      const change = { kind: 'put-machine', machine: { ...machine, isCordoned: false } } as const
+      const change = {
+        kind: 'put-machine',
+        machine: { ...machine, isCordoned: false, ...(machine.isDrained && { isDrained: false }) },
+      } as const
       return { kind: 'uncordon', machine: machine.id, size: 1, change }
     }
     case 'metadata': {
@@ -314,12 +319,16 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       return { kind: 'change-port', unit: unit.name, port: verdict.port, size: 1, change }
     }
     case 'max-per': {
-      const { settings } = unit
-      if (settings === undefined || verdict.value === undefined) return undefined
-      const { key, count } = verdict
-      const maxPer = { ...settings.maxPer, [key]: count + 1 }
-      const change = { kind: 'put-unit', unit: { ...unit, settings: { ...settings, maxPer } } } as const
-      return { kind: 'raise-limit', unit: unit.name, key, limit: count + 1, size: count + 1 - verdict.limit, change }
+      // A label does not carry a machine to another rack, so only one that has none gets this advice.
+      if (verdict.value !== undefined) return undefined
+      const metadata = Object.fromEntries(
+        Object.entries(domains).filter(([key]) => domainOf(machine, key) === undefined),
+      )
+      const change = {
+        kind: 'put-machine',
+        machine: { ...machine, metadata: { ...machine.metadata, ...metadata } },
+      } as const
+      return { kind: 'relabel', machine: machine.id, metadata, size: Object.keys(metadata).length, change }
     }
     case 'resource':
     case 'filter':

@@ -97,14 +97,12 @@ export function createClusterModel(
     entry.liveMachine = machine
     machine.units.add(entry)
     machines.changeLoad(machine, 1, entry)
-    domains.enter(entry, machine.machine)
     dirty.entered(machine, entry)
   }
   function leave(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = undefined
     machine.units.remove(entry)
     machines.changeLoad(machine, -1, entry)
-    domains.leave(entry, machine.machine)
     dirty.left(machine, entry)
   }
   function move(
@@ -115,7 +113,7 @@ export function createClusterModel(
     const from = entry.machine
     const before = entry.liveMachine
     if (before !== undefined) leave(before, entry)
-    else if (from !== undefined || after === undefined) domains.leave(entry)
+    domains.touch(entry, (from ?? entry.storedMachine) !== undefined)
     entry.machine = id
     if (entry.role !== 'scheduled') return
     dirty.moved(entry, from)
@@ -136,7 +134,7 @@ export function createClusterModel(
 
   function settleIn(entry: UnitEntry): void {
     const { machine: id, role } = entry
-    domains.add(entry)
+    domains.touch(entry, false)
     if (id !== undefined) review.add(entry)
     else if (role === 'scheduled') waiting.add(entry)
     const machine = role === 'scheduled' && id !== undefined ? machines.byId(id) : undefined
@@ -149,7 +147,7 @@ export function createClusterModel(
     if (machine !== undefined) leave(machine, entry)
     else if (entry.role === 'scheduled' && entry.machine === undefined) waiting.remove(entry)
     units.remove(entry)
-    domains.remove(entry)
+    domains.touch(entry, true)
     dirty.forget(entry)
     stored.remove(entry)
     if (entry.role === 'global') globals.remove(entry)
@@ -183,11 +181,7 @@ export function createClusterModel(
 
   function putMachine(machine: Machine): void {
     const known = machines.byId(machine.id)
-    if (known !== undefined) {
-      for (const member of known.units.scheduled) domains.leave(member, known.machine)
-      machines.relabel(known, machine)
-      for (const member of known.units.scheduled) domains.enter(member, machine)
-    }
+    if (known !== undefined) machines.relabel(known, machine)
     const entry = known ?? machines.join(machine)
     dirty.machinesChanged()
     entry.version++
@@ -198,6 +192,7 @@ export function createClusterModel(
     globals.fill(entry)
     for (const member of entry.units.members) {
       review.add(member)
+      domains.touch(member, true)
       dirty.wakeFollowers(member.followers, entry)
     }
     waiting.wakeByMachine(entry, (requirement) => machines.meets(entry, requirement))
@@ -212,7 +207,7 @@ export function createClusterModel(
       dirty.machinesChanged()
       for (const member of members) {
         member.liveMachine = undefined
-        domains.leave(member, entry.machine)
+        domains.touch(member, true)
       }
       waiting.wakeByMachineId(id)
     }

@@ -3,7 +3,7 @@
  * incremental plan visits only those units.
  */
 
-import { conflictBetween, type MachineEntry, replacesRelation, type UnitEntry } from './entries.ts'
+import { compareByQueueOrder, conflictBetween, type MachineEntry, replacesRelation, type UnitEntry } from './entries.ts'
 import { createPendingQueue } from './pending-queue.ts'
 import { createWorkQueue } from './work-queue.ts'
 
@@ -15,7 +15,7 @@ export type DirtyUnits = Pick<DirtyUnitTracker, 'review' | 'replaced' | 'waiting
 /** @param hasOwnFilters the caller's filters may let any unit pass after any change on a machine */
 export function createDirtyUnitTracker(hasOwnFilters: boolean) {
   const review = createWorkQueue()
-  const replaced = createWorkQueue()
+  const replaced = createWorkQueue(compareByQueueOrder)
   const waiting = createPendingQueue(hasOwnFilters)
   const stuck = new Map<UnitEntry, string>()
   let silence = 0

@@ -1,9 +1,16 @@
 /** Counts the instances of a group in a domain, for `MaxPer=`. A small group is scanned, and a large one indexed. */
-import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude/internal'
 import type { Machine } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import { countsWhileAbsent, domainOf, keepsLostPlace, type ReachedLimit } from '../rules/max-per.ts'
-import { findFirstUnitByName, type InstanceGroup, type UnitEntry } from './entries.ts'
+import {
+  anyDomain,
+  type Domain,
+  domainOf,
+  domainWhileAbsent,
+  keepsLostPlace,
+  type ReachedLimit,
+} from '../rules/max-per.ts'
+import { type DomainMembers, findFirstUnitByName, type InstanceGroup, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 import type { UnitTable } from './unit-table.ts'
 
@@ -19,38 +26,78 @@ export function createDomainCounts(
   policy: Policy,
   onRelease: (group: string) => void,
 ) {
-  function isIn({ unit, liveMachine, machine, storedMachine }: UnitEntry, key: string, value: string): boolean {
-    if (liveMachine !== undefined) return domainOf(liveMachine.machine, key) === value
+  function domainOfMember({ unit, liveMachine, machine, storedMachine }: UnitEntry, key: string): Domain | undefined {
+    if (liveMachine !== undefined) return domainOf(liveMachine.machine, key)
     const id = machine ?? storedMachine
-    if (id === undefined || machines.byId(id) !== undefined) return false
-    return (machine !== undefined || keepsLostPlace(unit, id, policy)) && countsWhileAbsent(unit, id, key, value)
+    if (id === undefined || machines.byId(id) !== undefined) return undefined
+    return machine !== undefined || keepsLostPlace(unit, id, policy) ? domainWhileAbsent(unit, id, key) : undefined
   }
-  /** The members in a domain are all of `live`, and those of `others` that pass `isIn`. */
-  function candidatesIn(group: InstanceGroup, key: string, value: string) {
-    const { members } = group
-    group.isLimited = true
-    if (group.index === undefined && members.size <= scannedMax) return { live: none, others: members }
-    group.index ??= { absent: new Set(members), live: new Map() }
-    const { absent, live } = group.index
-    for (const member of absent) {
-      if (member.liveMachine !== undefined || (member.machine ?? member.storedMachine) === undefined)
-        absent.delete(member)
+
+  /** The index of a key, with all changes filed. */
+  function cellsOf(group: InstanceGroup, key: string): ReadonlyMap<Domain, DomainMembers> {
+    group.index ??= { stale: new Set(), byKey: new Map() }
+    const { stale, byKey } = group.index
+    const index = getOrCreate(byKey, key, () => {
+      for (const member of group.members) stale.add(member)
+      return { filed: new Map(), cells: new Map() }
+    })
+    if (stale.size === 0) return index.cells
+    for (const [name, { filed, cells }] of byKey) {
+      for (const member of stale) {
+        if (filed.get(member)?.delete(member)) filed.delete(member)
+        const domain = group.members.has(member) ? domainOfMember(member, name) : undefined
+        if (domain === undefined) continue
+        const { live, absent } = getOrCreate(
+          cells,
+          domain,
+          (): DomainMembers => ({ live: new Set(), absent: new Set() }),
+        )
+        filed.set(member, (member.liveMachine === undefined ? absent : live).add(member))
+      }
     }
-    return { live: getOrCreate(live, key, () => indexByDomain(members, key)).get(value), others: absent }
+    stale.clear()
+    return index.cells
   }
-  /** The number of a group's instances in a domain, without `except`. */
-  function countIn(group: InstanceGroup | undefined, key: string, value: string, except?: UnitEntry): number {
+
+  /** An absent instance that stays in its domain adds nothing to it, so the other absent ones do not hold it up. */
+  const staysIn = (entry: UnitEntry | undefined, key: string, value: string): boolean =>
+    entry?.storedMachine !== undefined && entry.liveMachine === undefined && domainOfMember(entry, key) === value
+
+  function countsIn(member: UnitEntry, key: string, value: string, countsAbsent: boolean): boolean {
+    const domain = countsAbsent || member.liveMachine !== undefined ? domainOfMember(member, key) : undefined
+    return domain === value || domain === anyDomain
+  }
+
+  /** Sets that hold the instances of a large group in a domain, each once. */
+  function setsIn(group: InstanceGroup, key: string, value: string, countsAbsent: boolean) {
+    const cells = cellsOf(group, key)
+    const cell = cells.get(value)
+    return countsAbsent ? [cell?.live, cell?.absent, cells.get(anyDomain)?.absent] : [cell?.live]
+  }
+
+  const isScanned = ({ index, members }: InstanceGroup): boolean => index === undefined && members.size <= scannedMax
+
+  /** The number of a group's instances in a domain, as they count against `arriving`. */
+  function countIn(group: InstanceGroup | undefined, key: string, value: string, arriving?: UnitEntry): number {
     if (group === undefined) return 0
-    const { live, others } = candidatesIn(group, key, value)
-    let count = live.size - Number(except?.liveMachine !== undefined && live.has(except))
-    for (const member of others) if (member !== except && isIn(member, key, value)) count++
+    group.isLimited = true
+    const countsAbsent = !staysIn(arriving, key, value)
+    let count = 0
+    if (isScanned(group)) {
+      for (const member of group.members) if (member !== arriving && countsIn(member, key, value, countsAbsent)) count++
+      return count
+    }
+    for (const set of setsIn(group, key, value, countsAbsent))
+      if (set !== undefined) count += set.size - Number(arriving !== undefined && set.has(arriving))
     return count
   }
-  function update(entry: UnitEntry, machine: Machine, method: 'add' | 'delete'): void {
-    for (const [key, byValue] of entry.group?.index?.live ?? []) {
-      const value = domainOf(machine, key)
-      if (value !== undefined) byValue[method](value, entry)
-    }
+
+  function firstIn(group: InstanceGroup, key: string, value: string, arriving: UnitEntry): UnitEntry | undefined {
+    const countsAbsent = !staysIn(arriving, key, value)
+    const candidates = isScanned(group)
+      ? group.members
+      : setsIn(group, key, value, countsAbsent).flatMap((set) => [...(set ?? [])])
+    return findFirstUnitByName(candidates, (other) => other !== arriving && countsIn(other, key, value, countsAbsent))
   }
 
   return {
@@ -71,41 +118,17 @@ export function createDomainCounts(
         const group = groupOf(entry)
         const count = countIn(group, key, value, entry)
         if (group === undefined || count < limit) return []
-        const { live, others } = candidatesIn(group, key, value)
-        const first = findFirstUnitByName([...live, ...others], (other) => other !== entry && isIn(other, key, value))
-        return { key, limit, value, count, unit: first?.unit.name }
+        return { key, limit, value, count, unit: firstIn(group, key, value, entry)?.unit.name }
       }),
-    /** Registers a new unit, before it enters a machine. */
-    add: (entry: UnitEntry): void => void entry.group?.index?.absent.add(entry),
-    /** Forgets a unit, after it has left its machine. */
-    remove(entry: UnitEntry): void {
-      if (!entry.group?.isLimited) return
-      entry.group.index?.absent.delete(entry)
-      onRelease(entry.group.name)
-    },
-    enter(entry: UnitEntry, machine: Machine): void {
-      if (!entry.group?.isLimited) return
-      update(entry, machine, 'add')
-      // The unit may have counted on an absent machine until now.
-      if (entry.storedMachine !== undefined) onRelease(entry.group.name)
-    },
-    /** @param machine absent if the unit was on no live machine */
-    leave(entry: UnitEntry, machine?: Machine): void {
-      if (!entry.group?.isLimited) return
-      if (machine !== undefined) update(entry, machine, 'delete')
-      entry.group.index?.absent.add(entry)
-      onRelease(entry.group.name)
+    /**
+     * Notes that a unit was added, moved or removed, or that its machine has changed.
+     * @param mayRelease whether it may have counted somewhere until now
+     */
+    touch(entry: UnitEntry, mayRelease: boolean): void {
+      const { group } = entry
+      if (group === undefined || !group.isLimited) return
+      group.index?.stale.add(entry)
+      if (mayRelease) onRelease(group.name)
     },
   }
 }
-
-function indexByDomain(members: Iterable<UnitEntry>, key: string): SetMultimap<string, UnitEntry> {
-  const byValue = new SetMultimap<string, UnitEntry>()
-  for (const member of members) {
-    const value = member.liveMachine && domainOf(member.liveMachine.machine, key)
-    if (value !== undefined) byValue.add(value, member)
-  }
-  return byValue
-}
-
-const none: ReadonlySet<UnitEntry> = new Set()

@@ -3,8 +3,9 @@
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
 
-import { compareUtf8, type SetMultimap } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude/internal'
 import type { Amounts, Machine, Unit } from '../model.ts'
+import type { Domain } from '../rules/max-per.ts'
 import type { InternedRequirements } from './shape.ts'
 
 export type UnitEntry = {
@@ -44,11 +45,17 @@ export type InstanceGroup = {
 }
 
 export type DomainIndex = {
-  /** A superset of the members that are assigned to a machine which is drained or down. */
-  readonly absent: Set<UnitEntry>
-  /** By key and value, the members on live machines. A key is indexed from its first use on. */
-  readonly live: Map<string, SetMultimap<string, UnitEntry>>
+  /** The members that have changed since they were filed. */
+  readonly stale: Set<UnitEntry>
+  /** A key is indexed from its first use on. */
+  readonly byKey: Map<
+    string,
+    { readonly filed: Map<UnitEntry, Set<UnitEntry>>; readonly cells: Map<Domain, DomainMembers> }
+  >
 }
+
+/** The instances of a group in one domain: on live machines, and on those that are drained or down. */
+export type DomainMembers = { readonly live: Set<UnitEntry>; readonly absent: Set<UnitEntry> }
 
 export type MachineEntry = {
   machine: Machine

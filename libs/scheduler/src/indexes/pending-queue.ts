@@ -5,6 +5,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude/internal'
+import type { Policy } from '../policy.ts'
 import { compareByQueueOrder, type MachineEntry, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 import type { InternedRequirements, MetadataRequirement } from './shape.ts'
@@ -44,7 +45,7 @@ export function createPendingQueue(hasOwnFilters: boolean) {
   const byMachineId = new SetMultimap<string, Queue>()
   /** The queues that wait for room, or for a filter of the caller. */
   const watchers = new Set<Queue>()
-  /** By the group that their `MaxPer=` counts. */
+  /** The queues that have fitted no machine, by the group that their `MaxPer=` counts. */
   const limited = new SetMultimap<string, Queue>()
   let pass: Pass | undefined
 
@@ -60,6 +61,7 @@ export function createPendingQueue(hasOwnFilters: boolean) {
   }
   const index = (queue: Queue): void => {
     if (hasOwnFilters || queue.shape.needs.length > 0) watchers.add(queue)
+    if (queue.shape.maxPer !== undefined) limited.add(queue.shape.maxPer.group, queue)
     if (queue.isIndexed) return
     queue.isIndexed = true
     const { shape } = queue
@@ -67,7 +69,6 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     for (const glob of shape.matchedBy) matched.add(glob, queue)
     if (shape.machineOf.length === 0) alone.add(queue)
     if (shape.machineId !== undefined) byMachineId.add(shape.machineId, queue)
-    if (shape.maxPer !== undefined) limited.add(shape.maxPer.group, queue)
   }
   const close = (queue: Queue): void => {
     const { shape } = queue
@@ -163,7 +164,10 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     },
     /** Marks for a retry the pending units whose `MaxPer=` counts this group. */
     wakeByGroup(group: string): void {
-      for (const queue of limited.get(group)) wakeQueueForAll(queue)
+      for (const queue of limited.get(group)) {
+        limited.delete(group, queue)
+        wakeQueueForAll(queue)
+      }
     },
     /** Whether any pending unit is marked for a retry. */
     isAwake: (): boolean => awake.size > 0,
@@ -203,9 +207,9 @@ export function createPendingQueue(hasOwnFilters: boolean) {
     /**
      * Yields, in queue order, the pending units that may fit a machine. Units with equal requirements are
      * skipped together once no machine fits them, until a machine becomes a candidate again. If that happens after their
-     * turn, they get another one before any unit of a lower priority.
+     * turn, they get another one before any unit of a lower priority, unless the policy plans only one round.
      */
-    *inOrder(): Generator<UnitEntry, void, undefined> {
+    *inOrder(rounds: Policy['rounds']): Generator<UnitEntry, void, undefined> {
       const heap = createEntryHeap<Queue>(compareByQueueOrder)
       for (const queue of awake) {
         const first = queue.entries.after(undefined)
@@ -214,7 +218,7 @@ export function createPendingQueue(hasOwnFilters: boolean) {
       pass = { heap, cursor: undefined, passed: [], passedPriority: lowest }
       for (let next = heap.pop(); next !== undefined; ) {
         const { entry, item: queue } = next
-        if (pass.passedPriority > entry.priority) {
+        if (pass.passedPriority > entry.priority && rounds !== 'one') {
           rewind(pass, entry.priority)
           next = heap.pushAndPop(entry, queue)
           continue

@@ -1,11 +1,11 @@
 /**
- * A set of units that the planner must check again, visited in name order. Checking only these gives the same plan as
+ * A set of units that the planner must check again, visited in order. Checking only these gives the same plan as
  * checking all units, because no change has affected the others.
  */
 import { compareByName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 
-export function createWorkQueue() {
+export function createWorkQueue(compare = compareByName) {
   const members = new Set<UnitEntry>()
   /** Units that were added during the current visit. */
   const late: UnitEntry[] = []
@@ -19,21 +19,20 @@ export function createWorkQueue() {
     delete: (entry: UnitEntry): void => void members.delete(entry),
     clear: (): void => members.clear(),
     /**
-     * Visits the members in name order. A unit that is added meanwhile is visited too, unless the pass is already past
-     * its name. Visiting does not remove a member.
+     * Visits the members in order. A unit that is added meanwhile is visited too, unless the pass is already past
+     * it. Visiting does not remove a member.
      */
     inOrder(visit: (entry: UnitEntry) => void): void {
       if (members.size === 0) return
-      const sorted = [...members].sort(compareByName)
+      const sorted = [...members].sort(compare)
       /** Created on demand, because most passes add no unit. */
       let additions: EntryHeap<undefined> | undefined
       let index = 0
       let addition: ReturnType<EntryHeap<undefined>['pop']>
-      const isPassed = (entry: UnitEntry, cursor: UnitEntry): boolean => compareByName(entry, cursor) <= 0
+      const isPassed = (entry: UnitEntry, cursor: UnitEntry): boolean => compare(entry, cursor) <= 0
       for (;;) {
         const regular = sorted[index]
-        const isRegular =
-          regular !== undefined && (addition === undefined || compareByName(regular, addition.entry) <= 0)
+        const isRegular = regular !== undefined && (addition === undefined || compare(regular, addition.entry) <= 0)
         const entry = isRegular ? regular : addition?.entry
         if (entry === undefined) return
         if (isRegular) index++
@@ -43,7 +42,7 @@ export function createWorkQueue() {
         visit(entry)
         isVisiting = false
         if (late.length === 0) continue
-        additions ??= createEntryHeap(compareByName)
+        additions ??= createEntryHeap(compare)
         for (const each of late) if (!isPassed(each, entry)) additions.push(each, undefined)
         late.length = 0
         if (addition !== undefined) additions.push(addition.entry, undefined)

@@ -19,43 +19,54 @@ export function findGroupLimits({ units }: ClusterModel): GroupLimits {
   return all
 }
 
+/** The instances of one group in one domain. A machine that lacks the key has no room. */
+type Cell = { count: number; readonly limit: number }
+
 /** Tracks what moves change in the domains. The model has every group at its origin. */
 export function createMoveLimits({ machines, domains }: ClusterModel, limits: GroupLimits) {
   const moved = new Set<MoveGroup>()
-  const changes = new Map<string, number>()
+  const cells = new Map<string, Cell>()
+  const known = new Map<MoveGroup, Map<number, readonly Cell[]>>()
 
-  const cellsOf = ({ entries }: MoveGroup, index: number) => {
+  const findCells = ({ entries }: MoveGroup, index: number): readonly Cell[] => {
     const machine = machines.inOrder[index]?.machine
     assert(machine !== undefined, 'a move names machines of the model')
     return entries.flatMap(({ group }) =>
       Array.from(limits.get(group) ?? [], ([key, limit]) => {
         const value = domainOf(machine, key)
-        return { group, key, value, limit, id: JSON.stringify([group?.name, key, value]) }
+        return getOrCreate(cells, JSON.stringify([group?.name, key, value]), () =>
+          value === undefined
+            ? { count: 0, limit: Number.NEGATIVE_INFINITY }
+            : { count: domains.countIn(group, key, value), limit },
+        )
       }),
     )
   }
-  const isLimited = ({ entries }: MoveGroup): boolean =>
-    limits.size > 0 && entries.some(({ group }) => limits.has(group))
-  /** Makes a move, or takes it back. */
-  const toggle = ({ group, to }: GroupMove): void => {
-    if (!isLimited(group)) return
-    const sign = moved.delete(group) ? -1 : 1
-    if (sign > 0) moved.add(group)
-    for (const { id } of cellsOf(group, group.origin)) changes.set(id, (changes.get(id) ?? 0) - sign)
-    for (const { id } of cellsOf(group, to)) changes.set(id, (changes.get(id) ?? 0) + sign)
+  const cellsOf = (group: MoveGroup, index: number): readonly Cell[] =>
+    getOrCreate(
+      getOrCreate(known, group, () => new Map<number, readonly Cell[]>()),
+      index,
+      () => findCells(group, index),
+    )
+  const shift = ({ group, to }: GroupMove, by: number): void => {
+    for (const cell of cellsOf(group, group.origin)) cell.count -= by
+    for (const cell of cellsOf(group, to)) cell.count += by
   }
 
   return {
-    toggle,
+    /** Makes a move, or takes it back. */
+    toggle(move: GroupMove): void {
+      if (limits.size === 0) return
+      const isUndone = moved.delete(move.group)
+      if (!isUndone) moved.add(move.group)
+      shift(move, isUndone ? -1 : 1)
+    },
     /** Whether the domains of the destination are within their limits after this further move. */
     allows(move: GroupMove): boolean {
-      if (!isLimited(move.group)) return true
-      toggle(move)
-      const isWithin = cellsOf(move.group, move.to).every(
-        ({ group, key, value, limit, id }) =>
-          value !== undefined && domains.countIn(group, key, value) + (changes.get(id) ?? 0) <= limit,
-      )
-      toggle(move)
+      if (limits.size === 0) return true
+      shift(move, 1)
+      const isWithin = cellsOf(move.group, move.to).every(({ count, limit }) => count <= limit)
+      shift(move, -1)
       return isWithin
     },
   }

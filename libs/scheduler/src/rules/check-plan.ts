@@ -9,9 +9,10 @@ import type { Amounts, ClusterState, Machine, Unit } from '../model.ts'
 import { type CheckedOptions, checkMachine, checkOptions, checkUnitData, rankOnlyOf } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
-import { createLimitCheck, type LimitCheck, type Locator, locateOnLiveMachines } from './check-limits.ts'
+import { createLimitLedgers, type LimitLedger, type Locator, locateOnLiveMachines } from './check-limits.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { indexCompanions, needsPlannedMove } from './constraints.ts'
+import { isClosed } from './drain.ts'
 import { reachedLimitText } from './max-per.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
@@ -110,12 +111,16 @@ function checkArrivals(state: ClusterState, tasks: readonly EngineTask[], after:
   const overtakings: PlanViolation[] = []
   const scene = new Map(sceneOf(state, rules))
   const units = new Map(state.units.map((unit) => [unit.name, unit]))
-  const waiting = rules.policy.rounds === 'one' ? [] : findWaiting(after, rules.policy)
+  const waiting = rules.policy.rounds === 'one' ? [] : findWaiting(state, after, rules.policy)
+  const highest = waiting.reduce((most, unit) => Math.max(most, priorityOf(unit)), Number.NEGATIVE_INFINITY)
   const places = new Map(state.units.map(({ name, machine }) => [name, machine]))
   const locate: Locator = ({ name }) => places.get(name)
   // A unit that moves gives up its domain only when it has found another machine.
   const arriving = new Set(tasks.flatMap(({ kind, unit }) => (kind === 'schedule' ? unit : [])))
   const locateOrOrigin: Locator = (unit) => locate(unit) ?? (arriving.has(unit.name) ? unit.machine : undefined)
+  const openLedger = createLimitLedgers(state, rules.policy)
+  const limits = openLedger(locate)
+  const limitsWithOrigins = openLedger(locateOrOrigin)
   for (const { kind, unit: name, machine } of tasks) {
     const [unit, place] = [units.get(name), scene.get(machine)]
     if (unit !== undefined && place !== undefined) {
@@ -124,25 +129,30 @@ function checkArrivals(state: ClusterState, tasks: readonly EngineTask[], after:
       scene.set(machine, next)
       if (kind === 'schedule') {
         const broken = reportOn({ ...unit, machine })
-        if (checkAdmission(unit, next, locate, broken).length > 0) misfits.add(name)
-        const isOvertaken = (other: Unit) => priorityOf(other) > priorityOf(unit) && fits(other, place, locateOrOrigin)
-        const other = waiting.find(isOvertaken)?.name
+        if (checkAdmission(unit, next, limits, broken).length > 0) misfits.add(name)
+        const isOvertaken = (other: Unit) =>
+          priorityOf(other) > priorityOf(unit) && fits(other, place, limitsWithOrigins)
+        const other = priorityOf(unit) < highest ? waiting.find(isOvertaken)?.name : undefined
         if (other !== undefined) overtakings.push(...broken('priority', `${other} has a higher priority`, other))
       }
     }
     places.set(name, kind === 'schedule' ? machine : undefined)
+    if (unit !== undefined) for (const ledger of [limits, limitsWithOrigins]) ledger.relocate(unit)
   }
   return { misfits, overtakings }
 }
 
 const priorityOf = ({ priority = 0 }: Unit): number => priority
 
-/** The units that should run and have no machine that may be alive. */
-function findWaiting({ machines, units, unconfirmedMachines = [] }: ClusterState, policy: Policy): readonly Unit[] {
-  const alive = new Set([...machines.map(({ id }) => id), ...unconfirmedMachines])
+/** The units of `before` that should run, and have no machine that may be alive `after`. */
+function findWaiting(before: ClusterState, after: ClusterState, policy: Policy): readonly Unit[] {
+  const alive = new Set([...after.machines.map(({ id }) => id), ...(after.unconfirmedMachines ?? [])])
   const isPlaced = ({ machine, constraints }: Unit) =>
     machine !== undefined && (alive.has(machine) || constraints?.isHeld)
-  return units.filter((unit) => !unit.requirements.global && shouldBeScheduled(unit, policy) && !isPlaced(unit))
+  const placed = new Set(after.units.filter(isPlaced).map(({ name }) => name))
+  return before.units.filter(
+    (unit) => !unit.requirements.global && shouldBeScheduled(unit, policy) && !placed.has(unit.name),
+  )
 }
 
 function checkHeld(state: ClusterState, tasks: readonly EngineTask[], policy: Policy): readonly PlanViolation[] {
@@ -185,7 +195,8 @@ function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly
     else problems.push(broken('already-placed', `${unit} is on ${place} already`))
     const target = live.get(machine)
     if (target === undefined) problems.push(broken('machine-gone', `${machine} is not alive`))
-    if (target?.isCordoned === true) problems.push(broken('cordoned', `${machine} takes no further units, nor ${unit}`))
+    if (target !== undefined && isClosed(target))
+      problems.push(broken('cordoned', `${machine} takes no further units, nor ${unit}`))
     return problems
   })
 }
@@ -235,7 +246,7 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
   const { policy } = rules
   const spared = new Set(policy.unconfirmedLoss === 'keep-units' ? state.unconfirmedMachines : [])
   const scene = sceneOf(state, rules)
-  const locate = locateOnLiveMachines(state)
+  const limits = createLimitLedgers(state, policy)(locateOnLiveMachines(state))
   const orphans = policy.staleTargets === 'cleared' ? (state.orphanTargets ?? []) : []
   const ofOrphans = orphans.map(({ unit, machine }): PlanViolation => {
     return { unit, rule: 'orphan-target', machine, message: `${machine} is kept for ${unit}, which does not exist` }
@@ -250,7 +261,7 @@ function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitt
     if (!shouldBeScheduled(unit, policy)) return broken('inactive', 'it should not run')
     const here = scene.get(id)
     if (here !== undefined) {
-      const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, locate, broken) : []
+      const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, limits, broken) : []
       const found = [
         ...checkUnit(unit, here, broken),
         ...unadmitted,
@@ -292,7 +303,7 @@ type Place = {
   readonly present: readonly Unit[]
   readonly filters: readonly Filter[]
   readonly rankOnly: readonly string[]
-  readonly checkLimits: LimitCheck
+  readonly openLedger: (locate: Locator) => LimitLedger
   /** The same machine with other scheduled units. */
   readonly with: (scheduled: readonly Unit[]) => Place
 }
@@ -305,7 +316,7 @@ function sceneOf(state: ClusterState, { policy, filters }: CheckedOptions): Mach
   for (const machine of machines) checkMachine(machine)
   for (const unit of units) checkUnitData(unit)
   const rankOnly = rankOnlyOf(state)
-  const checkLimits = createLimitCheck(state, policy)
+  const openLedger = createLimitLedgers(state, policy)
   const globals = units
     .filter(
       (unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || shouldBeScheduled(unit, policy)),
@@ -321,7 +332,7 @@ function sceneOf(state: ClusterState, { policy, filters }: CheckedOptions): Mach
     present: withGlobals(machine, scheduled, globals),
     filters,
     rankOnly,
-    checkLimits,
+    openLedger,
     with: (others) => placeOf(machine, others),
   })
   return new Map(machines.map((machine) => [machine.id, placeOf(machine, onMachine.get(machine.id) ?? [])]))
@@ -338,16 +349,14 @@ function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: read
 }
 
 /** The rules that a unit must meet only when it arrives. */
-function checkAdmission(unit: Unit, place: Place, locate: Locator, broken: Report): readonly PlanViolation[] {
+function checkAdmission(unit: Unit, place: Place, limits: LimitLedger, broken: Report): readonly PlanViolation[] {
   const needs = hardNeeds(unit.needs, place.rankOnly)
   const allocated: Amounts = needs.length === 0 ? {} : sumNeeds(place.present.filter((other) => other !== unit))
   return [
     ...findShortages(needs, place.machine, allocated).flatMap((each) =>
       broken('resource', shortageText(each), each.resource),
     ),
-    ...place
-      .checkLimits(unit, place.machine, locate)
-      .flatMap((each) => broken('max-per', reachedLimitText(each), each.key)),
+    ...limits.reached(unit, place.machine).flatMap((each) => broken('max-per', reachedLimitText(each), each.key)),
     ...checkFilters(unit, place, 'admitting', broken),
   ]
 }
@@ -422,17 +431,17 @@ function takesAll(place: Place, group: readonly Unit[]): boolean {
   if (group.length === 0) return true
   const locate: Locator = (unit) =>
     place.scheduled.includes(unit) ? place.machine.id : group.includes(unit) ? undefined : unit.machine
-  const next = group.find((unit) => fits(unit, place, locate))
+  const next = group.find((unit) => fits(unit, place, place.openLedger(locate)))
   if (next === undefined) return false
   const others = group.filter((unit) => unit !== next)
   return takesAll(place.with([...place.scheduled, next]), others)
 }
 
-function fits(unit: Unit, place: Place, locate: Locator): boolean {
-  const { id, isCordoned } = place.machine
+function fits(unit: Unit, place: Place, limits: LimitLedger): boolean {
+  const { id } = place.machine
   const { from, to, avoid = [] } = unit.constraints?.move ?? {}
-  if (isCordoned === true || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
+  if (isClosed(place.machine) || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
   const broken = reportOn(unit)
-  if (checkUnit(unit, place, broken).length > 0 || checkAdmission(unit, place, locate, broken).length > 0) return false
+  if (checkUnit(unit, place, broken).length > 0 || checkAdmission(unit, place, limits, broken).length > 0) return false
   return !place.present.some((other) => isConflict(unit, other) || isReplacing(unit, other) || isReplacing(other, unit))
 }

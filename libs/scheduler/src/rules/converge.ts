@@ -97,7 +97,7 @@ function* placeWaiting(draft: DraftPlan): Generator<undefined, void, undefined> 
 function* placeInQueueOrder(draft: DraftPlan): Generator<undefined, void, undefined> {
   const { model } = draft
   let searches = 0
-  for (const entry of model.dirty.waiting.inOrder()) {
+  for (const entry of model.dirty.waiting.inOrder(model.policy.rounds)) {
     const open = [entry]
     for (let next = open.pop(); next !== undefined; next = open.pop()) {
       if (!isPending(next)) continue

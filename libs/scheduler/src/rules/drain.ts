@@ -7,6 +7,9 @@ import type { ClusterState, Machine } from '../model.ts'
 /** Whether the planner is given this machine, which it is unless the machine is drained. */
 export const isNotDrained = ({ isDrained }: Machine): boolean => isDrained !== true
 
+/** Whether a machine takes no further units. */
+export const isClosed = ({ isCordoned, isDrained }: Machine): boolean => isCordoned === true || isDrained === true
+
 /** The cluster state without its drained machines, as the engine plans it. */
 export const withoutDrainedMachines = <UnitData, MachineData>(
   state: ClusterState<UnitData, MachineData>,

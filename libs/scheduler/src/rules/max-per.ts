@@ -24,13 +24,19 @@ export function domainOf({ id, metadata = {} }: Pick<Machine, 'id' | 'metadata'>
   return Object.hasOwn(metadata, key) ? metadata[key] : undefined
 }
 
+/** The domain of an instance whose machine may be anywhere. It counts in every domain. */
+export const anyDomain = Symbol('any domain')
+
+/** Where an instance counts under one key. */
+export type Domain = string | typeof anyDomain
+
 /**
- * Whether a unit counts in a domain while its machine is drained or down: it may be running there, or start again. If
- * its `constraints.host` does not say where that machine is, it counts in every domain.
+ * Where a unit counts while its machine is drained or down: it may be running there, or start again. That is known only
+ * from `constraints.host`.
  */
-export function countsWhileAbsent({ settings, constraints }: Unit, id: string, key: string, value: string): boolean {
-  if (key === 'machine' || settings?.maxPer === undefined || !Object.hasOwn(settings.maxPer, key)) return false
-  return constraints?.host?.id !== id || domainOf(constraints.host, key) === value
+export function domainWhileAbsent({ settings, constraints }: Unit, id: string, key: string): Domain | undefined {
+  if (key === 'machine' || settings?.maxPer === undefined || !Object.hasOwn(settings.maxPer, key)) return undefined
+  return constraints?.host?.id === id ? domainOf(constraints.host, key) : anyDomain
 }
 
 /**

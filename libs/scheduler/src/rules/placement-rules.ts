@@ -16,6 +16,7 @@ import type { Machine, Unit } from '../model.ts'
 import { hasRequiredLabels, missingApiMetadata } from './api-metadata.ts'
 import { movesByStep } from './companions.ts'
 import { isAnchored, isAwayFromHome, runsWithBudget } from './constraints.ts'
+import { isClosed } from './drain.ts'
 import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
 import { amountOf, findShortages, freeAmount } from './resources.ts'
@@ -52,7 +53,7 @@ export const trialOf: Rule<Trial> = (model, entry, machine) => new IndexedCandid
 const isArriving = ({ entry, machine }: Trial): boolean => !entry.isGlobal && entry.machine !== machine.id
 
 const cordonFilter: PlacementFilter = {
-  passes: (trial) => trial.machine.isCordoned !== true || !isArriving(trial),
+  passes: (trial) => !isClosed(trial.machine) || !isArriving(trial),
   explain: () => [{ kind: 'cordoned' }],
 }
 

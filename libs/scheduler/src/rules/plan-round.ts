@@ -20,7 +20,7 @@ export function planRound(draft: DraftPlan): readonly PlanStep[] {
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplacedUnits(draft)
   moveRequestedUnits(draft)
   moveUnitsWithoutLabel(draft)
-  for (const entry of model.dirty.waiting.inOrder()) {
+  for (const entry of model.dirty.waiting.inOrder(model.policy.rounds)) {
     if (!isPending(entry)) continue
     const machine = selectMachine(model, entry)
     if (machine !== undefined) draft.schedule(entry, machine, scheduleReason(storedTargetState(entry.unit)))

@@ -2,7 +2,7 @@
  * Moves the oneshots and the units with a budget that should leave a live machine, because it has lost a label or `Replaces=` names them.
  * As in a drain, such a unit leaves with its companions, and only for a machine that fits them all.
  */
-import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { compareByQueueOrder, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import { withCompanions } from './companions.ts'
 import type { DraftPlan } from './draft.ts'
 import { isOutranked, moveGroup } from './move.ts'
@@ -11,17 +11,19 @@ import { followMachineOfReason, unableToRunReason } from './reason.ts'
 import type { PlacementVerdict } from './verdict.ts'
 
 /**
- * Moves the units that are still on a machine without their labels. They stay in the review queue until they have left.
+ * Moves the units that are still on a machine without their labels, in queue order. They stay in the review queue until they have left.
  * @returns whether any unit moved
  */
 export function moveUnitsWithoutLabel(draft: DraftPlan): boolean {
+  const { model } = draft
+  const verdictOn = (entry: UnitEntry) => entry.liveMachine && missingLabel(model, entry, entry.liveMachine)
   let moved = false
-  draft.forEachToReview((entry) => {
+  for (const entry of [...model.dirty.review.members].filter(verdictOn).sort(compareByQueueOrder)) {
     const machine = entry.liveMachine
-    const verdict = machine && missingLabel(draft.model, entry, machine)
-    if (!verdict || (moved && isOutranked(draft.model, entry))) return
+    const verdict = verdictOn(entry)
+    if (!machine || !verdict || (moved && isOutranked(model, entry))) continue
     if (makePlannedMove(draft, entry, machine, verdict)) moved = true
-  })
+  }
   return moved
 }
 

@@ -17,7 +17,7 @@ import { makePlannedMove } from './planned-moves.ts'
 import { followMachineOfReason, unableToRunReason } from './reason.ts'
 
 /**
- * Moves every replaced unit that fits elsewhere, in name order. Each move separates at least one pair and creates none,
+ * Moves every replaced unit that fits elsewhere, in queue order. Each move separates at least one pair and creates none,
  * so repeated calls terminate.
  * @returns whether any unit moved
  */

@@ -37,8 +37,8 @@ export const placementBugs: readonly PlantedBug[] = [
     about: 'a unit that becomes placeable after its turn waits for the next pass',
     promise: ['libs/scheduler/README.md', 'No unit waits while one of a lower priority takes a place'],
     file: 'libs/scheduler/src/indexes/pending-queue.ts',
-    find: 'if (pass.passedPriority > entry.priority) {',
-    replace: 'if (false) {',
+    find: 'if (pass.passedPriority > entry.priority &&',
+    replace: 'if (false &&',
     test: ['libs/scheduler/test/queue.test.ts', 'goes back to a higher priority'],
   },
   {
@@ -73,8 +73,8 @@ export const placementBugs: readonly PlantedBug[] = [
     about: 'an instance on a drained or lost machine does not count',
     promise: ['docs/resources.md', 'keeps its rack until it has moved'],
     file: 'libs/scheduler/src/rules/max-per.ts',
-    find: '|| domainOf(constraints.host, key) === value',
-    replace: '',
+    find: 'domainOf(constraints.host, key) : anyDomain',
+    replace: 'undefined : anyDomain',
     test: [
       'apps/fleetctl/test/placement-limits.test.ts',
       'gives the rack of a drained or lost instance to no instance that waits',
@@ -88,5 +88,14 @@ export const placementBugs: readonly PlantedBug[] = [
     find: ' || exceedsNewLimit(unit)',
     replace: '',
     test: ['apps/fleetctl/test/placement-limits.test.ts', 'apply refuses a limit that the racks cannot meet'],
+  },
+  {
+    name: 'drain-ignores-priority',
+    about: 'a drain moves the units in the order of their names',
+    promise: ['docs/resources.md', 'A drain moves the higher priorities first'],
+    file: 'libs/fleet/src/leader/placement/placement-queries.ts',
+    find: 'if (higher.length === 0) return false',
+    replace: 'if (higher.length >= 0) return false',
+    test: ['apps/fleetctl/test/placement-limits.test.ts', 'when they must leave'],
   },
 ]

@@ -23,6 +23,7 @@ import { refusalsMax } from './refusals.ts'
 export type MoveOptions = { readonly to?: string | undefined; readonly avoid?: readonly string[] | undefined }
 
 const planners = new WeakMap<ClusterView, Planner>()
+const heldByPlanner = new WeakMap<Planner, readonly NamedMove[]>()
 const changesAhead = new WeakMap<Planner, readonly ClusterChange[]>()
 
 /** The other units that are tied to this one by `MachineOf=`, in either direction and transitively. They move with it. */
@@ -41,7 +42,7 @@ export function isPassedOver(view: ClusterView, policy: Policy, unit: string, ma
 
 /**
  * Whether the engine would carry out a move step: another machine fits the unit and all its companions. A unit with a
- * home moves only to the machine that `move --leave-data` has named.
+ * home moves only to the machine that `move --leave-data` has named. In a drain, higher priorities have precedence.
  */
 export function canMove(view: ClusterView, policy: Policy, unit: string, options: MoveOptions = {}): boolean {
   const { stepRequest, steps } = view.records
@@ -49,8 +50,42 @@ export function canMove(view: ClusterView, policy: Policy, unit: string, options
   const mayLeaveHome = (): boolean =>
     stepRequest.get(unit)?.leavesData === true ||
     [...steps.values()].some((group) => group.steps.some((step) => step.unit === unit && step.to === options.to))
-  return (!hasHome || mayLeaveHome()) && findMoveDestination(view, policy, unit, options) !== undefined
+  const destination = !hasHome || mayLeaveHome() ? findMoveDestination(view, policy, unit, options) : undefined
+  return (
+    destination !== undefined &&
+    (options.to !== undefined || !overtakes(view, plannerOf(view, policy), unit, destination))
+  )
 }
+
+/** Whether a held unit, by going to this machine, would leave no room for a held unit of a higher priority. */
+function overtakes(view: ClusterView, planner: Planner, name: string, destination: string): boolean {
+  const { constraints, priority = 0 } = planner.unitByName(name) ?? {}
+  if (!constraints?.isHeld) return false
+  const own = withCompanions(view, name)
+  const higher = heldMoves(planner).filter(
+    ({ unit }) => (planner.unitByName(unit)?.priority ?? 0) > priority && !own.includes(unit),
+  )
+  if (higher.length === 0) return false
+  const ahead = changesForMoves(view, planner, higher)
+  const arrived = own
+    .flatMap((each) => planner.unitByName(each) ?? [])
+    .map(
+      (unit): ClusterChange => ({ kind: 'put-unit', unit: { ...unit, machine: destination, constraints: undefined } }),
+    )
+  const countMoves = (changes: readonly ClusterChange[]): number =>
+    planner.attempt(changes).moves.filter((move) => higher.some(({ unit }) => unit === move.unit)).length
+  return countMoves([...ahead, ...arrived]) < countMoves(ahead)
+}
+
+/** A move for each unit that is held on a draining machine, and has none yet. */
+const heldMoves = (planner: Planner): readonly NamedMove[] =>
+  getOrCreate(heldByPlanner, planner, () =>
+    planner
+      .state()
+      .units.flatMap(({ name, machine: from, constraints }) =>
+        constraints?.isHeld && constraints.move?.from !== from ? { unit: name, from } : [],
+      ),
+  )
 
 /** The machine to which a move step would take a unit; `undefined` if none fits, or the unit is on no live machine. */
 export function findMoveDestination(view: ClusterView, policy: Policy, unit: string, { to, avoid }: MoveOptions) {
@@ -89,14 +124,14 @@ export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companio
 
 /** The moves and machine losses that have precedence over a spare. */
 function findChangesAhead(view: ClusterView, planner: Planner): readonly ClusterChange[] {
-  const { units, unconfirmedMachines = [] } = planner.state()
-  const held = units.flatMap(({ name, machine: from, constraints }) =>
-    constraints?.isHeld && constraints.move?.from !== from ? { unit: name, from } : [],
-  )
+  const { unconfirmedMachines = [] } = planner.state()
   const requested = [...view.records.stepRequest].flatMap(([name, { kind, machine: from, to }]) =>
     kind === 'move' ? { unit: name, from, to } : [],
   )
-  return [...changesForMoves(view, planner, [...held, ...requested]), ...machineLossChanges(unconfirmedMachines)]
+  return [
+    ...changesForMoves(view, planner, [...heldMoves(planner), ...requested]),
+    ...machineLossChanges(unconfirmedMachines),
+  ]
 }
 
 const plannerOf = (view: ClusterView, policy: Policy): Planner => runSync(planViewYielding(view, policy))
