@@ -24,8 +24,8 @@ const warmUpMs = 3000
 const linesMax = 1000
 const [errorPriority, warningPriority, infoPriority] = [3, 4, 6]
 
-const unresolvedHost = (text: string): string | undefined =>
-  text.includes('.invalid') ? /[\w.-]{1,63}\.invalid\b/.exec(text)?.[0] : undefined
+const unresolvedHost = (unitText: string): string | undefined =>
+  unitText.includes('.invalid') ? /[\w.-]{1,63}\.invalid\b/.exec(unitText)?.[0] : undefined
 
 /** The programs of the units that `systemd` runs. */
 export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
