@@ -21,7 +21,7 @@ import { benchPeers, isSystemName } from './peers/peers.ts'
 import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
 import { benchRollout, rolloutBenchCases } from './rollout/rollout.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
-import { benchScheduler, schedulerBenchCases } from './scheduler/scheduler.ts'
+import { benchScheduler, compareSchedulers, importBaselinePlanner, schedulerBenchCases } from './scheduler/scheduler.ts'
 import { reportSizes } from './sizes/sizes.ts'
 import { benchStart } from './start/start.ts'
 import { benchUnits } from './units/units.ts'
@@ -84,6 +84,7 @@ logs       how soon fleetctl logs -f shows a line, and its rate beside journalct
   --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
+  --baseline DIR  in place of the parts: compare with the planner of another built checkout
   --rounds N      as above
 console    the console in headless Chromium, through fleetctl console, on a large cluster
   --only PART     ${consoleBenchCases.join(', ')}
@@ -215,8 +216,10 @@ const benches: Readonly<Record<string, Bench>> = {
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',
     parts: schedulerBenchCases,
-    run: (only, { rounds }, context) =>
-      benchScheduler({ parts: chosen(schedulerBenchCases, only), rounds, shrink: 1 }, context),
+    run: async (only, { rounds, baseline }, context) =>
+      baseline === undefined
+        ? benchScheduler({ parts: chosen(schedulerBenchCases, only), rounds, shrink: 1 }, context)
+        : compareSchedulers(await importBaselinePlanner(baseline), { rounds, shrink: 1 }, context),
   },
   console: {
     title: 'console: a large cluster in a browser',

@@ -3,7 +3,7 @@ import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { mixedCluster } from '../src/scheduler/clusters.ts'
 import { placeNaively } from '../src/scheduler/naive-planner.ts'
-import { benchScheduler, schedulerBenchCases } from '../src/scheduler/scheduler.ts'
+import { benchScheduler, compareSchedulers, schedulerBenchCases } from '../src/scheduler/scheduler.ts'
 
 it('measures every part', () => {
   const context = { root: '/', folder: tmpdir(), say: () => {} }
@@ -13,6 +13,8 @@ it('measures every part', () => {
   expect(report).toContain('Explaining a unit')
   expect(report).toContain('1 pairs')
   expect(report).toContain('incrementally')
+  expect(report).toContain('a priority and a limit')
+  expect(compareSchedulers(planCluster, { rounds: 2, shrink: 100 }, context)).toContain('2 paired rounds')
 })
 
 it('compares with a planner that places likewise', () => {

@@ -1,5 +1,7 @@
 /** `npm run bench -- scheduler`: how fast the planner places, plans anew, explains and predicts. */
 import { loadavg } from 'node:os'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { createPlanner, defaultPolicy, explain, planCluster } from '@cluster/scheduler'
 import { enumerateLossScenarios, simulateMachineLosses } from '@cluster/scheduler/internal'
 import type { BenchContext } from '../bench.ts'
@@ -42,6 +44,34 @@ export function benchScheduler({ parts, rounds, shrink }: SchedulerOptions, cont
   }
   const load = `Load average of the machine at the start: ${loadavg()[0]?.toFixed(1)}.`
   return [load, ...parts.map((part) => reports[part]())].join('\n\n')
+}
+
+/** The `planCluster` of another built checkout. */
+export async function importBaselinePlanner(root: string): Promise<typeof planCluster> {
+  return (await import(pathToFileURL(resolve(root, 'libs/scheduler/dist/index.js')).href)).planCluster
+}
+
+/** Plans the clusters without priorities and limits with both planners, which take turns at going first. */
+export function compareSchedulers(
+  baseline: typeof planCluster,
+  { rounds, shrink }: Omit<SchedulerOptions, 'parts'>,
+  { say }: BenchContext,
+): string {
+  const [machines, units] = [1000 / shrink, 10_000 / shrink]
+  const cases = [
+    { title: 'without memory and spread', state: mixedCluster(machines, units) },
+    ...resourceShapes.map((shape) => ({ title: shape.title, state: resourceCluster(machines, units, shape) })),
+  ].map((each) => ({ ...each, ratios: [] as number[] }))
+  for (let round = -warmUpRounds; round < rounds; round++) {
+    say(`baseline: round ${round + 1} of ${rounds}`)
+    const planners = round % 2 === 0 ? [planCluster, baseline] : [baseline, planCluster]
+    for (const { state, ratios } of cases) {
+      const [first = 0, second = 0] = planners.map((plan) => timed(() => plan(state)).wallMs)
+      if (round >= 0) ratios.push(round % 2 === 0 ? second / first : first / second)
+    }
+  }
+  const rows = cases.map(({ title, ratios }) => [title, ...[0.5, 0.25, 0.75].map((share) => quantile(ratios, share).toFixed(2))])
+  return `Speed as a multiple of the baseline's, ${count(machines)} machines × ${count(units)} units from empty, in ${rounds} paired rounds.\n\n${table(['cluster', 'median', 'p25', 'p75'], rows)}`
 }
 
 function measurePlacements(rounds: number, shrink: number, { say }: BenchContext): string {
