@@ -83,7 +83,7 @@ it('gives a freed place to the highest Priority=, as why and what-if predict, an
   await type(world, 'start --no-block b c')
   await advance(world)
   expect(world.cluster.machine(first).systemd.upNames()).toEqual(['a.service'])
-  expect((await type(world, 'why b')).stdout).toContain('priority 0: it waits behind c.service')
+  expect((await type(world, 'why b')).stdout).toContain('priority 0: c.service is ahead of it')
   expect(await world.cluster.client.whatIf({ remove: ['a.service'] })).toMatchObject({ placed: ['c.service'] })
   await type(world, 'destroy a')
   await advance(world)
@@ -145,18 +145,24 @@ describe('with room for one of two units, the higher priority gets it', () => {
     expect(world.cluster.machine(first).systemd.upNames()).toEqual(['z.service'])
   })
 
-  it.each(['drain --yes --timeout 60s m1', 'machine label --yes m1 pool-'])('when they must leave: %s', async (line) => {
-    const filler = service('Memory=8G', `MachineID=${second}`)
-    const world = await worldWith({ ...pair('shop/', 'Memory=5G', 'MachineMetadata=pool=a'), 'filler.service': filler })
-    for (const step of [
-      'machine label --yes m1 pool=a',
-      'apply --yes shop/',
-      'start filler',
-      'machine label --yes m2 pool=a',
-    ])
-      expect(await type(world, step)).toMatchObject({ exit: 0 })
-    await type(world, line)
-    await advance(world, 30_000)
-    expect(world.cluster.machine(second).systemd.upNames().toSorted()).toEqual(['filler.service', 'z.service'])
-  })
+  it.each(['drain --yes --timeout 60s m1', 'machine label --yes m1 pool-'])(
+    'when they must leave: %s',
+    async (line) => {
+      const filler = service('Memory=8G', `MachineID=${second}`)
+      const world = await worldWith({
+        ...pair('shop/', 'Memory=5G', 'MachineMetadata=pool=a'),
+        'filler.service': filler,
+      })
+      for (const step of [
+        'machine label --yes m1 pool=a',
+        'apply --yes shop/',
+        'start filler',
+        'machine label --yes m2 pool=a',
+      ])
+        expect(await type(world, step)).toMatchObject({ exit: 0 })
+      await type(world, line)
+      await advance(world, 30_000)
+      expect(world.cluster.machine(second).systemd.upNames().toSorted()).toEqual(['filler.service', 'z.service'])
+    },
+  )
 })

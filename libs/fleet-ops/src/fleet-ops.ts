@@ -18,6 +18,7 @@ import type { CommitOptions } from './applications/commit-revision.ts'
 import type { PreviewedPlan } from './applications/preview.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
+import { defaultRebalanceMoves, followRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
 import { conflictReason, type OpsContext } from './context.ts'
 import type { BackupEvent } from './data/backups.ts'
 import { type DataEntry, listData } from './data/list-data.ts'
@@ -25,6 +26,7 @@ import { requireArrived, requireSaved } from './data/outcome-errors.ts'
 import { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
 import { followTransfer, hasLostItsHome, type TransferEvent, timeLeftMs } from './data/transfer.ts'
 import type { DrainResult } from './effects/drain.ts'
+import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
 import type { ApplicationEvent } from './effects/rollout.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
@@ -130,6 +132,13 @@ export type FleetOps = {
     machineIds: readonly string[],
     options?: CallOptions & Pick<DrainOptions, 'movesData'>,
   ) => Promise<DrainResult>
+  /**
+   * Evens out the load with at most `maxMoves` moves (default 5), and resolves to the outcome of each.
+   * @throws FleetOpsError `fleet-ops/refused` if another rebalance is under way; `fleet-ops/timeout`
+   */
+  readonly rebalance: (
+    options?: CallOptions<RebalanceEvent> & { readonly maxMoves?: number | undefined },
+  ) => Promise<readonly RebalanceMoveOutcome[]>
   /** The health of the store, the machines and the units, with a list of problems, as `fleetctl status` shows it. */
   readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
   /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
@@ -205,6 +214,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const units = [...result.leaving, ...result.stopping, ...result.starting].join(', ')
       throw new FleetOpsError('fleet-ops/timeout', `${units} did not move in time`, { hint: 'the drain continues' })
     },
+    rebalance: (options) => rebalance({ fleet, clock }, options),
     status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
     async why(typed, options) {
       const { context } = callOf(typed, options)
@@ -225,6 +235,31 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       return predict(snapshot, plan.value)
     },
   }
+}
+
+async function rebalance(
+  { fleet, clock }: OpsContext,
+  {
+    signal,
+    timeoutMs = defaultTimeoutMs,
+    onEvent,
+    maxMoves = defaultRebalanceMoves,
+  }: Parameters<FleetOps['rebalance']>[0] = {},
+): Promise<readonly RebalanceMoveOutcome[]> {
+  const plan = await catchUnsupportedRoute(fleet.planRebalance({ maxMoves }, signal))
+  if (plan === 'unsupported') throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot rebalance')
+  if (plan.moves.length === 0) return []
+  await fleet.startRebalance({ moves: plan.moves }, signal).catch((error: unknown) => {
+    throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
+  })
+  const outcomes: RebalanceMoveOutcome[] = []
+  const isOver = await runOperation(followRebalance({ fleet, clock, signal }, plan.moves, { timeoutMs }), (event) => {
+    onEvent?.(event)
+    if (event.kind === 'ended') outcomes.push(event)
+  })
+  if (isOver) return outcomes
+  const message = `${plan.moves.length - outcomes.length} of ${plan.moves.length} moves did not end in time`
+  throw new FleetOpsError('fleet-ops/timeout', message, { hint: 'the rebalance continues' })
 }
 
 async function transfer(

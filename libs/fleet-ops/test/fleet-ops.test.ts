@@ -161,6 +161,19 @@ it('restart resolves with a new invocation, and does a global unit one machine a
     expect(report?.invocation).not.toBe(before[index]?.report?.invocation)
 })
 
+it('rebalance resolves with the moves that it has made, and goes on after a timeout', async () => {
+  const { cluster, fleet, wait } = await setUp()
+  const others = cluster.machines.slice(1).map(({ id }) => id)
+  for (const machineId of others) await cluster.client.cordon({ machineId, drain: false })
+  for (const name of ['a', 'b', 'c']) await wait(fleet.start(name, service('/bin/v1')))
+  for (const machineId of others) await cluster.client.uncordon(machineId)
+  expect(await wait(fleet.rebalance({ maxMoves: 1 }))).toMatchObject([{ outcome: 'moved', to: others[0] }])
+  await expect(wait(fleet.rebalance({ timeoutMs: 1 }))).rejects.toMatchObject({ code: 'fleet-ops/timeout' })
+  await cluster.clock.advance(60_000)
+  expect(cluster.machines.map(({ systemd }) => systemd.upNames().length)).toEqual([1, 1, 1])
+  expect(await wait(fleet.rebalance())).toEqual([])
+})
+
 it('drain makes the moves that whatIf predicts, and status reports the drained machine', async () => {
   const { fleet, wait } = await setUp()
   const [{ machineId = '' } = {}] = await wait(fleet.start('web', service('/bin/web')))

@@ -3,11 +3,11 @@ import { createTestCluster } from '@cluster/testing'
 
 // With a real cluster: createFleetOps(connectFleet({ endpoint })), or createFetchFleetClient() in a web page.
 const cluster = await createTestCluster({ machines: 3 })
-const fleet = createFleetOps(cluster.client, { clock: cluster.clock })
+const ops = createFleetOps(cluster.client, { clock: cluster.clock })
 
 async function deploy(program = '') {
   try {
-    const [state] = await fleet.start('web.service', `[Service]\nExecStart=${program}\n`)
+    const [state] = await ops.start('web.service', `[Service]\nExecStart=${program}\n`)
     console.log(`${program} is ${state?.subState}`)
   } catch (error) {
     if (!(error instanceof FleetOpsError)) throw error

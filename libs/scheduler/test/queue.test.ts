@@ -130,7 +130,9 @@ describe('the queue', () => {
   it('is part of explanations, remedies and what-if', () => {
     const planner = waiting()
     expect(explain(planner, 'urgent').queue).toBeUndefined()
-    expect(explain(planner, 'build-10').summary.at(-1)).toBe('priority 0: it waits behind urgent and 1 more')
+    expect(explain(planner, 'build-10').summary.at(-1)).toBe(
+      'priority 0: urgent and 1 more are ahead of it in the queue',
+    )
     expect(findRemedies(planner, 'build-9').map(remedyText)).toContain('add 2 slots to r')
     expect(whatIf(planner.state(), [{ kind: 'put-machine', machine: runner('new') }]).noLongerUnplaced).toEqual([
       'urgent',

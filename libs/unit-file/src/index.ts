@@ -37,7 +37,7 @@ export {
   type SpecifierError,
   type SpecifierValues,
 } from './names/specifiers.ts'
-export { mangleUnitName, parseUnitName, type UnitName, type UnitNameParts } from './names/unit-name.ts'
+export { instantiate, mangleUnitName, parseUnitName, type UnitName, type UnitNameParts } from './names/unit-name.ts'
 export { encodeText } from './syntax/byte-text.ts'
 export { addValue, escapeLiteralValue, removeValue, setValue } from './syntax/edit.ts'
 export { parseUnitFile, renderUnitFile, type UnitFile, type UnitFileBlock } from './syntax/source.ts'

@@ -114,7 +114,7 @@ const limitLines = ({ exceededLimits = [] }: Facts): readonly string[] =>
 function queueLine({ queue }: Facts): readonly string[] {
   if (queue === undefined) return []
   const { priority, ahead, first } = queue
-  return [`priority ${priority}: it waits behind ${first}${ahead > 1 ? ` and ${ahead - 1} more` : ''}`]
+  return [`priority ${priority}: ${first} ${ahead > 1 ? `and ${ahead - 1} more are` : 'is'} ahead of it in the queue`]
 }
 
 const lineText = (line: DecidingUnitFileLine | undefined): string =>
