@@ -55,6 +55,8 @@ const exceptions: Readonly<Record<string, number>> = {
   'libs/unit-manager/src/container-cleanup.ts': 3,
   'libs/unit-manager/src/unit-ports.ts': 1,
   'tools/simulate/src/oracle/restores.ts': 1,
+  // A unit file, in which the playground's programs look for a host name.
+  'apps/console/src/playground/model/processes.ts': 2,
   // Typography, redaction and the user's search, which work with any wording.
   'apps/console/src/playground/model/menus.ts': 1,
   'apps/console/src/screens/logs/log-spans.tsx': 1,
