@@ -36,7 +36,7 @@ it('every command and flag that a document shows exists', async () => {
   }
   expect(lines).toContainEqual({ path: 'docs/troubleshooting.md', args: ['events', '--since', '1h'] })
   expect(problems).toEqual([])
-}, 60_000)
+})
 
 it('a changed env file of docs/configuration.md restarts the units that name it', async () => {
   const blocks = readMarkedBlocks('configuration.md')
