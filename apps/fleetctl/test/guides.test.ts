@@ -19,8 +19,9 @@ const documents = [
 
 /** The arguments of each `fleetctl` in a code span or a shell block, up to the end of its command. */
 function commandLinesOf(markdown: string): readonly (readonly string[])[] {
-  const code = Array.from(markdown.matchAll(/^```(\w*).*\n([\s\S]*?)^```|`([^`\n]+)`/gm), ([, language, block, span]) =>
-    language === 'sh' ? block?.replaceAll('\\\n', '') : span,
+  const code = Array.from(
+    markdown.matchAll(/^```(\w*).*\n([\s\S]*?)^```|`([^`\n]+)`/gm),
+    ([, language, block, span]) => (language === 'sh' ? block?.replaceAll('\\\n', '') : span),
   )
   const lines = code.join('\n').matchAll(/(?<![\w/-])fleetctl ((?:"[^"\n]*"|'[^'\n]*'|[^|&;<>#()"'\n])+)/g)
   return Array.from(lines, ([, line = '']) => line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [])

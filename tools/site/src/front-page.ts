@@ -9,7 +9,7 @@ const features = [
     'When one of three or more machines dies, its units run elsewhere within seconds. Databases wait for their disks.',
     'getting-started',
   ],
-  ['Secrets', 'Passwords and keys reach only the machines that need them. fleetd keeps them in memory there.', 'secrets'],
+  ['Secrets', 'Passwords and keys are stored encrypted, and delivered only to the machines that need them.', 'secrets'],
   [
     'Names and traffic',
     'Units find each other as `db.cluster.internal`. Caddy, HAProxy or nginx brings traffic in.',

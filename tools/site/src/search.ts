@@ -2,7 +2,12 @@
 import type { DefaultTheme, MarkdownRenderer } from 'vitepress'
 import type { Guide } from './guides.ts'
 
-type Section = { readonly id: string; readonly title: string; readonly titles: readonly string[]; readonly text: string }
+type Section = {
+  readonly id: string
+  readonly title: string
+  readonly titles: readonly string[]
+  readonly text: string
+}
 
 const searchOptions = {
   combineWith: 'AND',
