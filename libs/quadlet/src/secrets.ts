@@ -68,7 +68,7 @@ export function secretLauncherOf(unit: Quadlet): string {
   return renderSecretLauncher(new Map(secrets.map(({ name, target }) => [target, `${secretsPlaceholder}/${name}`])))
 }
 
-/** Patterns of the variables that podman, its Go runtime, systemd or the cluster read. Only proxies have a lower case. */
+/** Patterns of the variables that podman, its Go runtime, systemd or the launcher of secrets read. */
 const hostVariables = `PATH HOME TMPDIR LD_.* XDG_.* DBUS_.* NOTIFY_SOCKET LISTEN_(?:PID|PIDFDID|FDS|FDNAMES)
   GO(?:DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK) SSL_CERT_(?:FILE|DIR) (?:HTTPS?|FTP|NO|ALL)_PROXY (?:https?|ftp|no|all)_proxy
   PODMAN_.* BUILDAH_.* _?CONTAINERS_.* CONTAINER_(?:HOST|CONNECTION|SSHKEY|PASSPHRASE|PROXY|TLS_.*) STORAGE_(?:DRIVER|OPTS)
