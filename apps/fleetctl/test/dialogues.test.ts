@@ -42,6 +42,11 @@ const deviations: Readonly<Record<string, Deviation>> = {
   ...noSuccess('stop 7', 'nobody has looked whether it stopped'),
   ...noSuccess('unload 3', 'nothing was unloaded', 'a.service is on no machine\n'),
   ...noSuccess('unload 5', 'nobody has looked whether it was unloaded'),
+  'submit-several 3': {
+    because: 'a dot names a directory, not the unit ..service',
+    stderr:
+      'Error creating units: a directory is deployed as an application: fleetctl apply .\nTo send its units one by one, name their files.\n',
+  },
   'submit-invalid 1': {
     because: 'the file is there: it is its type that is the trouble',
     stderr:

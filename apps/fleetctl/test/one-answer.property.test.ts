@@ -175,7 +175,7 @@ const workloads = fc.record<Workload>({
         ['MaxUnavailable=0', 'MaxSurge=1'],
         ['MaxUnavailable=1', 'MaxSurge=1'],
       ),
-      fc.subarray([...rules, 'Memory=6G', 'MaxPer=zone=2', 'Priority=1']),
+      fc.subarray([...rules, 'Memory=6G', 'MaxPer=zone=2', 'PlacementPriority=1']),
     )
     .map((lines) => lines.flat()),
   hasSidecar: fc.boolean(),

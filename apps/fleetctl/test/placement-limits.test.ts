@@ -1,4 +1,4 @@
-/** `MaxPer=` and `Priority=`, as an operator types them, against the real leader and agents. */
+/** `MaxPer=` and `PlacementPriority=`, as an operator types them, against the real leader and agents. */
 import { describe, expect, it } from 'vitest'
 import { advance, first, fleetctlIn, loseMachine, second, type World, worldWith } from './world.ts'
 
@@ -72,12 +72,12 @@ it('status reports instances above a new limit, and its remedy moves one', async
   expect(await type(world, 'status')).toMatchObject({ exit: 0 })
 })
 
-it('gives a freed place to the highest Priority=, as why and what-if predict, and preempts nothing', async () => {
+it('gives a freed place to the highest PlacementPriority=, as why and what-if predict, and preempts nothing', async () => {
   const large = (...fleet: string[]) => service('Memory=10G', `MachineID=${first}`, ...fleet)
   const world = await worldWith({
-    'a.service': large('Priority=-1'),
+    'a.service': large('PlacementPriority=-1'),
     'b.service': large(),
-    'c.service': large('Priority=5'),
+    'c.service': large('PlacementPriority=5'),
   })
   await type(world, 'start a')
   await type(world, 'start --no-block b c')
@@ -91,10 +91,10 @@ it('gives a freed place to the highest Priority=, as why and what-if predict, an
 })
 
 it('apply gives the priority of a unit to those that share its machine', async () => {
-  const follower = service('Priority=7').replace('[Service]', '[Unit]\nRequires=db.service\n[Service]')
+  const follower = service('PlacementPriority=7').replace('[Service]', '[Unit]\nRequires=db.service\n[Service]')
   const world = await worldWith({ 'shop/db.service': service(), 'shop/api.service': follower })
   expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
-  expect((await type(world, 'cat db.service')).stdout).toContain('Priority=7')
+  expect((await type(world, 'cat db.service')).stdout).toContain('PlacementPriority=7')
 })
 
 it('places units beyond the CPU of a machine, and predicts the same', async () => {
@@ -132,7 +132,7 @@ it('apply advises moving data only to a machine that the limit allows', async ()
 describe('with room for one of two units, the higher priority gets it', () => {
   const pair = (directory: string, ...fleet: string[]) => ({
     [`${directory}a.service`]: service(...fleet),
-    [`${directory}z.service`]: service('Priority=100', ...fleet),
+    [`${directory}z.service`]: service('PlacementPriority=100', ...fleet),
   })
 
   it.each([

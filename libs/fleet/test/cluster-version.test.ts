@@ -50,7 +50,7 @@ describe('the API', () => {
     hostPaths: (cluster) => apply(cluster, 'db.service', `${withData}CreateHostPath=/srv/db\n`),
     machineLabels: (cluster) => start(cluster, 'a.service', 'MachineLabel=role=edge'),
     maxPer: (cluster) => start(cluster, 'a@1.service', 'MaxPer=machine=1'),
-    priorities: (cluster) => start(cluster, 'a.service', 'Priority=1'),
+    priorities: (cluster) => start(cluster, 'a.service', 'PlacementPriority=1'),
     recoverOnFailure: (cluster) => start(cluster, 'a.service', 'Recover=on-failure'),
     namedHealthChecks: (cluster) => start(cluster, 'a.service', 'Port=443', 'HealthCheck=https /'),
     dataSuccessors: (cluster) => apply(cluster, 'renamed.service', withData),

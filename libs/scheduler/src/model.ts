@@ -57,7 +57,7 @@ export type PlacementSettings = {
   readonly spread?: string | undefined
   /** `MaxPer=`: the most instances of the group on the machines with one value of a metadata key, or on one `machine`. */
   readonly maxPer?: Readonly<Record<string, number>> | undefined
-  /** `Priority=`. The planner reads it from `Unit.priority`. */
+  /** `PlacementPriority=`. The planner reads it from `Unit.priority`. */
   readonly priority?: number | undefined
   /** The fixed ports of `Port=`: `80/tcp`. */
   readonly ports: readonly string[]

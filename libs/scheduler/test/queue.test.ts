@@ -72,11 +72,11 @@ describe('the queue', () => {
     expect(planCluster(planner.state()).unplaced).toEqual(planner.unplaced())
   })
 
-  it('orders unit files by Priority=, then by name', () => {
+  it('orders unit files by PlacementPriority=, then by name', () => {
     const units = [
       unitFromText('b.service', ''),
       unitFromText('a.service', ''),
-      unitFromText('z.service', '[X-Fleet]\nPriority=1'),
+      unitFromText('z.service', '[X-Fleet]\nPlacementPriority=1'),
     ]
     expect(planCluster({ machines: [], units }).unplaced).toEqual(['z.service', 'a.service', 'b.service'])
   })

@@ -23,7 +23,7 @@ export const clusterFeatures = {
   globalRestarts: { version: 3, title: 'restarting a global unit in steps' },
   hostPaths: { version: 3, title: 'CreateHostPath=' },
   maxPer: { version: 3, title: 'MaxPer=' },
-  priorities: { version: 3, title: 'Priority=' },
+  priorities: { version: 3, title: 'PlacementPriority=' },
 } as const satisfies Record<string, { readonly version: number; readonly title: string }>
 
 export type ClusterFeature = keyof typeof clusterFeatures

@@ -128,7 +128,7 @@ function placeTogether(
 }
 
 /**
- * The leader is placed first, and before its followers exist. So it gets their highest `Priority=` and their lowest
+ * The leader is placed first, and before its followers exist. So it gets their highest `PlacementPriority=` and their lowest
  * `MaxPer=`. A follower without a priority gets that one too, because the others may not start without it.
  */
 function sharedRuleLines(unit: Draft, all: readonly Draft[], leader: string): readonly string[] {
@@ -142,7 +142,7 @@ function sharedRuleLines(unit: Draft, all: readonly Draft[], leader: string): re
   const lowered =
     unit.name === leader && leader.includes('@') ? [...limits].filter(([key, limit]) => own.maxPer[key] !== limit) : []
   return [
-    ...(isRaised && highest > 0 ? [`Priority=${highest}`] : []),
+    ...(isRaised && highest > 0 ? [`PlacementPriority=${highest}`] : []),
     ...lowered.map(([key, limit]) => `MaxPer=${key}=${limit}`),
   ]
 }

@@ -114,7 +114,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   Spread: 'write machine, or one key of the metadata of machines, such as zone',
   MaxPer:
     'write KEY=COUNT with a key of the metadata of machines, or machine, and a number from 1 to 9999, such as rack=1',
-  Priority: 'write a whole number of up to 9 digits, such as 10 or -10',
+  PlacementPriority: 'write a whole number of up to 9 digits, such as 10 or -10',
   StartAfter: 'write the whole names of units or templates, separated by spaces, such as db.service api@.service',
   Backup: 'write a calendar expression, such as daily',
   BackupMode: 'write stop or live',
@@ -153,7 +153,7 @@ function* duplicatePorts(unit: Unit): Iterable<RequirementsFinding> {
 function* unusablePlacement(unit: Unit): Iterable<RequirementsFinding> {
   const { name, isGlobal } = unit
   if (isGlobal) {
-    for (const key of ['MaxPer', 'Priority'] as const)
+    for (const key of ['MaxPer', 'PlacementPriority'] as const)
       yield* refuseKey(unit, key, 'cannot be used with Global=', 'keep one: a global unit runs on every machine')
   } else if (!name.includes('@')) {
     const remedy = `put it into a file named ${name.replace(/(?=\.\w+$)/, '@')}`

@@ -72,7 +72,7 @@ export type FleetSettings = {
   readonly spread: string | undefined
   /** `MaxPer=`: by metadata key, or `machine`, the most instances of the template for each of its values. */
   readonly maxPer: Readonly<Record<string, number>>
-  /** `Priority=`: of the units that wait for a machine, the highest is placed first. `undefined` counts as 0. */
+  /** `PlacementPriority=`: of the units that wait for a machine, the highest is placed first. `undefined` counts as 0. */
   readonly priority: number | undefined
   /** `MachineLabel=`: `KEY=VALUE` pairs. A machine needs all, set through the API. */
   readonly machineLabels: readonly string[]
@@ -146,7 +146,7 @@ const keys = {
   MachineLabel: { parse: matching(/^[\w.-]+=[^=]+$/), isList: true },
   Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
   MaxPer: { parse: parseMaxPer, isList: true, isLive: true },
-  Priority: { parse: (text) => (/^(?:0|-?[1-9]\d{0,8})$/.test(text) ? Number(text) : undefined), isLive: true },
+  PlacementPriority: { parse: (text) => (/^(?:0|-?[1-9]\d{0,8})$/.test(text) ? Number(text) : undefined), isLive: true },
   StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
   // `apply` checks the calendar expression, so that a program which only places units does not load its parser.
   Backup: { parse: matching(/^\S/), isApplyOnly: true, isLive: true },
@@ -224,7 +224,7 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     sticky: last('Sticky'),
     spread: last('Spread'),
     maxPer: Object.fromEntries(all('MaxPer')),
-    priority: last('Priority'),
+    priority: last('PlacementPriority'),
     machineLabels: all('MachineLabel'),
     startAfter: all('StartAfter'),
     companionPorts: all('CompanionPorts'),

@@ -100,6 +100,12 @@ const byReason: ByReason = {
         'Error creating units: unable to find Unit(bad.target.service) in Registry or on filesystem\nbad.target: a cluster runs no units of type target, only service, socket, timer, path, device, mount, automount\n',
     },
   },
+  'a dot names a directory, not the unit ..service': {
+    'submit-several 3': {
+ stderr:
+      'Error creating units: a directory is deployed as an application: fleetctl apply .\nTo send its units one by one, name their files.\n',
+    },
+  },
   'the line that is wrong is told': {
     'submit-invalid 8': {
       stderr:
