@@ -146,7 +146,10 @@ const keys = {
   MachineLabel: { parse: matching(/^[\w.-]+=[^=]+$/), isList: true },
   Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
   MaxPer: { parse: parseMaxPer, isList: true, isLive: true },
-  PlacementPriority: { parse: (text) => (/^(?:0|-?[1-9]\d{0,8})$/.test(text) ? Number(text) : undefined), isLive: true },
+  PlacementPriority: {
+    parse: (text) => (/^(?:0|-?[1-9]\d{0,8})$/.test(text) ? Number(text) : undefined),
+    isLive: true,
+  },
   StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
   // `apply` checks the calendar expression, so that a program which only places units does not load its parser.
   Backup: { parse: matching(/^\S/), isApplyOnly: true, isLive: true },

@@ -70,7 +70,10 @@ export function compareSchedulers(
       if (round >= 0) ratios.push(round % 2 === 0 ? second / first : first / second)
     }
   }
-  const rows = cases.map(({ title, ratios }) => [title, ...[0.5, 0.25, 0.75].map((share) => quantile(ratios, share).toFixed(2))])
+  const rows = cases.map(({ title, ratios }) => [
+    title,
+    ...[0.5, 0.25, 0.75].map((share) => quantile(ratios, share).toFixed(2)),
+  ])
   return `Speed as a multiple of the baseline's, ${count(machines)} machines × ${count(units)} units from empty, in ${rounds} paired rounds.\n\n${table(['cluster', 'median', 'p25', 'p75'], rows)}`
 }
 

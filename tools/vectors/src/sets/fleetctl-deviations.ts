@@ -102,8 +102,8 @@ const byReason: ByReason = {
   },
   'a dot names a directory, not the unit ..service': {
     'submit-several 3': {
- stderr:
-      'Error creating units: a directory is deployed as an application: fleetctl apply .\nTo send its units one by one, name their files.\n',
+      stderr:
+        'Error creating units: a directory is deployed as an application: fleetctl apply .\nTo send its units one by one, name their files.\n',
     },
   },
   'the line that is wrong is told': {
