@@ -22,10 +22,10 @@ export type Verdict = {
 }
 
 /**
- * How long the proxies may send requests to a machine without power: its `agent_ttl` of 10 s, the leader's lease of 10 s
+ * How long the proxies may send requests to a machine without power: its `agent_ttl` of 5 s, the leader's lease of 10 s
  * if it was the leader, and 5 s for an election and for the names to reach the proxies.
  */
-export const powerCutWindowMs = 25_000
+export const powerCutWindowMs = 20_000
 
 /** In a shorter run, heaps and the store's bounded lists of events and revisions are still filling. */
 export const trendRunMsMin = 50 * 60_000

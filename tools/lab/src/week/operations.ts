@@ -4,7 +4,7 @@ import type { GuideLab } from '../../e2e-install/guide.ts'
 import { LabError } from '../errors.ts'
 import { waitForUnitMachine } from '../unit-on-machine.ts'
 import { type Machine, machines, type Operation, type Target } from './schedule.ts'
-import { block, changeWebLogin, dataMachines, hostName, operate, sql } from './stack.ts'
+import { block, changeWebLogin, dataMachines, hostName, operate } from './stack.ts'
 
 /** The machine that a target stands for now. */
 export async function findMachine(cluster: GuideLab, target: Target): Promise<Machine> {
@@ -18,6 +18,9 @@ export async function findMachine(cluster: GuideLab, target: Target): Promise<Ma
 
 /** Only requests and scheduled work go on. That is long enough for a daemon to release its garbage (decision 049). */
 const nightMs = 60_000
+
+/** For this long after a power cut, `status` may still show the machine's previous states. */
+const agentTtlMs = 5000
 
 const update = 'date +%s > store/site/index.html; fleetctl apply --yes store/'
 
@@ -44,7 +47,8 @@ export async function perform(
     case 'change-web-login':
       return type(changeWebLogin)
     case 'change-database-password':
-      return type(`${sql('select 1')}\n${block('db:password')}`)
+      // The new password is left over if psql has failed, as during the pause of a scheduled backup.
+      return type(`until ${block('db:password')} do [ -e new-password ]; sleep 1; done`)
     case 'back-up':
       return type(`${block('db:backup')}\nfleetctl backup --nightly`)
     case 'move-web':
@@ -67,7 +71,8 @@ export async function perform(
       onPowerCut()
       await cluster.lab.kill(machine)
       await delay(operation.offSeconds * 1000)
-      return cluster.lab.boot(machine)
+      await cluster.lab.boot(machine)
+      return delay(agentTtlMs)
     case 'night':
       return delay(nightMs)
     default:

@@ -19,8 +19,16 @@ export const dataMachines: readonly Machine[] = ['m3', 'm4']
 /** It never goes down, so it has the client and the repository of the backups. */
 export const clientMachine: Machine = 'm5'
 
-/** In place of 30 s, 30 days and one day. */
-const shortenedLimits = 'agent_ttl = "10s"\ncertificate_life = "5m"\nbackup_interval = "20s"'
+/** In place of 30 days and one day. */
+const shortenedLimits = 'certificate_life = "5m"\nbackup_interval = "20s"'
+
+/**
+ * An application keeps 20 revisions. The week alone would fill that list only in its second half, which would look like a
+ * leak. A change of `BackupKeep=` restarts nothing.
+ */
+const fillHistory = `for days in $(seq 20); do
+  sed -i "s/^BackupKeep=.*/BackupKeep=\${days}d/" store/db.service; fleetctl apply --yes store/
+done`
 
 const guides = new Map(['deploying.md', 'databases.md'].flatMap((page) => [...readMarkedBlocks(page)]))
 
@@ -57,12 +65,13 @@ const program = (name: string): string => readFileSync(`${repositoryFolder}/tool
 
 const applicationFiles = (cluster: GuideLab) => ({
   'restic.env': resticEnvironment('store', undefined, addressOf(cluster, clientMachine)),
-  'store/db.service': `${block('file:store/db.service', 'Backup=*:0/3')}MachineLabel=data=true`,
+  'store/db.service': `${block('file:store/db.service', 'Backup=*:0/3')}MachineLabel=data=true\nBackupKeep=30d`,
   'store/start-db': block('file:store/start-db'),
   'edge/edge.service': block('file:edge/edge.service'),
   'edge/Caddyfile': block('file:edge/Caddyfile'),
 })
 
+/** They are applied second, when the database has a role for the web servers. */
 const webFiles = () => ({
   'store/web@.service': block(
     'file:shop/web@.service',
@@ -109,6 +118,6 @@ export async function deployStack(cluster: GuideLab): Promise<void> {
     echo nobody > web-user; ${changeWebLogin}`,
   )
   await writeFiles(cluster, 'm1', webFiles())
-  await operate(cluster, 'fleetctl apply --yes store/; fleetctl apply --yes edge/')
+  await operate(cluster, `fleetctl apply --yes store/; fleetctl apply --yes edge/\n${fillHistory}`)
   await untilHealthy(cluster)
 }
