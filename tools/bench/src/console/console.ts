@@ -95,7 +95,7 @@ async function open(run: Run, budget: string): Promise<readonly Row[]> {
       const fonts = sizeOf(files.page.filter(isFont))
       return [
         ['first screen, gzipped', `${kilobytes(page + worker)}, and ${kilobytes(fonts)} of fonts`, '350 KB'],
-        ['of that, the page; the worker', `${kilobytes(page)}; ${kilobytes(worker)}`, '200 KB; 120 KB'],
+        ['of that, the page; the worker', `${kilobytes(page)}; ${kilobytes(worker)}`, '200 KB; 124 KB'],
         ['first picture on the wire', kilobytes(cluster.sentBytes() - sentBefore - page - worker - fonts), '1,000 KB'],
         ['elements of the overview', count(await tab.countElements()), '3,000'],
       ]
