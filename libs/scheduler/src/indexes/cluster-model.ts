@@ -28,8 +28,8 @@ export type Trial = Candidate & { readonly model: ClusterModel; readonly entry: 
 export type PlacementFilter = Pick<Filter, 'evicts'> & {
   readonly passes: (trial: Trial) => boolean
   readonly explain: (trial: Trial) => readonly PlacementVerdict[]
-  /** It passes every unit that has neither settings, constraints nor needs. */
-  readonly skipsPlainUnits?: true
+  /** It passes every unit that lacks this bit of `traitsOf`. */
+  readonly trait?: number
 }
 
 /** A `Score` that may use what was computed once for the unit. */
@@ -47,8 +47,8 @@ export type Preferences = {
 export type Rules = {
   readonly options: CheckedOptions
   readonly filters: readonly PlacementFilter[]
-  /** `filters` without those that skip plain units. */
-  readonly plainFilters: readonly PlacementFilter[]
+  /** A cache: by the traits of a unit, the `filters` that concern it. */
+  readonly filtersByTraits: (readonly PlacementFilter[] | undefined)[]
   readonly scores: readonly PlacementScore[]
 }
 
@@ -80,7 +80,7 @@ export type ClusterModel = Rules & {
  */
 export function createClusterModel(
   state: ClusterState,
-  { options, filters, plainFilters, scores }: Rules,
+  { options, filters, filtersByTraits, scores }: Rules,
   prepared: BuiltUnitEntries = buildUnitEntries(state, options),
 ): ClusterModel {
   const { policy } = options
@@ -225,7 +225,7 @@ export function createClusterModel(
   return {
     options,
     filters,
-    plainFilters,
+    filtersByTraits,
     scores,
     policy,
     rankOnly,

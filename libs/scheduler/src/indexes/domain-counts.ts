@@ -37,10 +37,12 @@ export function createDomainCounts(
   function cellsOf(group: InstanceGroup, key: string): ReadonlyMap<Domain, DomainMembers> {
     group.index ??= { stale: new Set(), byKey: new Map() }
     const { stale, byKey } = group.index
-    const index = getOrCreate(byKey, key, () => {
-      for (const member of group.members) stale.add(member)
-      return { filed: new Map(), cells: new Map() }
-    })
+    let index = byKey.get(key)
+    if (index === undefined) {
+      index = { filed: new Map(), cells: new Map() }
+      byKey.set(key, index)
+      for (const member of group.members) if ((member.machine ?? member.storedMachine) !== undefined) stale.add(member)
+    }
     if (stale.size === 0) return index.cells
     for (const [name, { filed, cells }] of byKey) {
       for (const member of stale) {
@@ -68,13 +70,6 @@ export function createDomainCounts(
     return domain === value || domain === anyDomain
   }
 
-  /** Sets that hold the instances of a large group in a domain, each once. */
-  function setsIn(group: InstanceGroup, key: string, value: string, countsAbsent: boolean) {
-    const cells = cellsOf(group, key)
-    const cell = cells.get(value)
-    return countsAbsent ? [cell?.live, cell?.absent, cells.get(anyDomain)?.absent] : [cell?.live]
-  }
-
   const isScanned = ({ index, members }: InstanceGroup): boolean => index === undefined && members.size <= scannedMax
 
   /** The number of a group's instances in a domain, as they count against `arriving`. */
@@ -82,21 +77,25 @@ export function createDomainCounts(
     if (group === undefined) return 0
     group.isLimited = true
     const countsAbsent = !staysIn(arriving, key, value)
-    let count = 0
     if (isScanned(group)) {
+      let count = 0
       for (const member of group.members) if (member !== arriving && countsIn(member, key, value, countsAbsent)) count++
       return count
     }
-    for (const set of setsIn(group, key, value, countsAbsent))
-      if (set !== undefined) count += set.size - Number(arriving !== undefined && set.has(arriving))
-    return count
+    const cells = cellsOf(group, key)
+    const cell = cells.get(value)
+    const live = sizeWithout(cell?.live, arriving)
+    if (!countsAbsent) return live
+    return live + sizeWithout(cell?.absent, arriving) + sizeWithout(cells.get(anyDomain)?.absent, arriving)
   }
 
   function firstIn(group: InstanceGroup, key: string, value: string, arriving: UnitEntry): UnitEntry | undefined {
     const countsAbsent = !staysIn(arriving, key, value)
-    const candidates = isScanned(group)
-      ? group.members
-      : setsIn(group, key, value, countsAbsent).flatMap((set) => [...(set ?? [])])
+    const cells = isScanned(group) ? undefined : cellsOf(group, key)
+    const candidates =
+      cells === undefined
+        ? group.members
+        : [cells.get(value), cells.get(anyDomain)].flatMap((cell) => [...(cell?.live ?? []), ...(cell?.absent ?? [])])
     return findFirstUnitByName(candidates, (other) => other !== arriving && countsIn(other, key, value, countsAbsent))
   }
 
@@ -132,3 +131,6 @@ export function createDomainCounts(
     },
   }
 }
+
+const sizeWithout = (members: ReadonlySet<UnitEntry> | undefined, entry: UnitEntry | undefined): number =>
+  members === undefined || members.size === 0 ? 0 : members.size - Number(entry !== undefined && members.has(entry))

@@ -33,10 +33,11 @@ export function createTournamentTree(
     parents[right] = node
     return node
   }
-  const isCell = new Uint8Array(nodeCount)
+  /** For each item, the node that is its cell. */
+  const cellOf = new Int32Array(itemCount)
   const joinCell = (items: readonly number[]): number => {
     const node = join(items)
-    isCell[node] = 1
+    for (const item of items) cellOf[item] = node
     return node
   }
   const root = join(domains.map((cells) => join(cells.map(joinCell))))
@@ -74,18 +75,17 @@ export function createTournamentTree(
     return winner
   }
   /** The better of `best` and the winner below the node. Nothing is cached above the cells. */
-  const openWinnerOf = (node: number, test: Eligibility, isOpen: Eligibility, best: number): number => {
-    const first = winnerOf(node)
+  const openWinnerOf = (top: number, test: Eligibility, isOpen: Eligibility, best: number): number => {
+    const first = winnerOf(top)
     if (best >= 0 && !isAhead(first, best)) return best
-    if (isCell[node] === 1) {
-      const winner = isOpen(first) ? eligibleWinnerOf(node, test) : -1
-      return winner >= 0 && (best < 0 || isAhead(winner, best)) ? winner : best
-    }
-    const left = lefts[node] ?? 0
-    const right = rights[node] ?? 0
-    const isLeftFirst = winnerOf(left) === first
-    const found = openWinnerOf(isLeftFirst ? left : right, test, isOpen, best)
-    return found === first ? found : openWinnerOf(isLeftFirst ? right : left, test, isOpen, found)
+    let cell = cellOf[first] ?? top
+    const winner = isOpen(first) ? eligibleWinnerOf(cell, test) : -1
+    if (winner === first) return winner
+    let found = winner >= 0 && (best < 0 || isAhead(winner, best)) ? winner : best
+    // The other cells are below the siblings of the nodes between this cell and `top`.
+    for (let parent = parents[cell] ?? top; cell !== top; cell = parent, parent = parents[cell] ?? top)
+      found = openWinnerOf((lefts[parent] === cell ? rights[parent] : lefts[parent]) ?? 0, test, isOpen, found)
+    return found
   }
 
   return {

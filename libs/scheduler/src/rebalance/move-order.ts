@@ -33,7 +33,7 @@ export function createMoveOrder(model: ClusterModel, groupLimits: GroupLimits) {
   const limits = createMoveLimits(model, groupLimits)
   const rules = {
     model,
-    local: { ...model, filters: model.filters.filter((filter) => filter !== maxPerFilter) },
+    local: { ...model, filters: model.filters.filter((filter) => filter !== maxPerFilter), filtersByTraits: [] },
     waiting: [...model.units].filter(isPending),
   }
   const interned = new Map<string, Occupancy>()

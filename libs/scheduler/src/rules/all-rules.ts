@@ -7,6 +7,5 @@ import { withBuiltInScores } from './ranking.ts'
 /** The filters and scores that plan under these options. */
 export function allRules(options: CheckedOptions): Rules {
   const filters = withBuiltInFilters(options.filters)
-  const plainFilters = filters.filter(({ skipsPlainUnits }) => !skipsPlainUnits)
-  return { options, filters, plainFilters, scores: withBuiltInScores(options.scores) }
+  return { options, filters, filtersByTraits: [], scores: withBuiltInScores(options.scores) }
 }

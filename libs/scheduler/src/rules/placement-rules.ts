@@ -3,7 +3,7 @@
  * scores that rank the other machines are in ranking.ts.
  */
 
-import type { ClusterModel, PlacementFilter, PlacementScore, Trial } from '../indexes/cluster-model.ts'
+import type { ClusterModel, PlacementFilter, PlacementScore, Rules, Trial } from '../indexes/cluster-model.ts'
 import {
   compareByName,
   conflictBetween,
@@ -52,13 +52,35 @@ export const trialOf: Rule<Trial> = (model, entry, machine) => new IndexedCandid
 /** Whether the unit would be new on the machine. Global units never are, because each agent places them itself. */
 const isArriving = ({ entry, machine }: Trial): boolean => !entry.isGlobal && entry.machine !== machine.id
 
+/** What a unit may have that a filter is about, as bits. Most units have few, and are not put to the other filters. */
+const traits = {
+  constraints: 1,
+  machineKeys: 2,
+  machineId: 4,
+  metadata: 8,
+  machineOf: 16,
+  needs: 32,
+  maxPer: 64,
+} as const
+
+const traitsOf = ({ unit: { constraints, settings }, shape }: UnitEntry): number =>
+  (constraints ? traits.constraints : 0) |
+  (settings && (settings.agentKeys.length > 0 || settings.machineLabels || settings.secretOnly)
+    ? traits.machineKeys
+    : 0) |
+  (shape.machineId === undefined ? 0 : traits.machineId) |
+  (shape.metadata ? traits.metadata : 0) |
+  (shape.machineOf.length > 0 ? traits.machineOf : 0) |
+  (shape.needs.length > 0 ? traits.needs : 0) |
+  (shape.maxPer ? traits.maxPer : 0)
+
 const cordonFilter: PlacementFilter = {
   passes: (trial) => !isClosed(trial.machine) || !isArriving(trial),
   explain: () => [{ kind: 'cordoned' }],
 }
 
 const homeFilter: PlacementFilter = {
-  skipsPlainUnits: true,
+  trait: traits.constraints,
   evicts: true,
   passes: ({ unit, machine }) => !isAwayFromHome(unit, machine.id),
   explain: ({ unit }) => [homeVerdict(unit) ?? fits],
@@ -73,7 +95,7 @@ export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: 
   settings?.agentKeys.filter((key) => unsupportedKeys.includes(key)) ?? []
 
 const agentFilter: PlacementFilter = {
-  skipsPlainUnits: true,
+  trait: traits.machineKeys,
   evicts: true,
   passes: ({ unit, machine }) =>
     unit.settings === undefined ||
@@ -83,6 +105,7 @@ const agentFilter: PlacementFilter = {
 }
 
 const machineIdFilter: PlacementFilter = {
+  trait: traits.machineId,
   evicts: true,
   passes: ({ entry: { shape }, machine }) =>
     shape.machineId === undefined || matchesMachineId(shape.machineId, machine.id),
@@ -90,6 +113,7 @@ const machineIdFilter: PlacementFilter = {
 }
 
 const metadataFilter: PlacementFilter = {
+  trait: traits.metadata,
   evicts: true,
   passes: ({ model, entry, host }) => model.hasMetadata(entry, host),
   explain: ({ unit, machine }) => [
@@ -98,7 +122,7 @@ const metadataFilter: PlacementFilter = {
 }
 
 const labelFilter: PlacementFilter = {
-  skipsPlainUnits: true,
+  trait: traits.machineKeys,
   evicts: true,
   passes: ({ unit, machine }) => hasRequiredLabels(unit.settings, machine),
   explain: ({ unit, machine }) =>
@@ -111,6 +135,7 @@ const labelFilter: PlacementFilter = {
 }
 
 const machineOfFilter: PlacementFilter = {
+  trait: traits.machineOf,
   evicts: true,
   passes: ({ model, entry, host }) => findMissingMachineOfPeer(model, entry, host) === undefined,
   explain: ({ model, entry, host }) =>
@@ -132,7 +157,7 @@ const conflictsFilter: PlacementFilter = {
 
 /** It does not evict: a unit that runs is not moved because a number has changed. */
 const resourcesFilter: PlacementFilter = {
-  skipsPlainUnits: true,
+  trait: traits.needs,
   passes(trial) {
     const { capacity } = trial.machine
     for (const { resource, amount } of trial.entry.shape.needs) {
@@ -148,7 +173,7 @@ const resourcesFilter: PlacementFilter = {
 
 /** It does not evict: no unit is stopped for a changed label or limit. A rebalance moves those above the limit. */
 export const maxPerFilter: PlacementFilter = {
-  skipsPlainUnits: true,
+  trait: traits.maxPer,
   passes: (trial) =>
     trial.entry.shape.maxPer === undefined ||
     !isArriving(trial) ||
@@ -210,7 +235,16 @@ export const lastResortScores: readonly PlacementScore[] = [moveScore, replacesS
 export const isPlain = ({ unit }: UnitEntry): boolean =>
   unit.settings === undefined && unit.constraints === undefined && unit.needs === undefined
 
-const filtersFor = ({ model, entry }: Trial) => (isPlain(entry) ? model.plainFilters : model.filters)
+function filtersFor({ model: { filters, filtersByTraits }, entry }: Trial): readonly PlacementFilter[] {
+  const own = traitsOf(entry)
+  return filtersByTraits[own] ?? rememberFilters(filtersByTraits, filters, own)
+}
+
+function rememberFilters(known: Rules['filtersByTraits'], filters: readonly PlacementFilter[], own: number) {
+  const found = filters.filter(({ trait }) => trait === undefined || (trait & own) !== 0)
+  known[own] = found
+  return found
+}
 
 /** Whether a machine passes every filter. */
 export function passesFilters(trial: Trial): boolean {
