@@ -36,7 +36,7 @@ const libraries = buildOf('libs/*')
 
 const packageTests = {
   command: 'node tools/bootstrap/package-tests.mjs',
-  dependsOn: [programs, libraries],
+  dependsOn: [buildOf('@cluster/bench'), programs, libraries],
   cache: true,
   inputs: ['workspace', 'host', 'optional-programs'],
 }
