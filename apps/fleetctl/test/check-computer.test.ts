@@ -1,7 +1,6 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { HttpError } from '@cluster/http'
-import type { HostProbe } from '@cluster/machine-setup/doctor'
-import { checkHost } from '@cluster/machine-setup/doctor'
+import { checkHost, type HostProbe } from '@cluster/machine-setup/doctor'
 import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { expect, it } from 'vitest'

@@ -1,7 +1,14 @@
 /** The progress of actions, in words. `@cluster/fleet-ops` decides when each is done, as it does for fleetctl. */
 import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api/browser'
-import type { ApplicationGoal, ClusterMirror, PredictedMove } from '@cluster/fleet-ops'
-import { deriveUnitFailureReason, findOpenRebalanceMoves, isActiveOrChanging, isGlobalUnit } from '@cluster/fleet-ops'
+import {
+  type ApplicationGoal,
+  type ClusterMirror,
+  deriveUnitFailureReason,
+  findOpenRebalanceMoves,
+  isActiveOrChanging,
+  isGlobalUnit,
+  type PredictedMove,
+} from '@cluster/fleet-ops'
 import {
   checkStopOutcome,
   createArrivalCheck,

@@ -1,7 +1,6 @@
 /** What a reboot does beyond the drain with which it begins, and what its cancellation does. */
 
-import type { OpsContext } from '@cluster/fleet-ops'
-import { predictReboots, requestReboots } from '@cluster/fleet-ops'
+import { type OpsContext, predictReboots, requestReboots } from '@cluster/fleet-ops'
 import { conflictReason, describeReboots } from '@cluster/fleet-ops/internal/text'
 import type { Cluster } from './cluster.ts'
 import { note, toEffect } from './prediction.ts'

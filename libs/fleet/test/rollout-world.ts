@@ -1,8 +1,7 @@
 /** A test cluster with applications. Revisions are committed through the registry, so these tests do not depend on the API. */
 import { createHash } from 'node:crypto'
 import { isUnitReady } from '@cluster/fleet-api'
-import type { Application, Revision, RevisionGroup } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { type Application, groupOf, type Revision, type RevisionGroup } from '@cluster/rollout'
 import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 

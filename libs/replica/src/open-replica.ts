@@ -6,16 +6,14 @@ import { assert } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
-import type { RunningReplica } from './apply/replica-options.ts'
-import { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
+import { applySnapshotLimitDefaults, type RunningReplica, type SnapshotLimits } from './apply/replica-options.ts'
 import {
   type ClusterSettings,
   checkNewMember,
   type ResolvedClusterSettings,
   resolveClusterSettings,
 } from './cluster-settings.ts'
-import type { ElectionTiming } from './consensus/timing.ts'
-import { proposalTimeoutMsFor } from './consensus/timing.ts'
+import { type ElectionTiming, proposalTimeoutMsFor } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { createForceNewClusterMarker } from './force-marker.ts'
 import { randomLogIncarnationId } from './incarnation.ts'

@@ -1,6 +1,5 @@
 /** Finds the container images of a unit, so that they can be pulled before the unit is started. Pure. */
-import type { UnitOption } from '@cluster/unit-file'
-import { registryOfImage } from '@cluster/unit-file'
+import { registryOfImage, type UnitOption } from '@cluster/unit-file'
 import {
   expandFleetSpecifiers,
   fileSetsDirectory,

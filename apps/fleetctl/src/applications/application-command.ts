@@ -32,8 +32,7 @@ import {
   renderUpdateFailure,
 } from '@cluster/fleet-ops/internal/text'
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
-import type { SourceProblem } from '@cluster/rollout'
-import { isBackupUnit } from '@cluster/rollout'
+import { isBackupUnit, type SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
 import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'

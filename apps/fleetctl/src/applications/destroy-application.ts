@@ -1,7 +1,6 @@
 /** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
 import { exitCodes } from '@cluster/cli'
-import type { ResolvedName } from '@cluster/fleet-ops'
-import { instancesOf } from '@cluster/fleet-ops'
+import { instancesOf, type ResolvedName } from '@cluster/fleet-ops'
 import { ifSupported, unknownNameError } from '@cluster/fleet-ops/internal'
 import { pluralize } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'

@@ -1,12 +1,12 @@
 /** `fleetctl journal`: prints the logs of units, merged by fleetd, or else from each machine by itself. */
 import { booleanFlag, defineFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api'
-import type { MachinesById } from '@cluster/fleet-ops'
 import {
   findMachinesWithUnit,
   findUpMachine,
   isMachineUp,
   type LogLocation,
+  type MachinesById,
   parseName,
   readKnownMachines,
   requireNames,

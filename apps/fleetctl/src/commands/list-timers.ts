@@ -1,7 +1,6 @@
 /** `fleetctl list-timers`: when the timers of the cluster last ran and will run next. Not in the original. */
 
-import type { MachinesById } from '@cluster/fleet-ops'
-import { listTimers, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops'
+import { listTimers, type MachinesById, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops'
 import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { printList } from '../print/messages.ts'

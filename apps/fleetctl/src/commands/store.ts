@@ -22,10 +22,10 @@ import {
   failureTolerance,
   isFleetApiError,
 } from '@cluster/fleet-api'
-import type { MachinesById } from '@cluster/fleet-ops'
 import {
   derivePeerUrl,
   findStoreMembers,
+  type MachinesById,
   pollStoreMembership,
   removeStoreMember,
   runOperation,

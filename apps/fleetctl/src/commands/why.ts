@@ -4,8 +4,15 @@
  */
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
-import type { FleetSnapshot, PlacementDiagnosis, UnitExplanation } from '@cluster/fleet-ops'
-import { explainUnit, findUpMachine, parseName, requireOneUnit } from '@cluster/fleet-ops'
+import {
+  explainUnit,
+  type FleetSnapshot,
+  findUpMachine,
+  type PlacementDiagnosis,
+  parseName,
+  requireOneUnit,
+  type UnitExplanation,
+} from '@cluster/fleet-ops'
 import { unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   expandPlacementReasons,

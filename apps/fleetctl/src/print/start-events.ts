@@ -4,8 +4,13 @@
  */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
-import type { AwaitedUnit, StartEvent, StepEvent } from '@cluster/fleet-ops'
-import { deriveUnitFailureReason, primaryUnitState } from '@cluster/fleet-ops'
+import {
+  type AwaitedUnit,
+  deriveUnitFailureReason,
+  primaryUnitState,
+  type StartEvent,
+  type StepEvent,
+} from '@cluster/fleet-ops'
 import {
   hasRestartJobFailed,
   renderFailureReasons,

@@ -2,15 +2,15 @@
 
 import { wrapText } from '@cluster/cli'
 import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api'
-import type {
-  MachinePlacementReason,
-  MachinesById,
-  PlacementDiagnosis,
-  UnitExplanation,
-  UnitHealth,
-  VerifiedPlacementFix,
+import {
+  deriveUnitFailureReason,
+  type MachinePlacementReason,
+  type MachinesById,
+  type PlacementDiagnosis,
+  type UnitExplanation,
+  type UnitHealth,
+  type VerifiedPlacementFix,
 } from '@cluster/fleet-ops'
-import { deriveUnitFailureReason } from '@cluster/fleet-ops'
 import {
   groupPlacementReasons,
   joinTruncated,

@@ -1,7 +1,6 @@
 /** One machine: what runs on it, and how far its drain has come. */
 import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
-import type { DrainResult } from '@cluster/fleet-ops'
-import { findMachine, isMachineUp } from '@cluster/fleet-ops'
+import { type DrainResult, findMachine, isMachineUp } from '@cluster/fleet-ops'
 import { compareNames, createDrainCheck, predictMoves } from '@cluster/fleet-ops/internal'
 import { describeEffect, formatAge, renderQuestions, shellQuoted } from '@cluster/fleet-ops/internal/text'
 import { readFleetSettings } from '@cluster/unit-file'

@@ -1,6 +1,10 @@
 /** The store: how many members may fail, and the certificates and backups that go with it. */
-import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/browser'
+import {
+  canAcknowledge,
+  type FleetStoreMember,
+  type FleetStoreMembership,
+  isQuorumUnknown,
+} from '@cluster/fleet-api/browser'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import { ifSupported, undefinedIfNotFound } from '@cluster/fleet-ops/internal'
 import {

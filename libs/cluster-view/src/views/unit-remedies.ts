@@ -1,6 +1,5 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
-import type { Question } from '@cluster/fleet-ops'
-import { planQuestions } from '@cluster/fleet-ops'
+import { planQuestions, type Question } from '@cluster/fleet-ops'
 import { createSharedPlanner, isQuorumLost, newHomeFixes, predictMoves } from '@cluster/fleet-ops/internal'
 import { describeEffect, joinTruncated, renderQuestions, waitForRebootText } from '@cluster/fleet-ops/internal/text'
 import { findRemedies, type Planner, type Remedy, remedyText } from '@cluster/scheduler'

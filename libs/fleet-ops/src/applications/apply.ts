@@ -2,8 +2,7 @@
 
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
-import type { SourceTree } from '@cluster/rollout'
-import { createSourceTree, type SourceEntry } from '@cluster/rollout'
+import { createSourceTree, type SourceEntry, type SourceTree } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'

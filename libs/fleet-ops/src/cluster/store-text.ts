@@ -1,6 +1,5 @@
 /** The sentences about the store and its members. */
-import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { isQuorumUnknown } from '@cluster/fleet-api/browser'
+import { type FleetStoreMember, type FleetStoreMembership, isQuorumUnknown } from '@cluster/fleet-api/browser'
 import type { Remedy } from '../health/remedy.ts'
 import { pluralize } from '../text.ts'
 

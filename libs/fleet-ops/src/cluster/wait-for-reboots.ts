@@ -1,8 +1,7 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
 
 import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
-import type { OpsContext } from '../context.ts'
-import { conflictReason } from '../context.ts'
+import { conflictReason, type OpsContext } from '../context.ts'
 import { judgeReboot } from '../effects/reboot.ts'
 import type { ClusterProblem } from '../health/problem.ts'
 import { rebootProblem } from '../health/reboot-checks.ts'

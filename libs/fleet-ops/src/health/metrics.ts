@@ -1,7 +1,6 @@
 /** The health of a cluster as Prometheus gauges. apps/fleetd/prometheus/alerts.yml has alert rules for them. */
 
-import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetKnownMachine, isQuorumUnknown } from '@cluster/fleet-api/browser'
 import type { Meter } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude/internal'
 import type { ClusterStatus } from './assess.ts'

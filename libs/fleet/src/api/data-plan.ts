@@ -1,8 +1,7 @@
 /** What the plan of a proposal says about data: where new units find it, and when they must not start. Pure. */
 
 import { isPathWithin } from '@cluster/prelude/internal'
-import type { GroupPlan, Plan, Refusal } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { type GroupPlan, groupOf, type Plan, type Refusal } from '@cluster/rollout'
 import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import {

@@ -5,8 +5,7 @@
  * @see docs/decisions/055-host-paths.md
  */
 
-import type { Application, GroupPlan } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { type Application, type GroupPlan, groupOf } from '@cluster/rollout'
 import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Planner } from '@cluster/scheduler'
 import { findHostPaths } from '@cluster/unit-file/internal'

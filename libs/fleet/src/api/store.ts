@@ -1,7 +1,11 @@
 /** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
 
-import type { FleetStoreConflict, FleetStoreMember } from '@cluster/fleet-api/browser'
-import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
+import {
+  canAcknowledge,
+  type FleetStoreConflict,
+  type FleetStoreMember,
+  failureTolerance,
+} from '@cluster/fleet-api/browser'
 import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { listProbedMembers } from '../disk-probe.ts'

@@ -2,8 +2,7 @@
 import type { FleetBackup } from '@cluster/fleet-api'
 import type { RouteInput, Routes } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { Proposal, Refusal } from '@cluster/rollout'
-import { revisionInstances } from '@cluster/rollout'
+import { type Proposal, type Refusal, revisionInstances } from '@cluster/rollout'
 import {
   type BackupRecord,
   destroyingRefusal,

@@ -4,8 +4,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude/internal'
-import type { UnitOption } from '@cluster/unit-file'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
 /** A unit with its parsed options. */

@@ -4,8 +4,18 @@
  * @packageDocumentation
  */
 
-import type { Conflict, Key, Kv, KvEntry, KvEvent, PutOptions, Revision } from '@cluster/kv'
-import { createElection, toRevision, withLock } from '@cluster/kv'
+import {
+  type Conflict,
+  createElection,
+  type Key,
+  type Kv,
+  type KvEntry,
+  type KvEvent,
+  type PutOptions,
+  type Revision,
+  toRevision,
+  withLock,
+} from '@cluster/kv'
 import { isClusterError, type Result, seededRandom } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createModelKv } from '../fakes/model-kv.ts'

@@ -4,8 +4,14 @@
  */
 import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from 'node:assert/strict'
 import { isClusterError } from '@cluster/prelude'
-import type { JobKind, LoadableUnit, UnitManager, UnitRuntimeState } from '@cluster/unit-manager'
-import { hasEnded, loadableUnit } from '@cluster/unit-manager'
+import {
+  hasEnded,
+  type JobKind,
+  type LoadableUnit,
+  loadableUnit,
+  type UnitManager,
+  type UnitRuntimeState,
+} from '@cluster/unit-manager'
 
 /** Opens a manager. All calls within one case reach the same machine, like a daemon that restarts. */
 export type OpenUnitManager = () => Promise<UnitManager>

@@ -3,8 +3,19 @@
  * injected clock. As in etcd v2, the first put below a directory creates it, and only `deletePrefix` removes it.
  */
 
-import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
-import { KvError, toRevision } from '@cluster/kv'
+import {
+  type Conflict,
+  type DeleteOptions,
+  type Key,
+  type Kv,
+  type KvEntry,
+  KvError,
+  type KvEvent,
+  type KvSnapshot,
+  type PutOptions,
+  type Revision,
+  toRevision,
+} from '@cluster/kv'
 import {
   ancestorKeys,
   checkKey,

@@ -1,7 +1,6 @@
 /** Derives the events of a unit's text and placement. Pure. */
 import type { EventFact, MoveCause } from '@cluster/fleet-api'
-import type { Application } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { type Application, groupOf } from '@cluster/rollout'
 import type { TaskReason } from '@cluster/scheduler'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import type { MachineMemory } from './machine-events.ts'

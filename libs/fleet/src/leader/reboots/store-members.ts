@@ -1,7 +1,6 @@
 /** Tells which machine each member of the store runs on. Pure. */
 
-import type { FleetStoreMember } from '@cluster/fleet-api/browser'
-import { canAcknowledge } from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetStoreMember } from '@cluster/fleet-api/browser'
 import { urlHostname } from '@cluster/http/internal/portable'
 import type { ObservedStoreMember } from '@cluster/rollout'
 import type { ClusterView } from '../../registry/cluster-view.ts'

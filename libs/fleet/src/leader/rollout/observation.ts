@@ -3,8 +3,7 @@
  * is made again only when something that it has read changes. Pure.
  */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { Observation, ObservedMachine, StoredUnit } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { groupOf, type Observation, type ObservedMachine, type StoredUnit } from '@cluster/rollout'
 import { isTransferring } from '@cluster/rollout/internal'
 import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'

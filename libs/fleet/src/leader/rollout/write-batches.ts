@@ -1,6 +1,5 @@
 /** Finds the writes of a plan that need not wait for each other. Pure. */
-import type { Write } from '@cluster/rollout'
-import { groupOf } from '@cluster/rollout'
+import { groupOf, type Write } from '@cluster/rollout'
 
 /** Up to this many writes, instances are created in the order of their numbers, and so are placed in it. */
 const orderedWritesMax = 32
