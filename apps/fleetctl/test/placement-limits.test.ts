@@ -166,3 +166,19 @@ describe('with room for one of two units, the higher priority gets it', () => {
     },
   )
 })
+
+it('a drain keeps the only place for a higher priority whose budget holds its move up', async () => {
+  const unit = (...fleet: string[]) => service('Memory=5G', 'MaxUnavailable=1', ...fleet)
+  const world = await worldWith({
+    'a.service': unit('MachineMetadata=pool=a'),
+    'z@1.service': unit('MachineMetadata=pool=a', 'PlacementPriority=100'),
+    'z@2.service': unit('MachineMetadata=pool=none'),
+    'filler.service': service('Memory=8G', `MachineID=${second}`),
+  })
+  for (const step of ['machine label --yes m1 pool=a', 'start a z@1 filler', 'machine label --yes m2 pool=a'])
+    expect(await type(world, step)).toMatchObject({ exit: 0 })
+  await type(world, 'start --no-block z@2')
+  await world.cluster.client.cordon({ machineId: first, drain: true })
+  await advance(world, 30_000)
+  expect(counts(world)).toEqual([2, 1, 0])
+})

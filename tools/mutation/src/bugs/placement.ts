@@ -96,6 +96,6 @@ export const placementBugs: readonly PlantedBug[] = [
     file: 'libs/fleet/src/leader/placement/placement-queries.ts',
     find: 'if (higher.length === 0) return false',
     replace: 'if (higher.length >= 0) return false',
-    test: ['apps/fleetctl/test/placement-limits.test.ts', 'when they must leave'],
+    test: ['apps/fleetctl/test/placement-limits.test.ts', 'a drain keeps the only place'],
   },
 ]
