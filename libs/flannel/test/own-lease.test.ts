@@ -44,6 +44,32 @@ it('a machine gets its lease although the listing is too large with its long val
   expect(machine.flannel.status().ready).toBe(true)
 })
 
+it.each([
+  ['keeps its subnet', undefined, undefined],
+  ['still notices that its subnet was taken', '10.78.0.40', 'lease-lost'],
+])('a machine with a new address %s, if a listing from before its own write comes late', async (_, thief, end) => {
+  const machine = network.start('10.78.0.11')
+  await network.clock.advance(1000)
+  const range = machine.kv.range.bind(machine.kv)
+  machine.kv.range = async (...given) => {
+    const listing = await range(...given)
+    await network.clock.sleep(2000)
+    return listing
+  }
+  const put = machine.kv.put.bind(machine.kv)
+  machine.kv.put = (...given) => network.clock.sleep(100).then(() => put(...given))
+  machine.external({ interfaceAddress: '10.78.0.21', publicIp: '10.78.0.21' })
+  machine.kernel.disturb(
+    { kind: 'delete-address', address: { device: 'eth0', address: '10.78.0.11/24' } },
+    { kind: 'add-address', address: { device: 'eth0', address: '10.78.0.21/24' } },
+  )
+  await network.clock.advance(1500)
+  expect(Object.values(await network.leases())).toMatchObject([{ PublicIP: '10.78.0.21' }])
+  if (thief !== undefined) await network.kv.put(keyOf(machine), JSON.stringify({ PublicIP: thief }))
+  await network.clock.advance(5000)
+  expect(machine.end()).toBe(end)
+})
+
 describe('renewal', () => {
   it('comes an hour before the end, or a little earlier', async () => {
     const machine = network.start('10.78.0.11', { config: calm })

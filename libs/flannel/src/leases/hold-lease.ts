@@ -47,19 +47,27 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
   let lease = acquired
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
-  /** The latest entry seen at our lease key, until the renewal loop handles it; `'absent'` if the key is gone. */
-  let found: KvEntry | 'absent' | undefined
+  /**
+   * The latest entry seen at our lease key, until the renewal loop handles it; `'absent'` if the key is gone, and
+   * `'unknown'` if it must be read.
+   */
+  let found: KvEntry | 'absent' | 'unknown' | undefined
   let lastRestoreMs = Number.NEGATIVE_INFINITY
   let mayActAtMs = Number.NEGATIVE_INFINITY
   let failures = 0
   let isContested = false
   let renewAtMs = nextRenewalMs(options, lease)
 
-  /** Reads our lease's entry from the watch cache, unless the cache is older than our last write. */
+  /**
+   * Reads our lease's entry from the watch cache, unless the cache is older than our last write. A full read that is older
+   * comes from a restored store, or has only crossed that write. It may then show our previous address as another owner.
+   */
   function look(resync: boolean): void {
-    if (!resync && view.revision() < lease.revision) return
+    const isOlder = view.revision() < lease.revision
+    if (isOlder && !resync) return
     const entry = view.entry(lease.key)
-    if (entry === undefined) found = 'absent'
+    if (isOlder) found = 'unknown'
+    else if (entry === undefined) found = 'absent'
     else if (entry.revision !== lease.revision || resync) found = entry
     else return
     // A full read of the store succeeded, so its outage is over: cancel the backoff of lease writes.
@@ -70,6 +78,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
   function decide(): Next {
     const nowMs = clock.monotonicMs()
     if (found === 'absent') return { kind: 'recreate' }
+    if (found === 'unknown') return { kind: 'read' }
     if (found !== undefined) {
       const next = handleEntry(found)
       if (next !== undefined) return next
@@ -106,6 +115,13 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
     lease = { ...lease, attributes, ...readMonotonicAndWallTime(clock), ttlSeconds, revision }
     if (isNews) renewAtMs = nextRenewalMs(options, lease)
     found = undefined
+  }
+
+  async function read(signal: AbortSignal): Promise<void> {
+    const before = found
+    const entry = await kv.get(lease.key, signal)
+    // An entry that the watch has delivered meanwhile may be newer.
+    if (found === before) found = entry ?? 'absent'
   }
 
   async function write({ why, onlyIf }: Next & { readonly kind: 'write' }, signal: AbortSignal): Promise<void> {
@@ -169,7 +185,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
           }
           try {
             if (next.kind === 'recreate' && (await recreate(signal)) === 'taken') return 'taken'
-            if (next.kind === 'read') found = (await kv.get(lease.key, signal)) ?? 'absent'
+            if (next.kind === 'read') await read(signal)
             else if (next.kind === 'write') await write(next, signal)
             failures = 0
           } catch (error) {
