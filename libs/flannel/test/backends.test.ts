@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import {
   bareMachine,
+  changeAddress,
   networkPerTest,
   overlayRoutes,
   prefix,
@@ -244,14 +245,21 @@ describe('udp', () => {
   it('listens on the new address when the machine gets one', async () => {
     const machine = network.start('10.78.0.11')
     await network.clock.advance(1000)
-    machine.external({ interfaceAddress: '10.78.0.21', publicIp: '10.78.0.21' })
-    machine.kernel.disturb(
-      { kind: 'delete-address', address: { device: 'eth0', address: '10.78.0.11/24' } },
-      { kind: 'add-address', address: { device: 'eth0', address: '10.78.0.21/24' } },
-    )
+    changeAddress(machine, '10.78.0.11', '10.78.0.21')
     await network.clock.advance(5000)
     expect(machine.tunnels.opened.map(({ bind }) => bind.address)).toEqual(['10.78.0.11', '10.78.0.21'])
     expect(Object.values(await network.leases())).toEqual([{ PublicIP: '10.78.0.21' }])
+  })
+
+  it('listens on an address that the machine gets while the tunnel opens', async () => {
+    const machine = network.start('10.78.0.11')
+    await network.clock.advance(1000)
+    machine.tunnels.delayUntil(network.clock.sleep(5000))
+    machine.tunnels.fail(new Error('the thread has ended'))
+    await network.clock.advance(1000)
+    changeAddress(machine, '10.78.0.11', '10.78.0.21')
+    await network.clock.advance(10_000)
+    expect(machine.tunnels.opened.at(-1)?.bind.address).toBe('10.78.0.21')
   })
 
   it('closes its tunnel with the service, and nothing else', async () => {

@@ -5,7 +5,15 @@ import { foreignLeaseMessage } from '@cluster/subnet/internal'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { describe, expect, it } from 'vitest'
 import { createMemorySubnetFile, type FlannelConfig } from '../src/index.ts'
-import { bareMachine, networkPerTest, prefix, subnetOf, type TestMachine, vxlanConfig } from './test-overlay.ts'
+import {
+  bareMachine,
+  changeAddress,
+  networkPerTest,
+  prefix,
+  subnetOf,
+  type TestMachine,
+  vxlanConfig,
+} from './test-overlay.ts'
 
 const network = networkPerTest(vxlanConfig)
 
@@ -58,11 +66,7 @@ it.each([
   }
   const put = machine.kv.put.bind(machine.kv)
   machine.kv.put = (...given) => network.clock.sleep(100).then(() => put(...given))
-  machine.external({ interfaceAddress: '10.78.0.21', publicIp: '10.78.0.21' })
-  machine.kernel.disturb(
-    { kind: 'delete-address', address: { device: 'eth0', address: '10.78.0.11/24' } },
-    { kind: 'add-address', address: { device: 'eth0', address: '10.78.0.21/24' } },
-  )
+  changeAddress(machine, '10.78.0.11', '10.78.0.21')
   await network.clock.advance(1500)
   expect(Object.values(await network.leases())).toMatchObject([{ PublicIP: '10.78.0.21' }])
   if (thief !== undefined) await network.kv.put(keyOf(machine), JSON.stringify({ PublicIP: thief }))

@@ -82,7 +82,9 @@ export function createTestTunnels(kernel: ModelKernel) {
   let fail: ((error: Error) => void) | undefined
   let checksSenders: boolean | undefined
   let refusal: Error | undefined
+  let opening: Promise<void> | undefined
   const open: OpenUdpTunnel = async ({ bind, isSenderChecked }) => {
+    await opening
     checksSenders = isSenderChecked
     if (refusal !== undefined) throw refusal
     opened.push({ bind })
@@ -109,6 +111,10 @@ export function createTestTunnels(kernel: ModelKernel) {
     peers: () => peers,
     checksSenders: () => checksSenders,
     fail: (error: Error) => fail?.(error),
+    /** Tunnels open only after this promise has resolved. */
+    delayUntil: (promise: Promise<void>) => {
+      opening = promise
+    },
     refuse: (error: Error | undefined) => {
       refusal = error
     },
@@ -293,6 +299,15 @@ export const macOf = (number: number): string => `02:00:00:00:00:${number.toStri
 /** The lease of another machine with vxlan, as its flanneld writes it. */
 export const vxlanLease = (publicIp: string, mac: string): string =>
   JSON.stringify({ PublicIP: publicIp, BackendType: 'vxlan', BackendData: { VtepMAC: mac } })
+
+/** Gives eth0 of a running machine another address. */
+export function changeAddress(machine: TestMachine, from: string, to: string): void {
+  machine.external({ interfaceAddress: to, publicIp: to })
+  machine.kernel.disturb(
+    { kind: 'delete-address', address: { device: 'eth0', address: `${from}/24` } },
+    { kind: 'add-address', address: { device: 'eth0', address: `${to}/24` } },
+  )
+}
 
 /** With which error the service has ended. */
 export const errorCodeOf = (machine: TestMachine): string | undefined => {

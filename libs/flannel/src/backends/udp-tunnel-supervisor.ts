@@ -29,8 +29,17 @@ export async function openUdpTunnelSupervisor(
     throw new FlannelError('flannel/unusable-backend', 'this program has no udp backend', { hint })
   }
   let bind = { address: interfaceAddress, port }
-  const open = async (): Promise<UdpTunnel> =>
-    openUdpTunnel({ name: 'flannel%d', address: formatIp4(own.ip), bind, isSenderChecked: settings.checkSources })
+  /** Aborts when the address of the tunnel that is open, or opening, is out of date. */
+  let closing = new AbortController()
+  const open = async (): Promise<UdpTunnel> => {
+    closing = new AbortController()
+    return openUdpTunnel({
+      name: 'flannel%d',
+      address: formatIp4(own.ip),
+      bind,
+      isSenderChecked: settings.checkSources,
+    })
+  }
   let peers: readonly Peer[] = []
   let tunnel: UdpTunnel | undefined = await open().catch((cause: unknown) => {
     const needs = `flanneld needs CAP_NET_ADMIN, /dev/net/tun, and UDP port ${port} on ${bind.address}, which must be free`
@@ -38,7 +47,6 @@ export async function openUdpTunnelSupervisor(
     throw new FlannelError('flannel/unusable-backend', 'cannot open the udp tunnel', { cause, hint })
   })
   let failures = 0
-  let closing = new AbortController()
 
   async function reopen(signal: AbortSignal): Promise<void> {
     await clock.sleep(jitteredBackoffMs(backoff, failures, random), signal)
@@ -74,7 +82,6 @@ export async function openUdpTunnelSupervisor(
       if (next === bind.address) return
       bind = { ...bind, address: next }
       closing.abort()
-      closing = new AbortController()
     },
     /** Reopens the tunnel after each failure, until the signal aborts. */
     async run(signal: AbortSignal) {
