@@ -1,6 +1,7 @@
 /** Follows the replacement of the cluster's key for secrets. */
-import { systemClock } from '@cluster/prelude/system'
+import { isTransientError } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
+import { poll } from '../wait/poll.ts'
 
 /** How long the leader may take to encrypt one more value anew. */
 const stallMs = 60_000
@@ -12,16 +13,25 @@ const stallMs = 60_000
  * @throws FleetApiError
  */
 export async function* waitForReencryption(
-  { fleet, clock = systemClock, signal }: OpsContext,
-  { timeoutMs = Infinity }: { readonly timeoutMs?: number | undefined } = {},
+  context: OpsContext,
+  { timeoutMs }: { readonly timeoutMs?: number | undefined } = {},
 ): AsyncGenerator<number, number> {
-  const deadlineMs = clock.monotonicMs() + timeoutMs
-  let best = { left: Infinity, untilMs: 0 }
-  for (; ; await clock.sleep(250, signal)) {
-    const { secrets } = await fleet.listSecrets(signal)
-    const left = secrets.filter(({ key }) => key === 'earlier').length
-    if (left < best.left) best = { left, untilMs: clock.monotonicMs() + stallMs }
-    if (left === 0 || clock.monotonicMs() > Math.min(best.untilMs, deadlineMs)) return left
-    yield left
-  }
+  let left = Infinity
+  let best = { left, atMs: 0 }
+  yield* poll<number>(context, {
+    async *attempt(elapsedMs) {
+      const { secrets } = await context.fleet.listSecrets(context.signal)
+      left = secrets.filter(({ key }) => key === 'earlier').length
+      if (left < best.left) best = { left, atMs: elapsedMs() }
+      if (left === 0 || elapsedMs() - best.atMs > stallMs) return true
+      yield left
+      return false
+    },
+    // Without a first answer, there is no number to return at the timeout.
+    isRetryable: (error) => left !== Infinity && isTransientError(error),
+    firstPauseMs: 250,
+    pauseMsMax: 250,
+    timeoutMs,
+  })
+  return left
 }
