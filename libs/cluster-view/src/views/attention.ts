@@ -76,10 +76,10 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
 }
 
 /** The state of the machine, if the problem says no more than that. */
-export function plainMachineState({ machines }: Cluster, { code, about = '' }: ClusterProblem) {
-  const machine = machines.get(about)
-  if (code === 'draining' && machine?.state === 'drained') return machine.state
-  return machine && plainStates.find((state) => state === code)
+export function plainMachineState({ machines }: Cluster, problem: ClusterProblem) {
+  if (!machines.has(problem.about ?? '')) return undefined
+  if (problem.code === 'draining' && problem.isDrained) return 'drained'
+  return plainStates.find((state) => state === problem.code)
 }
 
 const plainStates = ['lost', 'shut-down', 'shutting-down', 'cordoned', 'draining'] as const

@@ -42,9 +42,14 @@ export function engineProblems({ engine, machines }: ClusterFacts): readonly Clu
 export const brakeProblems = ({ brake }: ClusterFacts): readonly ClusterProblem[] =>
   brake?.kind === 'held' ? [storeProblem({ code: 'brake', detail: brake.text })] : []
 
-/** Machines that are cordoned or draining. */
-export const cordonProblems = ({ machines }: ClusterFacts): readonly ClusterProblem[] =>
-  [...machines.values()].flatMap(({ id, cordon }) => (cordon ? machineProblem({ code: cordon, about: id }) : []))
+/** Machines that are cordoned, draining or drained. */
+export function cordonProblems({ machines, knownMachines }: ClusterFacts): readonly ClusterProblem[] {
+  const drained = new Set(knownMachines.flatMap(({ id, state }) => (state === 'drained' ? id : [])))
+  return [...machines.values()].flatMap(({ id, cordon }) => {
+    if (cordon === 'draining') return machineProblem({ code: cordon, about: id, isDrained: drained.has(id) })
+    return cordon ? machineProblem({ code: cordon, about: id }) : []
+  })
+}
 
 /** Machines that have announced their shutdown and are still up, other than for a reboot in turn. They get no units. */
 export const shutdownProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>

@@ -140,8 +140,9 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       return problemText('away', `machine ${id} is revoked, and waits for a successor`, remedy)
     }
     case 'cordoned':
+      return problemText('machine', `${id} is cordoned`, fleetctl(`uncordon ${id}`))
     case 'draining':
-      return problemText('machine', `${id} is ${found.code}`, fleetctl(`uncordon ${id}`))
+      return problemText('machine', `${id} is ${found.isDrained ? 'drained' : 'draining'}`, fleetctl(`uncordon ${id}`))
     case 'shutting-down': {
       const advice = 'if that does not end, a unit may be slow to stop or to move'
       return problemText('machine', `${id} is shutting down`, readLog(id), advice)

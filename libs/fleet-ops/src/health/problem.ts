@@ -77,7 +77,8 @@ export type MachineFinding =
   | About<'lost' | 'shut-down', { isCertified: boolean }>
   | About<'not-serving', { silence: FleetStoreMember['silence'] }>
   | About<'members-unreached', { members: readonly string[]; ports: readonly number[]; reached: readonly string[] }>
-  | About<'awaited' | 'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
+  | About<'awaited' | 'revoked' | 'cordoned' | 'shutting-down'>
+  | About<'draining', { isDrained: boolean }>
   | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
   | About<'over-limit', { unit: string; reached: ReachedLimit }>
   | About<'no-address' | 'overlay-needs-ipv4'>
