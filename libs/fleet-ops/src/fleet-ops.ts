@@ -18,7 +18,7 @@ import type { CommitOptions } from './applications/commit-revision.ts'
 import type { PreviewedPlan } from './applications/preview.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
-import { defaultRebalanceMoves, followRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
+import { followRebalance, proposeRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
 import { conflictReason, type OpsContext } from './context.ts'
 import type { BackupEvent } from './data/backups.ts'
 import { type DataEntry, listData } from './data/list-data.ts'
@@ -239,21 +239,22 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
 
 async function rebalance(
   { fleet, clock }: OpsContext,
-  {
-    signal,
-    timeoutMs = defaultTimeoutMs,
-    onEvent,
-    maxMoves = defaultRebalanceMoves,
-  }: Parameters<FleetOps['rebalance']>[0] = {},
+  { signal, timeoutMs = defaultTimeoutMs, onEvent, maxMoves }: Parameters<FleetOps['rebalance']>[0] = {},
 ): Promise<readonly RebalanceMoveOutcome[]> {
-  const plan = await catchUnsupportedRoute(fleet.planRebalance({ maxMoves }, signal))
-  if (plan === 'unsupported') throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot rebalance')
+  const context = { fleet, clock, signal }
+  const proposal = await catchUnsupportedRoute(proposeRebalance(context, { maxMoves }))
+  if (proposal === 'unsupported') throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot rebalance')
+  if (proposal.kind === 'under-way')
+    throw new FleetOpsError('fleet-ops/refused', 'another rebalance is under way', {
+      hint: "wait for it, or withdraw its moves with the client's cancelRebalance",
+    })
+  const { plan } = proposal
   if (plan.moves.length === 0) return []
   await fleet.startRebalance({ moves: plan.moves }, signal).catch((error: unknown) => {
     throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
   })
   const outcomes: RebalanceMoveOutcome[] = []
-  const isOver = await runOperation(followRebalance({ fleet, clock, signal }, plan.moves, { timeoutMs }), (event) => {
+  const isOver = await runOperation(followRebalance(context, plan.moves, { timeoutMs }), (event) => {
     onEvent?.(event)
     if (event.kind === 'ended') outcomes.push(event)
   })

@@ -44,7 +44,12 @@ export { isMachineUp, machinesById } from './cluster/machine-label.ts'
 export { resolveSshTarget } from './cluster/machine-target.ts'
 export { readKnownMachines, readMachines, readSnapshot } from './cluster/read-snapshot.ts'
 export type { RebalanceEvent } from './cluster/rebalance.ts'
-export { defaultRebalanceMoves, followRebalance } from './cluster/rebalance.ts'
+export {
+  defaultRebalanceMoves,
+  followRebalance,
+  proposeRebalance,
+  type RebalanceProposal,
+} from './cluster/rebalance.ts'
 export { type CopiesPendingEvent, removeStoreMember, revokeMachines } from './cluster/remove-members.ts'
 export { waitForReencryption } from './cluster/secret-key.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'

@@ -169,6 +169,7 @@ it('rebalance resolves with the moves that it has made, and goes on after a time
   for (const machineId of others) await cluster.client.uncordon(machineId)
   expect(await wait(fleet.rebalance({ maxMoves: 1 }))).toMatchObject([{ outcome: 'moved', to: others[0] }])
   await expect(wait(fleet.rebalance({ timeoutMs: 1 }))).rejects.toMatchObject({ code: 'fleet-ops/timeout' })
+  await expect(wait(fleet.rebalance())).rejects.toMatchObject({ code: 'fleet-ops/refused' })
   await cluster.clock.advance(60_000)
   expect(cluster.machines.map(({ systemd }) => systemd.upNames().length)).toEqual([1, 1, 1])
   expect(await wait(fleet.rebalance())).toEqual([])
@@ -181,7 +182,7 @@ it('drain makes the moves that whatIf predicts, and status reports the drained m
   const { moves } = await fleet.whatIf({ kind: 'drain', machines: [machineId] })
   expect(moves).toHaveLength(1)
   expect(await wait(fleet.drain([machineId]))).toMatchObject({ moved: moves, staying: [] })
-  expect((await wait(fleet.status())).problems).toMatchObject([{ kind: 'machine', about: machineId }])
+  expect((await wait(fleet.status())).problems).toMatchObject([{ code: 'draining', about: machineId, isDrained: true }])
 })
 
 it('watchClusterChanges yields after a change, and does not poll a quiet cluster', async () => {

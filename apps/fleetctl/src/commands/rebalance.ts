@@ -13,9 +13,9 @@ import {
 import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import {
   defaultRebalanceMoves,
-  findOpenRebalanceMoves,
   followRebalance,
   type MachinesById,
+  proposeRebalance,
   type RebalanceMoveOutcome,
   readKnownMachines,
   runOperation,
@@ -82,18 +82,12 @@ export const command = defineFleetCommand({
     if (maxMoves < 1 || maxMoves > movesMax)
       return printUsage(context, `--max-moves takes 1 to ${movesMax}, not ${maxMoves}`, 'rebalance --max-moves 10')
     if (flags.cancel && flags.dryRun) return printUsage(context, 'Give one of --cancel and --dry-run')
-    const { fleet, signal } = context
-    const [machines, steps] = await Promise.all([
-      readKnownMachines(context),
-      requireSupportedRoute('rebalance', fleet.listSteps(signal)),
-    ])
-    const run = { context, flags, machines }
+    const run = { context, flags, machines: await readKnownMachines(context) }
     if (flags.cancel) return await cancel(run)
-    const open = findOpenRebalanceMoves(steps)
-    if (open.length === 0)
-      return await start(run, await requireSupportedRoute('rebalance', fleet.planRebalance({ maxMoves }, signal)))
-    say(run, `A rebalance is under way, with ${pluralize(open.length, 'move')} left.`)
-    return await follow(run, { moves: open })
+    const proposal = await requireSupportedRoute('rebalance', proposeRebalance(context, { maxMoves }))
+    if (proposal.kind === 'plan') return await start(run, proposal.plan)
+    say(run, `A rebalance is under way, with ${pluralize(proposal.moves.length, 'move')} left.`)
+    return await follow(run, { moves: proposal.moves })
   },
 })
 

@@ -1,5 +1,6 @@
-/** Follows a rebalance, which the leader carries out by itself. */
+/** Proposes a rebalance and follows it. The leader carries it out by itself. */
 
+import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import {
   findOpenRebalanceMoves,
@@ -12,6 +13,25 @@ import { stepWaitsOf } from './step-progress.ts'
 
 /** How many units a rebalance moves at most, unless it is told otherwise. */
 export const defaultRebalanceMoves = 5
+
+/** What `proposeRebalance` finds. A plan without moves means that no layout within `maxMoves` is more even. */
+export type RebalanceProposal =
+  | { readonly kind: 'under-way'; readonly moves: readonly PlannedMove[] }
+  | { readonly kind: 'plan'; readonly plan: FleetRebalancePlan }
+
+/**
+ * Plans a rebalance of at most `maxMoves` moves (default 5), unless one is under way. It changes nothing: pass the plan's
+ * moves to the client's `startRebalance`.
+ * @throws FleetApiError
+ */
+export async function proposeRebalance(
+  { fleet, signal }: OpsContext,
+  { maxMoves = defaultRebalanceMoves }: { readonly maxMoves?: number | undefined } = {},
+): Promise<RebalanceProposal> {
+  const moves = findOpenRebalanceMoves(await fleet.listSteps(signal))
+  if (moves.length > 0) return { kind: 'under-way', moves }
+  return { kind: 'plan', plan: await fleet.planRebalance({ maxMoves }, signal) }
+}
 
 /** The progress of `followRebalance`. */
 export type RebalanceEvent =
