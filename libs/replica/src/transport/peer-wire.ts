@@ -41,22 +41,27 @@ export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   }
 }
 
-/** @throws if the frame is malformed */
+/**
+ * Entries and proposals are copied, because the log keeps them. A frame is a view of a read buffer, which Node 26 shares
+ * among TLS reads: a view would keep 64 KiB of heartbeats alive for each entry of a quiet cluster.
+ *
+ * @throws if the frame is malformed
+ */
 export function decodePeerMessage(frame: Uint8Array): PeerMessage {
-  const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
-  const headEnd = lengthBytes + view.getUint32(0, true)
+  const headEnd = lengthBytes + viewOf(frame).getUint32(0, true)
   const head = JSON.parse(utf8.decode(frame.subarray(lengthBytes, headEnd)))
   switch (head.type) {
     // Frequent messages get their fields added in place, because an object spread makes V8 build a new hidden class
     // each time.
     case 'append-entries':
-      head.entries = decodeEntries(frame, view, headEnd, head.previousIndex)
+      head.entries = decodeEntries(copyFrom(frame, headEnd), head.previousIndex)
       return head
     case 'proposals':
-      head.data = decodeProposals(frame, view, headEnd)
+      head.data = decodeProposals(copyFrom(frame, headEnd))
       return head
-    case 'snapshot-part':
     case 'forward-proposal':
+      return { ...head, data: copyFrom(frame, headEnd) }
+    case 'snapshot-part':
       return { ...head, data: frame.subarray(headEnd) }
     case 'install-snapshot':
       return { ...head, snapshot: { ...head.snapshot, data: frame.subarray(headEnd) } }
@@ -64,6 +69,11 @@ export function decodePeerMessage(frame: Uint8Array): PeerMessage {
       return head
   }
 }
+
+const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+
+/** Not `slice`, which does not copy a `Buffer`. */
+const copyFrom = (frame: Uint8Array, start: number): Uint8Array => new Uint8Array(frame.subarray(start))
 
 function headOf(head: object): readonly Uint8Array[] {
   const text = Buffer.from(JSON.stringify(head))
@@ -89,26 +99,28 @@ function encodeEntries(entries: readonly Entry[]): Uint8Array {
   return bytes
 }
 
-function decodeEntries(frame: Uint8Array, view: DataView, from: number, previousIndex: number): readonly Entry[] {
+function decodeEntries(body: Uint8Array, previousIndex: number): readonly Entry[] {
+  const view = viewOf(body)
   const entries: Entry[] = []
-  for (let at = from; at < frame.length; ) {
+  for (let at = 0; at < body.length; ) {
     const kind = decodeEntryKind(view.getUint8(at + 8))
     if (kind === undefined) throw new Error(`an entry is of kind ${view.getUint8(at + 8)}: a newer version wrote it`)
     const start = at + entryHeadBytes
     const end = start + view.getUint32(at + 9, true)
     const index = previousIndex + 1 + entries.length
-    entries.push({ index, term: view.getFloat64(at, true), kind, data: frame.subarray(start, end) })
+    entries.push({ index, term: view.getFloat64(at, true), kind, data: body.subarray(start, end) })
     at = end
   }
   return entries
 }
 
-function decodeProposals(frame: Uint8Array, view: DataView, from: number): readonly Uint8Array[] {
+function decodeProposals(body: Uint8Array): readonly Uint8Array[] {
+  const view = viewOf(body)
   const data: Uint8Array[] = []
-  for (let at = from; at < frame.length; ) {
+  for (let at = 0; at < body.length; ) {
     const start = at + lengthBytes
     at = start + view.getUint32(at, true)
-    data.push(frame.subarray(start, at))
+    data.push(body.subarray(start, at))
   }
   return data
 }
