@@ -18,6 +18,8 @@ const levelSeries: readonly Series[] = [
     { machine, subject: 'fleetd', metric: 'open files', valueAt: (minute) => (minute % 7 === 0 ? 90 : 40) },
     { machine, subject: 'fleetd', metric: 'restarts', valueAt: () => 0 },
   ]),
+  // Both agents come over from another member.
+  { machine: 'm1', subject: 'fleetd', metric: 'agent connections', valueAt: (minute) => (minute < 45 ? 2 : 12) },
   { machine: 'm1', subject: 'store', metric: 'store content', valueAt: () => 200_000 },
   { machine: 'm1', subject: 'store', metric: 'store directory', valueAt: () => 64 * mebibyte },
 ]
@@ -101,6 +103,7 @@ describe('the second half', () => {
   it.each<Omit<Series, 'subject'>>([
     { machine: 'm1', metric: 'memory', valueAt: leak },
     { machine: 'm5', metric: 'open files', valueAt: (minute) => 40 + Math.floor(minute / 3) },
+    { machine: 'm1', metric: 'agent connections', valueAt: (minute) => minute },
     { machine: 'm1', metric: 'store content', valueAt: (minute) => 200_000 + 2000 * minute },
     { machine: 'm1', metric: 'store directory', valueAt: (minute) => 64 * mebibyte * Math.ceil(minute / 10) },
     // A process that loads ever more after each start.

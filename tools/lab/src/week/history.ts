@@ -19,7 +19,17 @@ export type Step = Span & {
   readonly load: number
 }
 
-export type Metric = 'memory' | 'open files' | 'restarts' | 'store content' | 'store directory'
+/** A member's `open files` do not include its `agent connections`. */
+export const metrics = [
+  'memory',
+  'open files',
+  'agent connections',
+  'restarts',
+  'store content',
+  'store directory',
+] as const
+
+export type Metric = (typeof metrics)[number]
 
 export type Sample = {
   readonly atMs: number

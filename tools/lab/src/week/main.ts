@@ -8,7 +8,7 @@ import { type GuideLab, openPackagedCluster } from '../../e2e-install/guide.ts'
 import { checkHistory } from './check.ts'
 import { renderReport, renderStep } from './report.ts'
 import { runWeek } from './run.ts'
-import { machines } from './schedule.ts'
+import { agents, machines } from './schedule.ts'
 import { deployStack } from './stack.ts'
 
 const io = createProcessIo(process)
@@ -21,7 +21,7 @@ async function main(): Promise<number> {
     io.stderr.write('usage: week --seed N --minutes M\n')
     return exitCodes.usage
   }
-  await using cluster = await openPackagedCluster({ members: 3, agents: machines.length - 3, rootfs: 'shop' })
+  await using cluster = await openPackagedCluster({ members: 3, agents: agents.length, rootfs: 'shop' })
   const folder = mkdtempSync(join(tmpdir(), 'cluster-week-'))
   try {
     await deployStack(cluster)

@@ -52,7 +52,7 @@ export function renderReport(history: History, { excused, trends, violations }: 
 }
 
 const amount = (metric: Metric, value: number): string =>
-  metric === 'open files' ? value.toFixed(0) : `${Math.round(value / 1024)} KiB`
+  metric === 'open files' || metric === 'agent connections' ? value.toFixed(0) : `${Math.round(value / 1024)} KiB`
 
 function trendRow({ machine, subject, metric, isRestarted, before, after, afterMax, peak }: Trend): readonly string[] {
   const amounts = [before, after, afterMax, peak].map((value) => amount(metric, value))

@@ -1,8 +1,10 @@
 /** The order of the week's operations. It depends only on the seed. */
 import { type Random, seededRandom } from '@cluster/prelude'
 
-/** The first three are members of the store, and the others agents. */
-export const machines = ['m1', 'm2', 'm3', 'm4', 'm5'] as const
+export const agents = ['m4', 'm5'] as const
+
+/** The first three are members of the store. */
+export const machines = ['m1', 'm2', 'm3', ...agents] as const
 
 export type Machine = (typeof machines)[number]
 

@@ -4,6 +4,10 @@
  */
 import { groupBy } from '@cluster/prelude/internal'
 import type { History, Metric, Sample } from './history.ts'
+import { agents } from './schedule.ts'
+
+/** The connections that an agent opens to the member whose store it uses. */
+const connectionsPerAgent = 5
 
 export type Trend = Pick<Sample, 'machine' | 'subject' | 'metric'> & {
   /** Whether the subject started again in the second half, which resets a leak. */
@@ -21,6 +25,7 @@ export type Trend = Pick<Sample, 'machine' | 'subject' | 'metric'> & {
 const limits: Partial<Record<Metric, (before: number) => number>> = {
   memory: (before) => 1.1 * before,
   'open files': (before) => before + 3,
+  'agent connections': (before) => before + agents.length * connectionsPerAgent,
   'store content': (before) => 1.1 * before,
   'store directory': (before) => before + 17 * 2 ** 20,
 }
