@@ -4,7 +4,7 @@
  */
 import type { StoreCommand } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
-import { foreignDataDirectoryError, type InitialMember } from '@cluster/replica/internal/parts'
+import { foreignDataDirectoryError, type InitialMember, rejectedByPeersError } from '@cluster/replica/internal/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
 import type { ClusterJoinInfo } from './join-cluster.ts'
 import {
@@ -68,7 +68,7 @@ export function deriveMemberAndClusterId(settings: Membership): Omit<ClusterJoin
  * Writes the missing cluster records and publishes this member's name and URLs. Advances the store index
  * (X-Etcd-Index) by three on a new store, and by one on a restart.
  *
- * @throws KvServerError `kv-server/start-failed`
+ * @throws KvServerError `kv-server/start-failed`; ReplicaError `replica/refounded`
  */
 export async function bootstrap(
   replica: Replica,
@@ -149,6 +149,9 @@ function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => 
       if (failure.startsWith('timeout') && retriesTimeouts())
         // The retry is deferred, because the replica is still iterating over its timed-out proposals.
         return resolve(Promise.resolve().then(() => write(replica, command, retriesTimeouts)))
+      // A peer of the old cluster has reached this member before it had finished founding a new one.
+      if (failure === 'refounded' && readClusterVersion(replica.store) === undefined)
+        return reject(rejectedByPeersError(failure, replica.status.memberId, 'its data directory'))
       const isDiskSuspect = failure === 'no-space' || failure === 'timeout'
       fail(failure, isDiskSuspect ? 'check whether the disk is full or does not respond' : undefined)
     })

@@ -154,9 +154,9 @@ export class Member {
       await bootstrap(replica, settings)
       this.isRegistered = true
     } catch (error) {
-      if (!isClusterError(error, 'kv-server/start-failed') && !isClusterError(error, 'kv-server/not-committed'))
-        throw error
-      // Its writes may time out, like those of any client. kvd then exits, and is started again.
+      const codes = ['kv-server/start-failed', 'kv-server/not-committed', 'replica/refounded']
+      if (!isClusterError(error) || !codes.includes(error.code)) throw error
+      // Its writes may time out or be refused, like those of any client. kvd then exits, and is started again.
       after(500, () => machine.restart())
     }
   }
