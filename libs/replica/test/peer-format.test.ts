@@ -28,3 +28,20 @@ it.each<PeerMessage>([
   frame.fill(0)
   expect(decoded).toEqual(message)
 })
+
+function decodeData(sent: Uint8Array) {
+  const frame = Buffer.concat(encodePeerMessage({ type: 'forward-proposal', ...route, kind: 'command', data: sent }))
+  const decoded = decodePeerMessage(frame)
+  frame.fill(0)
+  if (decoded.type !== 'forward-proposal') throw new Error(`decoded as ${decoded.type}`)
+  return decoded.data
+}
+
+it('small entries share their memory', () => {
+  const buffers = new Set(Array.from({ length: 100 }, () => decodeData(data).buffer))
+  expect(buffers.size).toBeLessThanOrEqual(2)
+})
+
+it('a large entry is copied too', () => {
+  expect(decodeData(new Uint8Array(100_000).fill(7)).every((byte) => byte === 7)).toBe(true)
+})

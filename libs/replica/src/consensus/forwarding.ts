@@ -4,9 +4,9 @@
  * @see docs/decisions/013-replication.md for why a retry never duplicates a proposal
  */
 import type { MemberId } from '@cluster/raft'
+import { ByteArena } from '../byte-arena.ts'
 import { proposalSequenceFromBytes, proposalTimeFromBytes } from '../entry.ts'
 import type { CancelledProposalFlags } from '../threads/withdrawn-proposals.ts'
-import { ByteArena } from './blocks.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
 

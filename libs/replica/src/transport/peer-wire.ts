@@ -1,5 +1,7 @@
 /** The wire format between members: a JSON header, then raw entries or proposals (docs/formats/peer.md). */
+
 import type { Entry } from '@cluster/raft'
+import { ByteArena } from '../byte-arena.ts'
 import { decodeEntryKind, entryKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
@@ -72,8 +74,10 @@ export function decodePeerMessage(frame: Uint8Array): PeerMessage {
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** Not `slice`, which does not copy a `Buffer`. */
-const copyFrom = (frame: Uint8Array, start: number): Uint8Array => new Uint8Array(frame.subarray(start))
+/** With an allocation of its own, each small entry would keep a page of malloc's heap resident. */
+const logArena = new ByteArena()
+
+const copyFrom = (frame: Uint8Array, start: number): Uint8Array => logArena.copy(frame.subarray(start))
 
 function headOf(head: object): readonly Uint8Array[] {
   const text = Buffer.from(JSON.stringify(head))

@@ -11,7 +11,8 @@ export class ByteArena {
 
   copy(piece: Uint8Array): Uint8Array {
     const { length } = piece
-    if (length > blockBytes / 4) return piece.slice()
+    // Not `slice`, which does not copy a `Buffer`.
+    if (length > blockBytes / 4) return new Uint8Array(piece)
     if (this.#at + length > this.#block.length) {
       this.#block = new Uint8Array(blockBytes)
       this.#at = 0
