@@ -65,9 +65,17 @@ describe('releasing memory', () => {
 
   it('does not pause for a large heap', () => expect(openThread({ usedMib: 65 }).after(10)).toBe('trim'))
 
-  it('does not compact on a slow machine, and soon stops trying', () => {
-    expect(openThread({ collectionMs: 101 }).after(10)).toBe('collect trim')
-    expect(openThread({ collectionMs: 101 }).collectionsInAnHour(0)).toEqual([10, 30, 70, 150, 310, 630])
+  it('does not compact if the pause would exceed a second', () => {
+    expect(openThread({ collectionMs: 200 }).after(10)).toBe('collect compact trim')
+    expect(openThread({ collectionMs: 201 }).after(10)).toBe('collect trim')
+  })
+
+  it('tries ever more rarely on an overloaded machine, and compacts once the overload has ended', () => {
+    const { state, collectionsInAnHour } = openThread({ collectionMs: 201 })
+    expect(collectionsInAnHour(0)).toEqual([10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030])
+    state.collectionMs = 40
+    expect(collectionsInAnHour(0)).toEqual([30])
+    expect(state.totalMib).toBe(20)
   })
 
   it.each([

@@ -31,8 +31,11 @@ const afterBusyMs = 30_000
 const growthBytesMin = 6 * 2 ** 20
 /** A larger heap is left to V8, which collects it incrementally. */
 const usedBytesMax = 64 * 2 ** 20
-/** A plain collection of an idle heap takes up to this long, and a pause with a compaction five times as long. */
-const collectionMs = 100
+/** A thread that may not pause this long does not collect at all. */
+const pauseMsMin = 100
+/** A third of the 3 s for which fleetd may hang before its leases are at risk (docs/at-most-one.md). */
+const pauseMsDefault = 1000
+/** A pause with a compaction takes as long as this many plain collections. */
 const collectionsPerPause = 5
 /** The time between two collections doubles up to this, until the process is busy again. */
 const spacingMsMax = 600_000
@@ -41,15 +44,15 @@ const spacingMsMax = 600_000
  * Returns a function that releases memory if the process is idle and this thread has grown. A call before
  * `memoryCheckIntervalMs` has passed only reads the clock. By default it does nothing unless Node runs with `--expose-gc`.
  *
- * @param pauseMsMax how long the thread may block. Below 100 ms, its heap is left to V8
+ * @param pauseMsMax how long the thread may block, by default 1 s. Below 100 ms, its heap is left to V8
  */
 export function createMemoryReleaser(
   runtime: MemoryRuntime | undefined = nodeRuntime(),
-  pauseMsMax = Number.POSITIVE_INFINITY,
+  pauseMsMax = pauseMsDefault,
 ): () => void {
   if (runtime === undefined) return () => undefined
   // After a slower collection, as on a small board or an overloaded machine, a compaction could delay a heartbeat.
-  const collectionMsMax = Math.min(collectionMs, pauseMsMax / collectionsPerPause)
+  const collectionMsMax = pauseMsMax / collectionsPerPause
   let checked = { atMs: runtime.monotonicMs(), cpuMs: runtime.cpuMs() }
   /** The size after the last release, or a smaller one since. */
   let lowestBytes = 0
@@ -58,17 +61,17 @@ export function createMemoryReleaser(
   let phase: keyof typeof idleCpuShareMax = 'starting'
 
   const releaseHeap = (atMs: number): void => {
-    if (pauseMsMax < collectionMs) return
+    if (pauseMsMax < pauseMsMin) return
     const { usedBytes, totalBytes } = runtime.measure()
     lowestBytes = Math.min(lowestBytes, totalBytes)
     if (atMs < dueMs || totalBytes - lowestBytes < growthBytesMin || usedBytes > usedBytesMax) return
     spacingMs = Math.min(2 * spacingMs, spacingMsMax)
     dueMs = atMs + spacingMs - memoryCheckIntervalMs / 2
     runtime.collect()
-    const isFast = runtime.monotonicMs() - atMs <= collectionMsMax
-    if (isFast) runtime.compact()
-    // A slow collection is repeated a few times, because the machine may only have been overloaded.
-    if (isFast || spacingMs === spacingMsMax) lowestBytes = runtime.measure().totalBytes
+    // A slow collection is repeated when the next one is due, because the machine may only have been overloaded.
+    if (runtime.monotonicMs() - atMs > collectionMsMax) return
+    runtime.compact()
+    lowestBytes = runtime.measure().totalBytes
   }
 
   return () => {
