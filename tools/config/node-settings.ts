@@ -35,6 +35,8 @@ const memoryFlags: readonly string[] = [
   '--no-sparkplug',
   // V8's memory reducer would repeat the collections of `releaseMemoryWhenIdle`, twice in each thread.
   '--no-memory-reducer',
+  // With much RAM, V8 would let garbage grow to three times the live objects, and so past the heap that is released.
+  '--heap-growing-percent=100',
 ]
 
 /** Keeps V8 from working on what only a start needs (docs/decisions/050-start-up-caches.md). */
