@@ -45,7 +45,9 @@ describe('beside Docker Compose', () => {
       ['parity-sidecar-1', lookUp('words')],
       ['parity-mounts-1', 'cat /seeded/from-image /again/* /conf/* /etc/inline.conf /etc/app.conf /run/secrets/*'],
       ['parity-mounts-1', 'touch /absent/a /host/b /anonymous/c; df -k /scratch | grep -o " 1024 "'],
-      ['own-name', 'hostname; ulimit -Sn; ulimit -Hn; cat /proc/sys/net/core/somaxconn; grep -o ^192.* /etc/hosts'],
+      ['own-name', 'hostname; cat /proc/sys/net/core/somaxconn; grep -o ^192.* /etc/hosts'],
+      // Not `ulimit`: in `runc exec`, Go's runtime sometimes raises the soft limit after runc has set it (runc issue 4195).
+      ['own-name', 'grep "open files" /proc/1/limits'],
       ['own-name', 'httpd -p 80 -h /seeded && wget -qO- 127.0.0.1/from-image'],
     ]
 
