@@ -4,7 +4,12 @@
  */
 import type { StoreCommand } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
-import { foreignDataDirectoryError, type InitialMember, rejectedByPeersError } from '@cluster/replica/internal/parts'
+import {
+  foreignDataDirectoryError,
+  type InitialMember,
+  type ProposalFailure,
+  rejectedByPeersError,
+} from '@cluster/replica/internal/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
 import type { ClusterJoinInfo } from './join-cluster.ts'
 import {
@@ -137,6 +142,13 @@ async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[]
   }
 }
 
+const checkDisk = 'check whether the disk is full or does not respond'
+const remedies: Partial<Record<ProposalFailure, string>> = {
+  'no-space': checkDisk,
+  timeout: checkDisk,
+  refounded: 'another cluster counts this member as its own; stop the group that has the wrong data',
+}
+
 function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => false): Promise<void> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
@@ -152,8 +164,7 @@ function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => 
       // A peer of the old cluster has reached this member before it had finished founding a new one.
       if (failure === 'refounded' && readClusterVersion(replica.store) === undefined)
         return reject(rejectedByPeersError(failure, replica.status.memberId, 'its data directory'))
-      const isDiskSuspect = failure === 'no-space' || failure === 'timeout'
-      fail(failure, isDiskSuspect ? 'check whether the disk is full or does not respond' : undefined)
+      fail(failure, remedies[failure])
     })
   })
 }

@@ -26,3 +26,15 @@ it.each([0, 1, 2])(
     })
   },
 )
+
+it('a member with data of its own is not told to move it aside if another cluster claims it', async () => {
+  const replica = createMemoryReplica({ clock: { nowMs: 0 } })
+  await bootstrap(replica, settings)
+  const claimed = Object.assign(replica, {
+    propose: (...[, settle]: Parameters<typeof replica.propose>) => settle({ kind: 'failed', failure: 'refounded' }),
+  })
+  await expect(bootstrap(claimed, settings)).rejects.toMatchObject({
+    code: 'kv-server/start-failed',
+    hint: expect.stringContaining('stop the group that has the wrong data'),
+  })
+})
