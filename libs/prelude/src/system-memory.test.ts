@@ -3,9 +3,12 @@ import { createMemoryReleaser, findMallocTrim } from './system-memory.ts'
 
 const mib = 2 ** 20
 
+/** A collection runs for `collectionMs`, and waits `waitMs` for a processor. */
+const initial = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, waitMs: 0, canMeasure: true }
+
 /** A thread that has grown to 30 MiB, of which a compaction leaves 20. */
-function openThread(given: { readonly usedMib?: number; readonly collectionMs?: number } = {}, pauseMsMax?: number) {
-  const state = { nowMs: 0, cpuMs: 0, usedMib: 20, totalMib: 30, collectionMs: 40, canMeasure: true, ...given }
+function openThread(given: Partial<typeof initial> = {}, pauseMsMax?: number) {
+  const state = { ...initial, ...given }
   const calls: string[] = []
   const release = createMemoryReleaser(
     {
@@ -17,7 +20,8 @@ function openThread(given: { readonly usedMib?: number; readonly collectionMs?: 
       },
       collect: () => {
         calls.push('collect')
-        state.nowMs += state.collectionMs
+        state.nowMs += state.collectionMs + state.waitMs
+        state.cpuMs += state.collectionMs
       },
       compact: () => {
         calls.push('compact')
@@ -68,13 +72,25 @@ describe('releasing memory', () => {
   it('does not compact if the pause would exceed a second', () => {
     expect(openThread({ collectionMs: 200 }).after(10)).toBe('collect compact trim')
     expect(openThread({ collectionMs: 201 }).after(10)).toBe('collect trim')
+    expect(openThread({ collectionMs: 201 }, 2500).after(10)).toBe('collect trim')
   })
 
-  it('tries ever more rarely on an overloaded machine, and compacts once the overload has ended', () => {
-    const { state, collectionsInAnHour } = openThread({ collectionMs: 201 })
+  it.each([
+    ['slow', { collectionMs: 201 }],
+    ['overloaded', { waitMs: 961 }],
+  ])('tries ever more rarely while the machine is %s, and compacts afterwards', (_, given) => {
+    const { state, collectionsInAnHour } = openThread(given)
     expect(collectionsInAnHour(0)).toEqual([10, 30, 70, 150, 310, 630, 1230, 1830, 2430, 3030])
-    state.collectionMs = 40
+    Object.assign(state, { collectionMs: 40, waitMs: 0 })
     expect(collectionsInAnHour(0)).toEqual([30])
+    expect(state.totalMib).toBe(20)
+  })
+
+  it('tries again within a minute if the collection only had to wait for a processor', () => {
+    const { state, collectionsInAnHour } = openThread({ waitMs: 240 })
+    expect(collectionsInAnHour(0).slice(0, 6)).toEqual([10, 30, 70, 130, 190, 250])
+    state.waitMs = 0
+    expect(collectionsInAnHour(0)).toEqual([10])
     expect(state.totalMib).toBe(20)
   })
 

@@ -39,12 +39,17 @@ const pauseMsDefault = 1000
 const collectionsPerPause = 5
 /** The time between two collections doubles up to this, until the process is busy again. */
 const spacingMsMax = 600_000
+/** The same after a collection that was slow only because other processes had the processors. */
+const contendedSpacingMsMax = 60_000
+
+/** Half an interval early, so that the check at that time is not missed. */
+const dueAfter = (atMs: number, delayMs: number): number => atMs + delayMs - memoryCheckIntervalMs / 2
 
 /**
  * Returns a function that releases memory if the process is idle and this thread has grown. A call before
  * `memoryCheckIntervalMs` has passed only reads the clock. By default it does nothing unless Node runs with `--expose-gc`.
  *
- * @param pauseMsMax how long the thread may block, by default 1 s. Below 100 ms, its heap is left to V8
+ * @param pauseMsMax how long the thread may block; a compaction gets at most 1 s. Below 100 ms, its heap is left to V8
  */
 export function createMemoryReleaser(
   runtime: MemoryRuntime | undefined = nodeRuntime(),
@@ -52,7 +57,7 @@ export function createMemoryReleaser(
 ): () => void {
   if (runtime === undefined) return () => undefined
   // After a slower collection, as on a small board or an overloaded machine, a compaction could delay a heartbeat.
-  const collectionMsMax = pauseMsMax / collectionsPerPause
+  const collectionMsMax = Math.min(pauseMsMax, pauseMsDefault) / collectionsPerPause
   let checked = { atMs: runtime.monotonicMs(), cpuMs: runtime.cpuMs() }
   /** The size after the last release, or a smaller one since. */
   let lowestBytes = 0
@@ -60,18 +65,21 @@ export function createMemoryReleaser(
   let dueMs = 0
   let phase: keyof typeof idleCpuShareMax = 'starting'
 
-  const releaseHeap = (atMs: number): void => {
+  const releaseHeap = ({ atMs, cpuMs }: typeof checked): void => {
     if (pauseMsMax < pauseMsMin) return
     const { usedBytes, totalBytes } = runtime.measure()
     lowestBytes = Math.min(lowestBytes, totalBytes)
     if (atMs < dueMs || totalBytes - lowestBytes < growthBytesMin || usedBytes > usedBytesMax) return
     spacingMs = Math.min(2 * spacingMs, spacingMsMax)
-    dueMs = atMs + spacingMs - memoryCheckIntervalMs / 2
+    dueMs = dueAfter(atMs, spacingMs)
     runtime.collect()
-    // A slow collection is repeated when the next one is due, because the machine may only have been overloaded.
-    if (runtime.monotonicMs() - atMs > collectionMsMax) return
-    runtime.compact()
-    lowestBytes = runtime.measure().totalBytes
+    const pauseMs = runtime.monotonicMs() - atMs
+    if (pauseMs <= collectionMsMax) {
+      runtime.compact()
+      lowestBytes = runtime.measure().totalBytes
+    } else if (pauseMs <= pauseMsMax && runtime.cpuMs() - cpuMs <= collectionMsMax) {
+      dueMs = dueAfter(atMs, Math.min(spacingMs, contendedSpacingMsMax))
+    }
   }
 
   return () => {
@@ -85,14 +93,14 @@ export function createMemoryReleaser(
     if (!isBusy) {
       phase = 'running'
       try {
-        releaseHeap(atMs)
+        releaseHeap(checked)
       } catch {
         // Node opens a file in /proc to measure memory, which fails while the process has no file descriptor left.
       }
       runtime.trim()
     } else if (phase === 'running') {
       spacingMs = memoryCheckIntervalMs
-      dueMs = atMs + afterBusyMs - memoryCheckIntervalMs / 2
+      dueMs = dueAfter(atMs, afterBusyMs)
     }
   }
 }

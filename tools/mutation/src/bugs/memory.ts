@@ -27,11 +27,11 @@ export const memoryBugs: readonly PlantedBug[] = [
   {
     name: 'slow-machine-compacts',
     about: 'A daemon on a slow machine blocks for seconds.',
-    promise: [page, 'A slow machine does not compact'],
+    promise: [page, 'A pause should stay below 1 s'],
     file: releaser,
-    find: 'if (isFast) runtime.compact()',
-    replace: 'runtime.compact()',
-    test: [releaserTest, 'does not compact on a slow machine'],
+    find: 'if (pauseMs <= collectionMsMax) {',
+    replace: 'if (pauseMs >= 0) {',
+    test: [releaserTest, 'does not compact if the pause would exceed a second'],
   },
   {
     name: 'ring-touches-every-page',
@@ -56,8 +56,8 @@ export const memoryBugs: readonly PlantedBug[] = [
     about: 'The consensus thread compacts its heap for longer than a short election timeout.',
     promise: ['docs/decisions/049-memory.md', 'pauses for at most half the election timeout'],
     file: 'libs/prelude/src/system-memory.ts',
-    find: 'Math.min(collectionMs, pauseMsMax / collectionsPerPause)',
-    replace: 'Math.min(collectionMs, pauseMsMax * collectionsPerPause)',
+    find: 'Math.min(pauseMsMax, pauseMsDefault) / collectionsPerPause',
+    replace: 'pauseMsDefault / collectionsPerPause',
     test: ['libs/prelude/src/system-memory.test.ts', 'keeps a pause below'],
   },
 ]
