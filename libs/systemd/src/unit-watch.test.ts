@@ -131,6 +131,24 @@ it('JobRemoved may arrive before the reply that names the job', async () => {
   expect(watch.runtimeOf(name)?.job).toEqual({ kind: 'stop', result: 'running' })
 })
 
+it.each([
+  'reply end reply',
+  'reply end settled reply',
+  'end reply reply',
+  'end reply settled reply',
+  'reply reply end',
+])('two requests that systemd has merged into one job end with it: %s', async (order) => {
+  const { watch, endJob } = watchOn(createBus())
+  await watch.add([name])
+  for (const event of order.split(' ')) {
+    if (event === 'reply') watch.queued(name, 'stop', '/job/1')
+    else if (event === 'end') endJob('/job/1', 'done')
+    else await watch.settled()
+  }
+  await watch.settled()
+  expect(watch.runtimeOf(name)?.job).toEqual({ kind: 'stop', result: 'done' })
+})
+
 it('a failed run is reported with the automatic restart that follows it, also if it was never published', async () => {
   const bus = createBus()
   const { watch, tell } = watchOn(bus)

@@ -26,13 +26,12 @@ export type UnitWatchOptions = Pick<UnitReaderOptions, 'connection' | 'ownerOf'>
   readonly onFailure: (name: string, error: unknown) => void
 }
 
-/** The limit of buffered `JobRemoved` signals, which can arrive before the D-Bus reply that names their job. */
-const earlyEndsMax = 256
+/** A unit has one job at a time, so only a few can end while a reply is under way. */
+const endedJobsMax = 8
 
 export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions) {
   const units = new Map<string, WatchedUnit>()
   const busy = new Map<WatchedUnit, Promise<void>>()
-  const earlyEnds = new Map<string, string>()
   const readDetails = createFailureDetailReader(connection)
   const reader = createUnitReader({ units, connection, ownerOf, queued, settle, publish })
 
@@ -49,14 +48,10 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
   function onJobEnd(name: string, path: string, result: string): void {
     const unit = units.get(name)
     if (unit === undefined) return
-    if (unit.job?.path === path) {
-      unit.jobEnd = result
-      settle(unit)
-      return
-    }
-    earlyEnds.set(path, result)
-    const [oldest = ''] = earlyEnds.keys()
-    if (earlyEnds.size > earlyEndsMax) earlyEnds.delete(oldest)
+    unit.endedJobs = [...unit.endedJobs, { path, result }].slice(-endedJobsMax)
+    if (unit.job?.path !== path) return
+    unit.jobEnd = result
+    settle(unit)
   }
 
   /** Records a job that systemd accepted, by its object path. */
@@ -64,8 +59,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
     const unit = units.get(name)
     if (unit === undefined || typeof path !== 'string') return
     unit.job = { kind, path, result: 'running' }
-    unit.jobEnd = earlyEnds.get(path)
-    earlyEnds.delete(path)
+    unit.jobEnd = unit.endedJobs.find((ended) => ended.path === path)?.result
     settle(unit)
   }
 

@@ -48,6 +48,11 @@ export type WatchedUnit = {
   job?: Job | undefined
   /** The job result from systemd's `JobRemoved` signal, until it is copied into `job`. */
   jobEnd?: string | undefined
+  /**
+   * The latest `JobRemoved` signals. One can be handled before a reply that names its job, and several replies name the
+   * same job if systemd has merged their requests.
+   */
+  endedJobs: readonly { readonly path: string; readonly result: string }[]
   isDirty: boolean
   /** systemd rejected the D-Bus `Ref` call that pins the unit in memory. It is retried after a daemon-reload. */
   isRefused: boolean
@@ -74,6 +79,7 @@ export const createWatchedUnit = (name: string): WatchedUnit => ({
   signalCount: 0,
   run: {},
   unmet: { asOf: '' },
+  endedJobs: [],
   isDirty: false,
   isRefused: false,
   isPulling: false,
