@@ -223,7 +223,7 @@ export const agentUnitReportSchema = wireObject({
     'The run still has an earlier text than that of the state: its restart or reload has not happened yet',
   ),
   lastFailure: withOpenApiDescription(
-    'In a restart loop: why the run before this one ended, if the agent saw that',
+    'For a minute after an automatic restart, and in a restart loop: why the run before this one ended',
     v.optional(unitReason),
   ),
   machineText: withOpenApiDescription(

@@ -31,6 +31,15 @@ it('counts restarts that are far apart, and calls them no loop', async () => {
   expect([(await cluster.report())?.restarts, await cluster.isLooping()]).toEqual([2, false])
 })
 
+it('reports for a minute why a run has ended, although it never saw the unit between two runs', async () => {
+  await using cluster = await openCluster()
+  cluster.machine(0).systemd.say('web.service', 'no licence')
+  await cluster.crash(59_000)
+  expect(await cluster.report()).toMatchObject({ restarts: 1, lastFailure: { log: ['no licence'] } })
+  await cluster.clock.advance(2000)
+  expect((await cluster.report())?.lastFailure).toBeUndefined()
+})
+
 it.each([
   [3000, 60_000],
   [120_000, 240_000],

@@ -42,20 +42,25 @@ describe('an update', () => {
     })
   })
 
-  it('fails on the spare if it crashes three seconds after each start', async () => {
+  it('fails on the spare if it crashes three seconds after each start, with the cause and the log', async () => {
     await using world = await createWorld()
     await world.apply([web('v1')])
     const before = world.invocations()
     const crash = () => {
       for (const { systemd } of world.machines) {
         const { startedAtMs = Number.POSITIVE_INFINITY } = systemd.runtimeOf('web@4.service') ?? {}
-        if (world.clock.nowMs() - startedAtMs >= 3000) systemd.crash('web@4.service')
+        if (world.clock.nowMs() - startedAtMs < 3000) continue
+        systemd.say('web@4.service', 'no licence')
+        systemd.crash('web@4.service')
       }
     }
     expect(await world.apply([web('v2')], crash)).toBe('rolled-back')
     await world.clock.advance(2000)
     expect(world.invocations()).toEqual(before)
-    expect((await world.application())?.revisions[1]?.failure?.reason).toMatchObject({ kind: 'exits', count: 3 })
+    expect((await world.application())?.revisions[1]?.failure).toMatchObject({
+      reason: { kind: 'exits', count: 3, detail: expect.stringContaining('status 1') },
+      log: ['no licence'],
+    })
   })
 
   it('goes on under the next leader, and after an outage in which all states expire', async () => {

@@ -14,6 +14,10 @@ const awaitingRestart = (runtime: UnitRuntimeState): FailedRun => ({
   runtime: { ...runtime, activeState: 'activating', subState: 'auto-restart' },
 })
 
+/** The failed run after which `Restart=` began the current one, as systemd showed it between the two. */
+export const previousRunOf = (runtime: UnitRuntimeState): FailedRun | undefined =>
+  runtime.previousRun && awaitingRestart({ ...runtime, ...runtime.previousRun })
+
 /** The last failed run of each restarting unit, after one more observation. Pure. */
 export function lastFailedRuns(
   before: ReadonlyMap<string, FailedRun>,
@@ -22,14 +26,14 @@ export function lastFailedRuns(
 ): ReadonlyMap<string, FailedRun> {
   const runs = new Map<string, FailedRun>()
   for (const [unit, runtime] of runtimes) {
-    const { activeState, result = 'success', job, hash, previousRun } = runtime
+    const { activeState, result = 'success', job, hash } = runtime
     const isActive = activeState === 'active'
     if (!isActive && !activeState.endsWith('activating')) continue
     if (!isActive && result !== 'success') {
       runs.set(unit, awaitingRestart(runtime))
       continue
     }
-    const missed = isActive || previousRun === undefined ? undefined : awaitingRestart({ ...runtime, ...previousRun })
+    const missed = isActive ? undefined : previousRunOf(runtime)
     const earlier = before.get(unit) ?? missed
     // A new systemd job or a changed unit file is a new attempt, so the earlier failure is dropped.
     if (earlier === undefined || earlier.runtime.hash !== hash || job?.result === 'running') continue

@@ -13,13 +13,19 @@ import {
   nextCompletionRecord,
   restoredCompletionRecord,
 } from './ended-runs.ts'
-import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
+import { type FailedRun, lastFailedRuns, previousRunOf } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import { backupPauseOf } from './pauses.ts'
 import type { StatePublishInput } from './publication-plan.ts'
-import { nextRestartHistory, type RestartHistory, restartLoopReason } from './restart-loops.ts'
+import {
+  nextRestartHistory,
+  type RestartHistory,
+  restartLoopReason,
+  restartReportedUntilMs,
+  withPreviousFailure,
+} from './restart-loops.ts'
 import { checkStartOutcome, type StartOutcomeCheck, type StartOutcomeInput } from './start-check.ts'
 import { isScheduledHereOrGlobal } from './target.ts'
 
@@ -124,12 +130,18 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const diagnosis =
         run === undefined || pause !== undefined ? { reason: pause } : diagnosisOf(view, unit, run, summary)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
-      const history =
+      const counted =
         runtime &&
         nextRestartHistory(restartHistories.get(unit), { runtime, reason: diagnosis?.reason, isLoopPublished, nowMs })
+      const isRestartRecent = counted !== undefined && nowMs < restartReportedUntilMs(counted)
+      // A `Type=simple` service is active in each run, and the agent may miss every 100 ms between two of them.
+      const isUp = runtime?.activeState === 'active' && diagnosis !== undefined && diagnosis.reason === undefined
+      const previousRun = isRestartRecent && isUp ? previousRunOf(runtime)?.runtime : undefined
+      const previous = previousRun === undefined ? {} : diagnosisOf(view, unit, previousRun, summary)
+      const history = counted && withPreviousFailure(counted, previous?.reason)
       if (history !== undefined) histories.set(unit, history)
       const lastCheck = startChecks.get(unit)
-      if (diagnosis === undefined) {
+      if (diagnosis === undefined || previous === undefined) {
         undecided.add(unit)
         if (lastCheck !== undefined) checks.set(unit, lastCheck)
         continue
@@ -155,7 +167,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         wasStopped: stored?.settings?.isOneshot && runtime?.wasStopped,
         restartLoop,
         lastFailure:
-          restartLoop && history?.failedAtRestarts === (runtime?.restarts ?? 0) - 1 ? history.lastFailure : undefined,
+          isRestartRecent && history?.failedAtRestarts === counted.restarts - 1 ? history.lastFailure : undefined,
         machineText: machineTextHash(view, unit, machine),
         timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
         ...(runtime && readHealth(unit, runtime)),
@@ -180,7 +192,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     const deadlines = [
       ...Array.from(summaries.values(), ({ pendingUntilMs = 0 }) => pendingUntilMs),
       ...Array.from(checks.values(), ({ recheckAtMs = 0 }) => recheckAtMs),
-      ...Array.from(histories.values(), ({ loopEndsMs = 0 }) => loopEndsMs),
+      ...Array.from(histories.values(), restartReportedUntilMs),
     ]
     return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
   }

@@ -54,6 +54,14 @@ export function nextRestartHistory(
   }
 }
 
+/** Until when the cause of the last restart is reported: for a minute, and to the end of a loop. Monotonic. */
+export const restartReportedUntilMs = ({ lastRestartMs, loopEndsMs }: RestartHistory): number =>
+  loopEndsMs ?? (lastRestartMs === undefined ? 0 : lastRestartMs + stableMsMin)
+
+/** The history with the reason why the run before the current one ended. */
+export const withPreviousFailure = (history: RestartHistory, reason: UnitFailureReason | undefined): RestartHistory =>
+  reason === undefined ? history : { ...history, lastFailure: reason, failedAtRestarts: history.restarts - 1 }
+
 /** The reason to report while a unit is in a restart loop. A unit that has stopped or failed for good is in none. */
 export function restartLoopReason(
   { restarts, loopEndsMs, lastFailure }: RestartHistory,

@@ -148,7 +148,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     hasEnded: report.hasEnded,
     wasStopped: report.wasStopped,
     reason: reason && sanitizeReason(reason),
-    lastFailure: lastFailure && briefReason(sanitizeReason(lastFailure)),
+    lastFailure: lastFailure && sanitizeReason(lastFailure),
     restartLoop: restartLoop && sanitizeReason(restartLoop),
     restarts: report.restarts,
     start: start && {
@@ -188,6 +188,7 @@ const mapReasons = (
 ): AgentUnitReport => ({
   ...report,
   reason: report.reason && change(report.reason),
+  lastFailure: report.lastFailure && change(report.lastFailure),
   restartLoop: report.restartLoop && change(report.restartLoop),
   start: report.start && { ...report.start, reason: report.start.reason && change(report.start.reason) },
 })

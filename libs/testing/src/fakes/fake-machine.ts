@@ -79,8 +79,8 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   const machineUnits = new Map<string, string>()
   const hub = createUnitChangeEmitter()
   const calls: string[] = []
-  /** The log of each unit's current or last invocation. */
-  const logs = new Map<string, string[]>()
+  /** The journal of each unit. */
+  const logs = new Map<string, { readonly invocationId: string | undefined; readonly message: string }[]>()
   /** For each injected fault, the names of the units that have it. */
   const faults = {
     failNextStart: new Set<string>(),
@@ -214,7 +214,6 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     if (refusal !== undefined) return void jobs.finish(name, 'failed', refusal)
     invocations += 1
     const invocationId = invocations.toString(16).padStart(32, '0')
-    logs.delete(name)
     unit.lastTriggerMs = undefined
     unit.startedText = unit.file.text
     if (restarts === 0) Object.assign(unit, { previousRun: undefined, starts: { sinceMs: clock.nowMs(), count: 1 } })

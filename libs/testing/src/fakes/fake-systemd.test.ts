@@ -168,7 +168,7 @@ it('the machine can have units of its own, before ours or after', async () => {
   await units.unload('a.service')
 })
 
-it('what a unit said is known for its last run', async () => {
+it('keeps the log of each run of a unit apart', async () => {
   const { machine, units } = await machineWith()
   await units.start('a.service')
   machine.say('a.service', 'no licence')
@@ -176,5 +176,6 @@ it('what a unit said is known for its last run', async () => {
   const { invocationId = '' } = machine.runtimeOf('a.service') ?? {}
   expect(await units.lastLines('a.service', invocationId)).toEqual(['no licence'])
   await units.start('a.service')
-  expect(await units.lastLines('a.service', invocationId)).toEqual([])
+  expect(await units.lastLines('a.service', invocationId)).toEqual(['no licence'])
+  expect(await units.lastLines('a.service', machine.runtimeOf('a.service')?.invocationId ?? '')).toEqual([])
 })

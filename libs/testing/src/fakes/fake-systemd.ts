@@ -123,7 +123,9 @@ export function createFakeSystemd({
       end(name, unit, exit)
       const definition = unit.read?.definition
       const restart = definition?.kind === 'service' ? definition.service.rules.restart : 'no'
-      if (/^(?:always|on-failure|on-abnormal)$/.test(restart)) launch(name, unit, unit.restarts + 1)
+      if (!/^(?:always|on-failure|on-abnormal)$/.test(restart)) return
+      unit.previousRun = { invocationId: unit.invocationId, result: unit.result, exit }
+      launch(name, unit, unit.restarts + 1)
     },
     finish: (name) => end(name, requireUnit(name), undefined),
     activate: (name) => {
@@ -133,7 +135,8 @@ export function createFakeSystemd({
     pause: machine.pause,
     elapse: (name) => machine.elapse(name, requireUnit(name)),
     timerStampOf: (name) => machine.timerStamps.get(name),
-    say: (name, line) => void logs.set(name, [...(logs.get(name) ?? []), line]),
+    say: (name, message) =>
+      void logs.set(name, [...(logs.get(name) ?? []), { invocationId: units.get(name)?.invocationId, message }]),
     refuse: (name) => void faults.refuse.add(name),
     allow: (name) => {
       faults.refuse.delete(name)

@@ -102,8 +102,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     },
     lastLines: async (name, invocationId) => {
       requireOpen()
-      const lines = units.get(name)?.invocationId === invocationId ? (logs.get(name) ?? []) : []
-      return lastLogLines(lines.map((message) => ({ message })))
+      return lastLogLines((logs.get(name) ?? []).filter((line) => line.invocationId === invocationId))
     },
     changes: (signal) => hub.listen(signal, closed.signal),
     ...createHandle(async () => closed.abort()),

@@ -55,6 +55,7 @@ const holdReasons: readonly (UnitFailureReason['kind'] | undefined)[] = [
 function readRun(state: UnitState): Run {
   const { report = {} } = state
   const { fetch, health, invocation, isOutdated, job, order, reason, restartLoop, restarts = 0, start } = report
+  const failure = reason ?? report.lastFailure
   const status = unitStatusOf({ state })
   const check = health?.status === 'passing' || health?.text === undefined ? undefined : { text: health.text }
   // The process serves on after a failed reload, but it will never have the new files.
@@ -81,7 +82,7 @@ function readRun(state: UnitState): Run {
     invocation,
     restarts,
     order,
-    problem: problemOf(reason) ?? check ?? problemOf(start?.reason ?? restartLoop),
+    problem: problemOf(failure) ?? check ?? problemOf(start?.reason ?? restartLoop),
     // Neither a restart nor another machine helps while the leader withholds a secret.
     isHeld: holdReasons.includes(reason?.kind),
     isPaused: reason?.kind === 'paused' || undefined,
