@@ -101,7 +101,7 @@ const byReason: ByReason = {
     },
   },
   'a dot names a directory, not the unit ..service': {
-    'submit-several 3': {
+    'submit-several 4': {
       stderr:
         'Error creating units: a directory is deployed as an application: fleetctl apply .\nTo send its units one by one, name their files.\n',
     },
