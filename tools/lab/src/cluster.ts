@@ -2,7 +2,7 @@
  * A lab whose machines all run fleetd on one store. Used by `npm run lab -- 3`, the demo and the end-to-end tests.
  */
 
-import { cpSync, existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { engineBinds, engineBootUnits } from './containers/engine.ts'
@@ -225,7 +225,7 @@ function prepare(
           : { from: dirname(write('fleet/fleet.conf', conf)), to: '/etc/fleet', writable: true },
         { from: write('cluster.env', variables), to: '/etc/cluster.env' },
         { from: `${names.runtimeFolder}/${identity.name}/units`, to: '/usr/local/lib/systemd/system' },
-        { from: process.execPath, to: '/usr/local/bin/node' },
+        ...nodeBinds(write),
         { from: folder, to: '/opt/cluster' },
         { from: write('fleetctl', scriptFor('fleetctl'), 0o755), to: '/usr/local/bin/fleetctl' },
         { from: write('flanneld', scriptFor('flanneld'), 0o755), to: '/usr/local/bin/flanneld' },
@@ -299,3 +299,14 @@ const machineEnvironment = (identity: MachineIdentity): string =>
 
 const joinedEnvironment = ({ address }: MachineIdentity): string =>
   `CLUSTER_ADDRESS=${address}\nCLUSTER_STORE=https://${address}:2379\nCLUSTER_TRUST=${trustFolder}\n`
+
+/** The package's Node finds its shared libraries relative to its executable, so it is mounted together with them. */
+function nodeBinds(write: (name: string, text: string, mode: number) => string) {
+  const [prefix, to] = [dirname(dirname(process.execPath)), '/usr/local/bin/node']
+  const libraries = existsSync(`${prefix}/lib`) ? readdirSync(`${prefix}/lib`) : []
+  if (!libraries.some((name) => name.startsWith('libnode.so'))) return [{ from: process.execPath, to }]
+  return [
+    { from: prefix, to: '/opt/node' },
+    { from: write('node', '#!/bin/sh\nexec /opt/node/bin/node "$@"\n', 0o755), to },
+  ]
+}
