@@ -49,12 +49,10 @@ export function createDomainCounts(
         if (filed.get(member)?.delete(member)) filed.delete(member)
         const domain = group.members.has(member) ? domainOfMember(member, name) : undefined
         if (domain === undefined) continue
-        const { live, absent } = getOrCreate(
-          cells,
-          domain,
-          (): DomainMembers => ({ live: new Set(), absent: new Set() }),
-        )
-        filed.set(member, (member.liveMachine === undefined ? absent : live).add(member))
+        const cell = getOrCreate(cells, domain, emptyCell)
+        const side = member.liveMachine === undefined ? 'absent' : 'live'
+        cell[side] ??= new Set()
+        filed.set(member, cell[side].add(member))
       }
     }
     stale.clear()
@@ -131,6 +129,8 @@ export function createDomainCounts(
     },
   }
 }
+
+const emptyCell = (): DomainMembers => ({ live: undefined, absent: undefined })
 
 const sizeWithout = (members: ReadonlySet<UnitEntry> | undefined, entry: UnitEntry | undefined): number =>
   members === undefined || members.size === 0 ? 0 : members.size - Number(entry !== undefined && members.has(entry))

@@ -54,8 +54,8 @@ export type DomainIndex = {
   >
 }
 
-/** The instances of a group in one domain: on live machines, and on those that are drained or down. */
-export type DomainMembers = { readonly live: Set<UnitEntry>; readonly absent: Set<UnitEntry> }
+/** A group's instances in one domain: on live machines, and on drained or down ones. Each set is made on demand. */
+export type DomainMembers = { live: Set<UnitEntry> | undefined; absent: Set<UnitEntry> | undefined }
 
 export type MachineEntry = {
   machine: Machine

@@ -26,6 +26,8 @@ export type MachineOrder = {
 type Ranking = Omit<MachineOrder, 'group'> & {
   /** By position. A domain is the machines with one value of the key. */
   readonly domainAt: Int32Array
+  /** For each of the limits: the domains under its key, and the group's instances in each. */
+  readonly counters: readonly { readonly domainAt: Int32Array; readonly instances: Int32Array }[]
   readonly tree: TournamentTree
 }
 
@@ -62,19 +64,22 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
     const cellKeys = limits.map(({ key }) => key)
     // Machines that lack the key are one domain, and so are all for `Spread=machine`.
     const domains = partitionBy(machines, spread === 'machine' ? [] : [spread])
-    const domainAt = new Int32Array(length)
-    for (const [domain, members] of domains.entries()) for (const { position } of members) domainAt[position] = domain
+    const domainAt = numberDomains(domains, length)
+    const counters = cellKeys.map((key) => ({
+      domainAt: numberDomains(partitionBy(machines, [key]), length),
+      instances: new Int32Array(length),
+    }))
     const cells = domains.map((members) =>
       partitionBy(members, cellKeys).map((cell) => cell.map(({ position }) => position)),
     )
-    const created = { spread, ranksByShare, limits, domainAt, tree: createTournamentTree(cells, isAhead) }
+    const created = { spread, ranksByShare, limits, domainAt, counters, tree: createTournamentTree(cells, isAhead) }
     rankings.push(created)
     return created
   }
   function countInstances(at: number, by: number): void {
-    const domain = ranking.domainAt[at] ?? 0
-    instancesOn[at] = (instancesOn[at] ?? 0) + by
-    instancesInDomain[domain] = (instancesInDomain[domain] ?? 0) + by
+    addAt(instancesOn, at, by)
+    addAt(instancesInDomain, ranking.domainAt[at] ?? 0, by)
+    for (const { domainAt, instances } of ranking.counters) addAt(instances, domainAt[at] ?? 0, by)
     ranking.tree.invalidate(at)
   }
   function countGroup(by: number): void {
@@ -130,6 +135,20 @@ export function createMachineColumns(machines: readonly MachineEntry[], rankOnly
       eligibility = { shape, test }
       return test
     },
+    /**
+     * Whether the instances that the columns count already fill one of the unit's domains at a position. Only `true` is
+     * certain, because spares and the instances on absent machines count for `MaxPer=` too.
+     * @param entry the first of the units for which the columns are ordered
+     */
+    isFullFor(entry: UnitEntry, at: number): boolean {
+      if (entry.group !== group || entry.liveMachine !== undefined) return false
+      let index = 0
+      for (const { domainAt, instances } of ranking.counters) {
+        const limit = entry.shape.maxPer?.limits[index++]?.limit
+        if (limit !== undefined && (instances[domainAt[at] ?? 0] ?? 0) >= limit) return true
+      }
+      return false
+    },
     /** The eligible machine that is ahead of all other eligible ones. It usually takes O(log n). `isOpen` tests the limits. */
     findBest(isEligible: Eligibility, isOpen?: Eligibility): MachineEntry | undefined {
       const best = ranking.tree.find(isEligible, isOpen)
@@ -150,6 +169,17 @@ function partitionBy(machines: readonly MachineEntry[], keys: readonly string[])
   for (const key of keys)
     parts = parts.flatMap((part) => [...groupBy(part, ({ machine }) => domainOf(machine, key)).values()])
   return parts
+}
+
+/** By position, the index of each machine's domain. */
+function numberDomains(domains: readonly (readonly MachineEntry[])[], length: number): Int32Array {
+  const domainAt = new Int32Array(length)
+  for (const [domain, members] of domains.entries()) for (const { position } of members) domainAt[position] = domain
+  return domainAt
+}
+
+function addAt(column: Int32Array, at: number, by: number): void {
+  column[at] = (column[at] ?? 0) + by
 }
 
 const freeOn = ({ machine, units }: MachineEntry, resource: string): number =>

@@ -29,7 +29,7 @@ export function createUnitTable(
   /** Indexed from the first question on, because only `Spread=` and `MaxPer=` ask. */
   let groups: Map<string, InstanceGroup> | undefined
   const joinGroup = (entry: UnitEntry, all: Map<string, InstanceGroup>): void => {
-    const name = entry.role === 'scheduled' ? groupNameOf(entry.unit) : undefined
+    const name = entry.role === 'scheduled' ? (entry.shape.maxPer?.group ?? groupNameOf(entry.unit)) : undefined
     if (name === undefined) return
     entry.group = getOrCreate(
       all,

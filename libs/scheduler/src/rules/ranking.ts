@@ -139,10 +139,16 @@ export function selectRanked(
   const isEligible = columns.eligibilityFor(entry.shape, model.machines.flagsOf(entry.shape.metadata))
   if (model.options.scores.length === 0) {
     // Usually the machine that is ahead of all others is ideal, and the rules are asked about no other.
-    const first = columns.findBest(isEligible, entry.shape.maxPer && createLimitTest(model, entry))
+    const isOpen = entry.shape.maxPer && ((position: number) => !columns.isFullFor(entry, position))
+    const first = columns.findBest(isEligible, isOpen)
     if (first === undefined) return undefined
-    const trial = trialOf(model, entry, first)
-    if (accepts(trial) && isIdeal(trial, preferences)) return first
+    if (isAcceptedAndIdeal(trialOf(model, entry, first), preferences, accepts)) return first
+    if (!model.domains.admits(entry, first.machine)) {
+      // The columns do not know of spares, of instances on absent machines, or of machines without the key.
+      const admitted = columns.findBest(isEligible, createLimitTest(model, entry))
+      if (admitted === undefined) return undefined
+      if (isAcceptedAndIdeal(trialOf(model, entry, admitted), preferences, accepts)) return admitted
+    }
   }
   const eligible = model.machines.inOrder.filter(({ position }) => isEligible(position))
   return selectByScores(model, entry, preferences, eligible, accepts)
@@ -155,7 +161,8 @@ const createLimitTest =
     return host !== undefined && domains.admits(entry, host.machine)
   }
 
-function isIdeal(trial: Trial, preferences: Preferences): boolean {
+function isAcceptedAndIdeal(trial: Trial, preferences: Preferences, accepts: (trial: Trial) => boolean): boolean {
+  if (!accepts(trial)) return false
   for (const score of leadingScores) if (score(trial, preferences) !== 0) return false
   return true
 }

@@ -39,6 +39,8 @@ export function sumNeeds(units: Iterable<Pick<Unit, 'needs'>>): Amounts {
 
 const none: readonly Need[] = []
 
+const byResource = (one: Need, other: Need): number => compareUtf8(one.resource, other.resource)
+
 /** The amounts that must fit, in name order: all but those that only rank. */
 export function hardNeeds(needs: Amounts | undefined, rankOnly: readonly string[]): readonly Need[] {
   if (needs === undefined) return none
@@ -47,7 +49,11 @@ export function hardNeeds(needs: Amounts | undefined, rankOnly: readonly string[
     const amount = addAmounts(0, needs[resource] ?? 0)
     if (amount > 0 && !rankOnly.includes(resource)) hard.push({ resource, amount })
   }
-  return hard.length < 2 ? hard : hard.sort((one, other) => compareUtf8(one.resource, other.resource))
+  // For the usual two amounts, `sort` would take longer than all the rest.
+  const [first, second] = hard
+  if (first === undefined || second === undefined) return hard
+  if (hard.length === 2) return byResource(first, second) < 0 ? hard : [second, first]
+  return hard.sort(byResource)
 }
 
 /** What is left of a resource. It is negative on an overcommitted machine. */
