@@ -19,13 +19,12 @@ const command: NodeSettings = {
   variables: {},
 }
 
+/** For `releaseMemoryWhenIdle`, which also uses `node:ffi`, an experimental module. */
+const releaseFlags: readonly string[] = ['--expose-gc', '--disable-warning=ExperimentalWarning']
+
 /** Nothing here limits a heap (docs/decisions/049-memory.md). */
 const daemon: NodeSettings = {
-  flags: [
-    // For `releaseMemoryWhenIdle`, which also uses `node:ffi`, an experimental module.
-    '--expose-gc',
-    '--disable-warning=ExperimentalWarning',
-  ],
+  flags: releaseFlags,
   // malloc_trim(3) cannot shrink the arenas that glibc would add for each thread. Large buffers get mappings of their own.
   variables: { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '1048576', MALLOC_TRIM_THRESHOLD_: '8388608' },
 }
@@ -47,11 +46,13 @@ const startupFlags: readonly string[] = [
   '--regexp-tier-up-ticks=100',
 ]
 
-/** Other programs have Node's defaults. So has kvd, which is run for its throughput. */
+/** Other programs have Node's defaults. */
 const byProgram: Readonly<Record<string, NodeSettings>> = {
   fleetd: { ...daemon, flags: [...daemon.flags, ...memoryFlags, ...startupFlags] },
   'fleet-dns': { ...daemon, flags: [...daemon.flags, ...memoryFlags, '--v8-pool-size=1'] },
   flanneld: daemon,
+  // kvd is run for its throughput, so it keeps malloc's and V8's defaults.
+  kvd: { flags: releaseFlags, variables: {} },
   fleetctl: command,
 }
 

@@ -26,6 +26,10 @@ it('every bundle of every app starts with the header', () => {
   expect(bundles.filter((path) => !fs.readFileSync(path, 'latin1').startsWith(headerOf(path)))).toEqual([])
 })
 
+it.each(['fleetd', 'fleet-dns', 'flanneld', 'kvd'])('%s can collect its garbage when it is idle', (name) => {
+  expect(run(`${programHeader('node', name)}console.log(typeof globalThis.gc)`).stdout).toBe('function\n')
+})
+
 it('the bundles of fleetd are ASCII, which V8 keeps in one byte a character', () => {
   const texts = filesIn(join(repository, 'apps/fleetd/dist'), '.cjs').map((path) => fs.readFileSync(path, 'utf8'))
   expect(texts.flatMap((text) => text.split('\n')).filter((line) => /[\u0080-\uffff]/.test(line))).toEqual([])

@@ -1,16 +1,17 @@
 /**
  * Claim: thousands of clients that never finish sending, reading or their TLS handshake cost the store less than 400 MB
- * in total. The store frees that memory afterwards, and serves other clients with a p99 below 100 ms.
+ * in total. The store serves other clients with a p99 below 100 ms, and returns that memory once it is idle.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { kvdCommand, startServer } from '@cluster/conformance/server-process'
+import { startServer } from '@cluster/conformance/server-process'
 import { freePort } from '@cluster/testing/support/free-port'
 import type { BenchContext } from '../bench.ts'
 import { type LoadTarget, openConnection, percentile } from '../kv/load.ts'
+import { launchedKvd } from '../kv/peer.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 import { type AttackName, attacks } from './attacks.ts'
@@ -18,9 +19,12 @@ import { type AttackName, attacks } from './attacks.ts'
 export type HostileOptions = {
   readonly parts: readonly AttackName[]
   readonly clients: number
-  /** The duration of the attack. The store gets three times as long to free its memory. */
+  /** The duration of the attack. */
   readonly seconds: number
 }
+
+/** A daemon releases memory after 30 s of idleness, and checks every 10 s (docs/decisions/049-memory.md). */
+const idleSeconds = 50
 
 /** Runs each attack on a new store, and returns the report as Markdown. */
 export async function benchHostile(
@@ -46,7 +50,7 @@ export async function benchHostile(
     `${clients} clients`,
     'memory before',
     'highest',
-    'afterwards',
+    `after ${idleSeconds} s idle`,
     'others: p99 before',
     'p99',
     'longest',
@@ -77,7 +81,7 @@ async function measureAttack(
   const tlsPort = await freePort()
   const tls = part === 'handshakes' ? certificate(folder) : []
   const alsoListen = part === 'handshakes' ? [`https://127.0.0.1:${tlsPort}`] : []
-  const server = await startServer({ command: kvdCommand(context.root), folder, flags: tls, alsoListen })
+  const server = await startServer({ command: launchedKvd(context.root), folder, flags: tls, alsoListen })
   const target: LoadTarget = { host: server.host, port: server.port }
   const memory = (): number => readProcessUsage(server.pid).rssBytes
   try {
@@ -102,8 +106,7 @@ async function measureAttack(
     clearInterval(sampling)
     attackers.stdin.end()
     await gone
-    // The server frees memory while it handles ordinary requests.
-    await workWhile(target, () => pause(3 * seconds))
+    await pause(idleSeconds)
     return {
       beforeBytes,
       highestBytes,

@@ -35,7 +35,7 @@ export type ServerCommand = {
 }
 
 /** Starts kvd by its header, as users do, so that its flags for Node apply. The header finds this Node in PATH. */
-const launchedKvd = (root: string): readonly string[] => [
+export const launchedKvd = (root: string): readonly string[] => [
   'env',
   `PATH=${dirname(process.execPath)}:${process.env['PATH']}`,
   ...kvdCommand(root).slice(1),

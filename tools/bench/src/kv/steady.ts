@@ -1,12 +1,11 @@
 /** `bench steady`. Claim: a three-member kvd cluster with a million keys has no leader election at 80% of peak load. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { kvdCommand } from '@cluster/conformance/server-process'
 import type { BenchContext } from '../bench.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 import { type LoadOptions, percentile, runLoad } from './load.ts'
-import { type BenchServer, probeKey, startBenchServer } from './peer.ts'
+import { type BenchServer, launchedKvd, probeKey, startBenchServer } from './peer.ts'
 import { fillRequests, putRequests } from './requests.ts'
 
 export type SteadyOptions = { readonly keys: number; readonly minutes: number; readonly connections: number }
@@ -15,7 +14,7 @@ export type SteadyOptions = { readonly keys: number; readonly minutes: number; r
 export async function benchSteady(options: SteadyOptions, { root, folder, say }: BenchContext): Promise<string> {
   const base = mkdtempSync(join(folder, 'bench-steady-'))
   try {
-    const peer = await startBenchServer({ name: 'kvd', command: kvdCommand(root), isSecure: false, members: 3 }, base)
+    const peer = await startBenchServer({ name: 'kvd', command: launchedKvd(root), isSecure: false, members: 3 }, base)
     return await measure(peer, options, say).finally(peer.stop)
   } finally {
     rmSync(base, { recursive: true, force: true })

@@ -9,11 +9,12 @@ import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { kubernetesSkipReason, startControlPlane } from '@cluster/conformance/kubernetes/control-plane'
 import { runWorkload } from '@cluster/conformance/kubernetes/workload'
-import { etcdCommand, kvdCommand, type ServerProcess, startServer } from '@cluster/conformance/server-process'
+import { etcdCommand, type ServerProcess, startServer } from '@cluster/conformance/server-process'
 import { createEtcdApi, type EtcdApi, etcdMethods, prefixRangeEnd } from '@cluster/etcd-api'
 import { createGrpcClient } from '@cluster/grpc'
 import type { BenchContext } from '../bench.ts'
 import { forEachConcurrently } from '../for-each-concurrently.ts'
+import { launchedKvd } from '../kv/peer.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
@@ -48,7 +49,7 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
   const { parts, keys, objects } = options
   const version = /\d+\.\d+\.\d+/.exec(execFileSync('etcd', ['--version'], { encoding: 'utf8' }))?.[0] ?? ''
   if (!version.startsWith('3.5.')) throw new Error(`the etcd in PATH is ${version}, not 3.5: use npm run bench -- kv3`)
-  const commands = [etcdCommand, kvdCommand(context.root)]
+  const commands = [etcdCommand, launchedKvd(context.root)]
   const inTurn = async (measure: (peer: Peer) => Promise<number>, rounds = 1): Promise<readonly number[]> => {
     const servers = commands.map((command) => ({ command, found: [] as number[] }))
     for (let round = 1; round <= rounds; round += 1) {
@@ -65,7 +66,7 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
   const rates = ratesOf(options).filter(({ part }) => parts.includes(part))
   if (rates.length > 0) {
     await using etcd = await startPeer(etcdCommand, context.folder)
-    await using kvd = await startPeer(kvdCommand(context.root), context.folder)
+    await using kvd = await startPeer(launchedKvd(context.root), context.folder)
     sections.push(await measureRates(rates, [etcd, kvd], options, context))
   }
   const costs: (readonly string[])[] = []
