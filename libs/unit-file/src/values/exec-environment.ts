@@ -18,13 +18,13 @@ export type EnvironmentFile = {
 /** Whether the name is a valid variable name: letters, digits and `_`, not starting with a digit. */
 export const isVariableName = (name: string): boolean => /^[A-Za-z_][A-Za-z0-9_]*$/.test(name)
 
-/** Whether systemd takes a `NAME=value`: the value is UTF-8 and has no control characters but tab and newline. */
+/** Whether systemd takes a `NAME=value`: the value is UTF-8 without a zero byte. Other control characters are valid. */
 export function isValidEnvAssignment(text: string): boolean {
   const equals = text.indexOf('=')
   return equals > 0 && isVariableName(text.slice(0, equals)) && isVariableValue(text.slice(equals + 1))
 }
 
-const isVariableValue = (value: string): boolean => isValidUtf8(value) && !/[\0-\x08\x0b-\x1f\x7f]/.test(value)
+const isVariableValue = (value: string): boolean => isValidUtf8(value) && !value.includes('\0')
 
 /** The variables of `NAME=value` texts, in order; a later one replaces the value of an earlier one in place. */
 export function parseEnvAssignments(assignments: Iterable<string>): Environment {

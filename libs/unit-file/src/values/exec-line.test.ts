@@ -83,6 +83,11 @@ describe('environment files', () => {
     ])
   })
 
+  it('keeps the control characters of a value', () => {
+    const value = 'a\r\n\x01\x1b\x7f'
+    expect(parseEnvironmentFile(`A="${value}"`)).toEqual({ environment: new Map([['A', value]]), invalid: [] })
+  })
+
   it('reports invalid assignments and skips lines without “=”', () => {
     expect(parseEnvironmentFile('export A=1\nB\n=x\n1C=2\nD=4')).toEqual({
       environment: new Map([['D', '4']]),
