@@ -16,6 +16,8 @@ const pieces = [
   "'",
   '\\',
   '\n',
+  '\r',
+  '\r\n',
   '\t',
   ' ',
   ';',
@@ -170,6 +172,15 @@ it('literal settings stay in the unit, also those about a password', () => {
   const { conversion, lines } = convert(service({ environment }))
   expect(conversion?.secrets.size).toBe(0)
   expect(lines('shop-a.container')).toContain('Environment=TZ=UTC')
+})
+
+it('a value with CR LF does not pass through the command line of podman, which would drop the CR', () => {
+  const { conversion, lines } = convert(service({ environment: { A: 'a\r\nb' } }))
+  expect(start(conversion).environment).toEqual({ A: 'a\r\nb' })
+  expect(lines('shop-a.container')).toContain('Environment=A')
+  expect(convert(service({ environment: { 'a.b': 'a\r\nb' } })).errors).toEqual([
+    expect.stringContaining('a.b from a file that cannot hold a line end'),
+  ])
 })
 
 it("names that systemd refuses, or that would configure podman, go to podman's own file", () => {

@@ -2,6 +2,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of Compose files
 import { cpSync } from 'node:fs'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { firstSeed } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { machinesRunning } from '../src/unit-on-machine.ts'
@@ -93,6 +94,7 @@ describe('beside Docker Compose', () => {
   it('any words and values arrive unchanged, from the file and from .env', async () => {
     const pieces = [
       ...'$%"\'\\\n\t\r ;#=`{}-@:,*a',
+      '\r\n',
       '$A',
       '${A}',
       '$$',
@@ -123,7 +125,7 @@ describe('beside Docker Compose', () => {
       }
       const plain = ({ literal, variable = '' }: (typeof command)[number]): string => literal + variable
       /** A name with a dot goes through podman's env file, which has no line ends. */
-      const named = environment.map(
+      const named = [...environment, { literal: 'a\r\nb', variable: undefined }].map(
         (one, at) => [/[\r\n]/.test(plain(one)) || at % 2 ? `E${at}` : `e.${at}`, one] as const,
       )
       const service = quick({
@@ -138,7 +140,7 @@ describe('beside Docker Compose', () => {
       expect(await inspectContainer(cluster, 'podman', 'words-any-1')).toEqual(expected)
     })
     // Each run is an update of the cluster, so runs are few and large, and a failure is not shrunk.
-    await fc.assert(property, { numRuns: 3, endOnFailure: true })
+    await fc.assert(property, { numRuns: 3, endOnFailure: true, seed: firstSeed })
     await sh('(cd words; docker compose down); fleetctl destroy --yes words/')
   })
 })

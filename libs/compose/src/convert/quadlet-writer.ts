@@ -20,6 +20,9 @@ export const escapeExpansions = (text: string): string => text.replace(/[%$]/g, 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)
 
+/** podman passes the values of `--env` through Go's CSV reader, which turns CR LF into LF. */
+const isAlteredByEnvFlag = (text: string): boolean => text.includes('\r\n')
+
 /**
  * @param file its name, such as `shop-db.container`
  * @param secretStem begins the names of its secrets
@@ -127,7 +130,12 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
         const { text, at, substitutions } = value
         if (!/^[^\s=#\0][^\s=\0]*$/.test(name))
           problems.error(at, 'this cannot be the name of a variable', 'write NAME=value, without spaces in the name')
-        else if (substitutions.length === 0 && !isPassword(name, value) && !isReserved(text))
+        else if (
+          substitutions.length === 0 &&
+          !isPassword(name, value) &&
+          !isReserved(text) &&
+          !isAlteredByEnvFlag(text)
+        )
           add(main, key, quoteWord(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
         else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !name.startsWith('COMPOSE_WORD_')) {
           forSystemd.set(name, checkText(text, at))
