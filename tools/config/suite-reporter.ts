@@ -32,18 +32,20 @@ const suiteReporter: Reporter = {
     const tests = modules.flatMap((module) => [...module.children.allTests()])
     const inState = (state: string) => tests.filter((test) => test.result().state === state)
     const failures = [
-      ...inState('failed').map((test) => describe(`${pathOf(test.module)}: ${test.fullName}`, test.result().errors)),
+      ...inState('failed').map((test) =>
+        describeFailure(`${pathOf(test.module)}: ${test.fullName}`, test.result().errors),
+      ),
       // A file that cannot be imported, or whose hook throws, has no failed test and must not pass for that reason.
       ...modules.flatMap((module) =>
         [module, ...module.children.allSuites()]
           .filter((suite) => suite.errors().length > 0)
-          .map((suite) => describe(pathOf(module), suite.errors())),
+          .map((suite) => describeFailure(pathOf(module), suite.errors())),
       ),
-      ...unhandledErrors.map((error) => describe('an error outside any test', [error])),
+      ...unhandledErrors.map((error) => describeFailure('an error outside any test', [error])),
     ]
     // nx must not cache a suite that has checked nothing.
     const hasRunNothing = progress.size > 0 && tests.length === inState('skipped').length
-    if (hasRunNothing && failures.length === 0) failures.push(describe('no test has run'))
+    if (hasRunNothing && failures.length === 0) failures.push(describeFailure('no test has run'))
     if (failures.length > 0) process.exitCode = 1
     const wanted = inState('skipped').filter(
       ({ project, fullName }) => project.globalConfig.testNamePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true,
@@ -61,12 +63,20 @@ const suiteReporter: Reporter = {
 const pathOf = ({ moduleId }: { readonly moduleId: string }): string =>
   moduleId.replace(/^.*\/(?=(libs|apps|tools)\/)/, '')
 
-function describe(title: string, errors: readonly SerializedError[] = []): string {
-  const details = errors.flatMap(({ name, message, diff, stacks = [] }) => [
-    ...`${name}: ${message}`.split('\n').slice(0, 40),
-    ...(typeof diff === 'string' ? diff.split('\n').slice(0, 60) : []),
-    ...stacks.slice(0, 3).map(({ file, line }) => `at ${file}:${line}`),
-  ])
+/** fast-check reports the assertion that failed as the cause of its own error. */
+const withCauses = (error: SerializedError): SerializedError[] => [
+  error,
+  ...(error.cause ? withCauses(error.cause) : []),
+]
+
+export function describeFailure(title: string, errors: readonly SerializedError[] = []): string {
+  const details = errors
+    .flatMap(withCauses)
+    .flatMap(({ name, message, diff, stacks = [] }) => [
+      ...`${name}: ${message}`.split('\n').slice(0, 40),
+      ...(typeof diff === 'string' ? diff.split('\n').slice(0, 60) : []),
+      ...stacks.slice(0, 3).map(({ file, line }) => `at ${file}:${line}`),
+    ])
   const indented = details.map((line) => `    ${stripVTControlCharacters(line).slice(0, 600)}`)
   return [`FAIL ${title}`, ...indented].join('\n')
 }

@@ -7,6 +7,7 @@ import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const { renderTable, resultOf } = await import(join(projectRoot, 'tools/bootstrap/nx-tasks.mjs'))
+const { describeFailure } = await import(join(projectRoot, 'tools/config/suite-reporter.ts'))
 
 const result = (taskId: string, status: number, output: string, cacheStatus = 'cache-miss') =>
   resultOf({ taskId, status, cacheStatus, startTime: '2026-01-01T00:00:00Z', endTime: '2026-01-01T00:00:07Z' }, output)
@@ -31,6 +32,13 @@ it('the table has every suite, also one that did not run, and the build that kep
     '| b:test  | not run |        |        |         |',
     '| b:build | failed  | 0      | 1      | 7       |',
   ])
+})
+
+it('the report of a failure has the cause of its error', () => {
+  const cause = { name: 'AssertionError', message: 'not equal', diff: '- 1' }
+  expect(describeFailure('a', [{ name: 'Error', message: 'Property failed', cause }])).toBe(
+    'FAIL a\n    Error: Property failed\n    AssertionError: not equal\n    - 1',
+  )
 })
 
 it.each([
