@@ -34,6 +34,9 @@ const leftOut = [
   ...['kv-many', 'kv-answer-large', 'lease-many-keys'],
 ]
 
+/** These use a lease of two seconds before it expires, so no other script may hold up the event loop meanwhile. */
+const playedAlone = ['lease-expiry', 'lease-detached-key-stays']
+
 async function play(script: RecordedCase) {
   const directory = await mkdtemp(join(tmpdir(), 'cluster-vectors-'))
   const loopback = { kind: 'tcp', host: '127.0.0.1' } as const
@@ -55,10 +58,13 @@ async function play(script: RecordedCase) {
 
 describe.each(['etcd-v3', 'etcd-v3-gateway'])('%s', (set) => {
   const known = deviations.filter((deviation) => deviation.set === set)
-  const cases = scriptsIn(openFolder(fileURLToPath(new URL(`../sets/${set}`, import.meta.url))))
-    .filter(({ script }) => script['flags'] === undefined && !leftOut.includes(textIn(script, 'name')))
-    .map(({ file, script }) => ({ name: `${file}: ${textIn(script, 'name')}`, run: () => play(script) }))
-  it.concurrent.each(cases)('$name', async (vectorCase) => {
-    expect((await runCases([vectorCase], known)).flatMap(resultLines)).toEqual([])
-  })
+  const scripts = scriptsIn(openFolder(fileURLToPath(new URL(`../sets/${set}`, import.meta.url)))).filter(
+    ({ script }) => script['flags'] === undefined && !leftOut.includes(textIn(script, 'name')),
+  )
+  for (const { file, script } of scripts) {
+    const name = `${file}: ${textIn(script, 'name')}`
+    it(name, { concurrent: !playedAlone.includes(textIn(script, 'name')) }, async () => {
+      expect((await runCases([{ name, run: () => play(script) }], known)).flatMap(resultLines)).toEqual([])
+    })
+  }
 })

@@ -27,8 +27,10 @@ export async function playV3Script(
 ): Promise<readonly Difference[]> {
   const session = connect(url, { maxSessionMemory: 100 }).on('error', () => undefined)
   const calls = new Map<unknown, OpenCall>()
+  const startedMs = performance.now()
+  const empty: Scope = { base: 0, variables: new Map(), elapsedMs: () => performance.now() - startedMs }
   try {
-    const scope = await prepare({ url, session, calls, scope: { base: 0, variables: new Map() } }, script)
+    const scope = await prepare({ url, session, calls, scope: empty }, script)
     const found: Difference[] = []
     for (const [index, recorded] of objectsIn(script, 'steps').entries()) {
       const step = { ...recorded, limitMs: unansweredMs[index + 1] ?? stepLimitMs }
@@ -60,6 +62,7 @@ async function prepare(player: Player, script: RecordedCase): Promise<Scope> {
   const [self] = objectsIn(await must('Cluster.MemberList', {}), 'members')
   const urls = { peerURL: pick(self, 'peerURLs.0'), clientURL: pick(self, 'clientURLs.0') }
   return {
+    ...player.scope,
     base: Number(revision),
     variables: new Map(Object.entries({ cluster, member, memberName: self?.['name'], ...urls })),
   }

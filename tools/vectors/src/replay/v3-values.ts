@@ -3,8 +3,14 @@ import { createHash } from 'node:crypto'
 import { isJsonObject, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 
-/** `base` is the store's revision when the script began. Variables may be 64-bit numbers, as text. */
-export type Scope = { readonly base: number; readonly variables: Map<string, unknown> }
+export type Scope = {
+  /** The store's revision when the script began. */
+  readonly base: number
+  /** They may be 64-bit numbers, as text. */
+  readonly variables: Map<string, unknown>
+  /** The time since the script began. None of its leases is older. */
+  readonly elapsedMs: () => number
+}
 
 /** Fills in `{{name}}`, `{{name+3}}` and `{{rev+3}}`; unknown names stay. */
 export const expandIn = ({ base, variables }: Scope, text: string): string =>
@@ -82,7 +88,7 @@ function fitsMatcher(scope: Scope, pattern: RecordedCase, actual: unknown): bool
   const fits = (expected: unknown, item: unknown): boolean => mismatchesIn(scope, expected, item, '').length === 0
   const { $rev, $between, $re, $oneOf, $b64, $hex, $fill, $unordered } = pattern
   if (typeof $rev === 'number') return String(actual) === String(scope.base + $rev)
-  if (Array.isArray($between)) return Number(actual ?? 0) >= $between[0] && Number(actual ?? 0) <= $between[1]
+  if (Array.isArray($between)) return isRemainingTtl(scope, Number(actual ?? 0), $between)
   if (typeof $re === 'string') return typeof actual === 'string' && new RegExp(expandIn(scope, $re)).test(actual)
   if (Array.isArray($oneOf)) return $oneOf.some((one) => fits(one, actual))
   if ($b64 !== undefined) return actual === bytesIn(scope, $b64).toString('base64')
@@ -96,3 +102,10 @@ function fitsMatcher(scope: Scope, pattern: RecordedCase, actual: unknown): bool
     return index >= 0 && left.splice(index, 1).length === 1
   })
 }
+
+/**
+ * The recordings use `$between` only for what remains of a lease's TTL, in whole seconds. Its upper end is the granted
+ * TTL, and its lower end assumes a fast machine. A TTL may be below that only by time that has really passed.
+ */
+const isRemainingTtl = ({ elapsedMs }: Scope, ttl: number, [least = 0, granted = 0]: readonly number[]): boolean =>
+  ttl <= granted && ttl >= Math.min(least, granted - Math.ceil(elapsedMs() / 1000))
