@@ -162,6 +162,16 @@ describe('maxPer', () => {
     ])
   })
 
+  it.each<{ differs: string; next: UnitRequirementsSpec; machine: string | undefined }>([
+    { differs: 'nothing', next: {}, machine: undefined },
+    { differs: 'its limit', next: { maxPer: { rack: 2 } }, machine: 'a2' },
+    { differs: 'its key', next: { maxPer: { machine: 1 } }, machine: 'a2' },
+    { differs: 'its group', next: { group: 'other' }, machine: 'a2' },
+  ])('judges an instance that differs from the one before it in $differs by its own limits', ({ next, machine }) => {
+    const units = [replica(1, 'a1'), replica(2), job('db@3', 0, { maxPer: { rack: 1 }, ...next })]
+    expect(placesOf({ machines: machines.slice(0, 2), units })['db@3']).toBe(machine)
+  })
+
   it('takes the end of a name for a suffix only if it is the type of a unit', () => {
     const units = ['db@10.0.0.1', 'db@10.0.0.2', 'db@1.timer'].map((name) => job(name, 0, { maxPer: { rack: 1 } }))
     expect(planCluster({ machines: machines.slice(0, 2), units }).unplaced).toEqual(['db@10.0.0.2'])

@@ -2,7 +2,7 @@
  * A shape is a unit's requirements in interned form: its equivalence class for scheduling. Units with the same
  * shape fit the same machines, so one result serves all of them. Instances of a template usually share a shape.
  */
-import type { Unit } from '../model.ts'
+import type { Amounts, Unit } from '../model.ts'
 import { portKeysDeclared } from '../rules/ports.ts'
 import { hardNeeds, type Need } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
@@ -32,13 +32,14 @@ export type MetadataRequirement = { readonly required: Unit['requirements']['met
 
 export type RequirementsInterner = ReturnType<typeof createRequirementsInterner>
 
+type Interned = { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }
+
 /** @param hasOwnFilters the caller's filters may tell any two units apart, so no two share a shape */
 export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: readonly string[]) {
-  const shapes = new Map<string, { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }>()
+  const shapes = new Map<string, Interned>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
-  /** The last result that has only needs and restrictions. Instances of a template come in a row, and need no key. */
-  let last: { readonly shape: InternedRequirements; uses: number } | undefined
-  let lastRestrictions = ''
+  /** The last unit that has only needs and restrictions. Instances of a template come in a row, and need no key. */
+  let last: { readonly unit: Unit; readonly restrictions: string; readonly interned: Interned } | undefined
 
   return {
     /** Interns the unit's requirements and increments their reference count. `idOf` must know the unit's globs. */
@@ -49,34 +50,35 @@ export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: rea
     ): InternedRequirements {
       const { requirements } = unit
       const { machineId, machineOf } = requirements
-      const needs = hardNeeds(unit.needs, rankOnly)
       const ports = portKeysDeclared(unit)
       const group = unit.settings?.maxPer === undefined || requirements.global ? undefined : groupNameOf(unit)
       // A unit with a host counts against all instances but itself, so other machines fit it than them.
       const isUnique = hasOwnFilters || unit.constraints?.host !== undefined
-      const restrictions = keyOfRestrictions(unit) + keyOfMaxPer(group, unit) + (isUnique ? `#${unit.name}` : '')
+      const restrictions = keyOfRestrictions(unit) + (isUnique ? `#${unit.name}` : '')
       const hasOnlyNeeds = isPlain(requirements) && matchedBy.length + ports.length === 0
-      if (hasOnlyNeeds && needs.length === 0 && restrictions === '') return plain
       if (
         hasOnlyNeeds &&
         last !== undefined &&
-        last.uses > 0 &&
-        restrictions === lastRestrictions &&
-        isSameNeeds(last.shape.needs, needs)
+        last.interned.uses > 0 &&
+        last.restrictions === restrictions &&
+        last.interned.shape.maxPer?.group === group &&
+        hasSameEntries(last.unit.needs, unit.needs) &&
+        hasSameEntries(last.unit.settings?.maxPer, unit.settings?.maxPer)
       ) {
-        last.uses++
-        return last.shape
+        last.interned.uses++
+        return last.interned.shape
       }
-      if (hasOnlyNeeds) lastRestrictions = restrictions
+      const needs = hardNeeds(unit.needs, rankOnly)
+      if (hasOnlyNeeds && needs.length === 0 && restrictions === '' && group === undefined) return plain
       const declared = ports.length > 0 ? [...requirements.conflicts, ...ports] : requirements.conflicts
       const conflicts = idsOf(declared, idOf)
       const replaces = idsOf(requirements.replaces, idOf)
       const metadataKey = keyOfMetadata(requirements.metadata)
       const named = machineId === undefined && machineOf.length === 0 ? '' : keyOfNames(machineId, machineOf)
-      const key = `${keyOfNumbers(conflicts)};${keyOfNumbers(replaces)};${keyOfNumbers(matchedBy)};${named};${metadataKey}${keyOfNeeds(needs)}${restrictions}`
+      const key = `${keyOfNumbers(conflicts)};${keyOfNumbers(replaces)};${keyOfNumbers(matchedBy)};${named};${metadataKey}${keyOfNeeds(needs)}${keyOfMaxPer(group, unit)}${restrictions}`
       const known = shapes.get(key)
       if (known !== undefined) {
-        if (hasOnlyNeeds) last = known
+        if (hasOnlyNeeds) last = { unit, restrictions, interned: known }
         known.uses++
         return known.shape
       }
@@ -99,7 +101,7 @@ export function createRequirementsInterner(hasOwnFilters: boolean, rankOnly: rea
       }
       const created = { shape, metadataKey, uses: 1 }
       shapes.set(key, created)
-      if (hasOnlyNeeds) last = created
+      if (hasOnlyNeeds) last = { unit, restrictions, interned: created }
       return shape
     },
     /** Drops one reference to interned requirements. Returns their metadata requirement if no unit still uses that. */
@@ -140,9 +142,14 @@ const isPlain = ({ machineId, machineOf, conflicts, replaces, metadata }: Unit['
 const limitsOf = ({ settings }: Unit): readonly Limit[] =>
   Object.entries(settings?.maxPer ?? {}).map(([key, limit]) => ({ key, limit }))
 
-const isSameNeeds = (some: readonly Need[], others: readonly Need[]): boolean =>
-  some.length === others.length &&
-  some.every(({ resource, amount }, at) => resource === others[at]?.resource && amount === others[at].amount)
+/** The order counts, because the first key of `MaxPer=` is the one to spread by. */
+function hasSameEntries(some: Amounts | undefined, others: Amounts | undefined): boolean {
+  if (some === others) return true
+  if (some === undefined || others === undefined) return false
+  const keys = Object.keys(some)
+  const otherKeys = Object.keys(others)
+  return keys.length === otherKeys.length && keys.every((key, at) => key === otherKeys[at] && some[key] === others[key])
+}
 
 function idsOf(patterns: readonly string[], idOf: (glob: string) => number | undefined): readonly number[] {
   if (patterns.length === 0) return none

@@ -74,14 +74,14 @@ export function createTournamentTree(
     tests[node] = test
     return winner
   }
-  /** The better of `best` and the winner below the node. Nothing is cached above the cells. */
+  /** The better of `best` and the winner among the eligible items in the open cells below the node. */
   const openWinnerOf = (top: number, test: Eligibility, isOpen: Eligibility, best: number): number => {
-    const first = winnerOf(top)
-    if (best >= 0 && !isAhead(first, best)) return best
+    if (best >= 0 && !isAhead(winnerOf(top), best)) return best
+    const first = eligibleWinnerOf(top, test)
+    if (first < 0 || (best >= 0 && !isAhead(first, best))) return best
+    if (isOpen(first)) return first
     let cell = cellOf[first] ?? top
-    const winner = isOpen(first) ? eligibleWinnerOf(cell, test) : -1
-    if (winner === first) return winner
-    let found = winner >= 0 && (best < 0 || isAhead(winner, best)) ? winner : best
+    let found = best
     // The other cells are below the siblings of the nodes between this cell and `top`.
     for (let parent = parents[cell] ?? top; cell !== top; cell = parent, parent = parents[cell] ?? top)
       found = openWinnerOf((lefts[parent] === cell ? rights[parent] : lefts[parent]) ?? 0, test, isOpen, found)

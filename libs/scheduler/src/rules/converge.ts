@@ -97,9 +97,9 @@ function* placeWaiting(draft: DraftPlan): Generator<undefined, void, undefined> 
 function* placeInQueueOrder(draft: DraftPlan): Generator<undefined, void, undefined> {
   const { model } = draft
   let searches = 0
+  const open: UnitEntry[] = []
   for (const entry of model.dirty.waiting.inOrder(model.policy.rounds)) {
-    const open = [entry]
-    for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    for (let next: UnitEntry | undefined = entry; next !== undefined; next = open.pop()) {
       if (!isPending(next)) continue
       if (next !== entry && (next.priority !== entry.priority || model.dirty.waiting.isAwakeAbove(next.priority)))
         continue
