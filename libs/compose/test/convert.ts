@@ -66,7 +66,9 @@ export function start(conversion: Conversion | undefined) {
   const image = argv.indexOf('docker.io/library/a')
   const valuesOf = (flag: string) => argv.slice(0, image).filter((_, index) => argv[index - 1] === flag)
   const lines = new TextDecoder().decode(conversion?.secrets.get('a.podman.env')).split('\n').slice(0, -1)
-  const pairs = [...lines, ...valuesOf('--env')].map((pair) => pair.split(/=(.*)/s, 2))
+  // podman drops the CR of a CR LF in this flag.
+  const flags = valuesOf('--env').map((pair) => pair.replaceAll('\r\n', '\n'))
+  const pairs = [...lines, ...flags].map((pair) => pair.split(/=(.*)/s, 2))
   return {
     command: argv.slice(image + 1),
     entrypoint: JSON.parse(

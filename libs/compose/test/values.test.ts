@@ -183,6 +183,13 @@ it('a value with CR LF does not pass through the command line of podman, which w
   ])
 })
 
+it('a build argument with CR LF stays in the unit', () => {
+  const build = { context: '.', args: { A: 'a\r\nb' } }
+  const { conversion, lines } = convert({ services: { a: { build } } }, { Dockerfile: 'FROM a' })
+  expect(lines('shop-a.build')).toContain('BuildArg="A=a\\x0d\\x0ab"')
+  expect(conversion?.secrets.size).toBe(0)
+})
+
 it("names that systemd refuses, or that would configure podman, go to podman's own file", () => {
   const environment = { 'discovery.type': '$A', PATH: '$A', http_proxy: '$A', B: '$A' }
   const { conversion, secret } = convert(service({ environment }), { '.env': 'A=a "b' })

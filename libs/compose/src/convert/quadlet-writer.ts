@@ -20,7 +20,7 @@ export const escapeExpansions = (text: string): string => text.replace(/[%$]/g, 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)
 
-/** podman passes the values of `--env` through Go's CSV reader, which turns CR LF into LF. */
+/** podman reads `--env` with pflag's `GetStringArray`, whose CSV reader turns CR LF into LF. `--build-arg` is not read so. */
 const isAlteredByEnvFlag = (text: string): boolean => text.includes('\r\n')
 
 /**
@@ -134,7 +134,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
           substitutions.length === 0 &&
           !isPassword(name, value) &&
           !isReserved(text) &&
-          !isAlteredByEnvFlag(text)
+          !(key === 'Environment' && isAlteredByEnvFlag(text))
         )
           add(main, key, quoteWord(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
         else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !name.startsWith('COMPOSE_WORD_')) {
