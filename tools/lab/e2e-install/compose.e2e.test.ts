@@ -6,6 +6,7 @@ import { firstSeed } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { machinesRunning } from '../src/unit-on-machine.ts'
+import { until } from '../src/until.ts'
 import { inspectContainer, openComposeCluster, writeProject } from './compose-lab.ts'
 import { attempt, resticEnvironment, startRepository, untilSucceeds } from './data-lab.ts'
 import type { GuideLab } from './guide.ts'
@@ -189,7 +190,8 @@ describe.concurrent('on a cluster', () => {
 
   it('checks no port, waits for the check of the image, and restarts no unhealthy service with data', async () => {
     await writeServices('slow', {
-      db: quick({ image: 'probe-with-state', volumes: ['/state'] }, { HealthIntervalSec: 1 }),
+      // The interval is also the timeout of a check, and podman alone can take a second to start.
+      db: quick({ image: 'probe-with-state', volumes: ['/state'] }, { HealthIntervalSec: 5 }),
       app: quick({ ports: ['8090:80'], depends_on: { db: { condition: 'service_healthy' } } }),
     })
     await sh('fleetctl apply --yes --no-block slow/')
@@ -198,7 +200,10 @@ describe.concurrent('on a cluster', () => {
     await inUnit('slow-db', 'touch /tmp/ready')
     await sh('fleetctl apply --yes slow/')
     await inUnit('slow-db', 'rm /tmp/ready')
-    await untilSucceeds(cluster, 'm1', '(fleetctl status slow/ || true) | grep -i unhealthy')
+    await until(() => sh('fleetctl status slow/ || true'), {
+      what: 'the failed check of slow-db',
+      is: (status) => /^slow-db\.service.*not ready: .*unhealthy/m.test(status),
+    })
     expect(await inUnit('slow-db', 'sleep 10; hostname')).toBe(container)
     await sh('fleetctl destroy --yes slow/')
   })
