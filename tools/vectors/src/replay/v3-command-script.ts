@@ -15,6 +15,13 @@ export const newerDifference = (step: number): Difference => ({ at: `step ${step
 
 const settleMs = 500
 
+/** The recorded answer to `lease revoke` for a lease that does not exist. */
+const revokeOfMissingLease = {
+  stdout: '',
+  stderr: 'Error: failed to revoke lease (etcdserver: requested lease not found)\n',
+  exit: 1,
+}
+
 export async function playV3CommandScript(
   script: RecordedCase,
   command: readonly string[],
@@ -23,17 +30,26 @@ export async function playV3CommandScript(
   const variables = await readVariables(server)
   const running = new Map<unknown, Running>()
   const found: Difference[] = []
+  /** By lease ID, the time before which the lease cannot have expired. */
+  const expiresAtMs = new Map<string, number>()
   const launch = (step: RecordedCase): Running => {
     // A busy machine needs more than the default of 5 s, but a step that expects a timeout should not wait so long.
     const timeout = String(step['argv']).includes('127.0.0.1:9') ? '1s' : '60s'
     const defaults = { ETCDCTL_API: '3', ETCDCTL_ENDPOINTS: server.clientUrl, ETCDCTL_COMMAND_TIMEOUT: timeout }
     return startCommand(command, step, { variables, folder, defaults })
   }
+  const revokesOverdueLease = (step: RecordedCase): boolean => {
+    const [, id = ''] = /^lease,revoke,(.*)/.exec(String(step['argv'])) ?? []
+    return performance.now() >= (expiresAtMs.get(expand(id, variables)) ?? Number.POSITIVE_INFINITY)
+  }
   const check = (step: RecordedCase, number: number, seen: Seen): void => {
     for (const [name, pattern] of Object.entries(objectIn(step, 'capture')))
       setId(variables, name, new RegExp(String(pattern)).exec(seen.stdout)?.[1] ?? '')
     const stderr = seen.stderr.replace(/^\{"level":.*\n/gm, '')
-    const differences = compare({ ...step, ...newer[number] }, { ...seen, stderr }, variables)
+    const against = (expected: RecordedCase) => compare(expected, { ...seen, stderr }, variables)
+    // A script revokes a lease of two seconds, and a busy machine can take longer to start the command.
+    if (revokesOverdueLease(step) && against(revokeOfMissingLease).length === 0) return
+    const differences = against({ ...step, ...newer[number] })
     const words = String(step['argv'] ?? step['await']).slice(0, 80)
     found.push(...differences.map(({ at, ...rest }) => ({ ...rest, at: `step ${number} ${words}: ${at}` })))
     if (number in newer) found.push(newerDifference(number))
@@ -63,12 +79,15 @@ export async function playV3CommandScript(
         }
         check(step, index + 1, await one.ended)
       } else {
+        const startedMs = performance.now()
         // A read after a pause expects a delayed effect, which comes later on a busy machine.
         let seen = await launch(step).ended
         const isAwaited = String(step['argv']).startsWith('get,') && steps[index - 1]?.['sleepMs'] !== undefined
         for (let left = isAwaited ? 50 : 0; left > 0 && !matches(step, seen.stdout); left--)
           seen = await launch(step).ended
         check(step, index + 1, seen)
+        const [, id, ttl] = /^lease (\w+) granted with TTL\((\d+)s\)$/m.exec(seen.stdout) ?? []
+        if (id !== undefined) expiresAtMs.set(id, startedMs + Number(ttl) * 1000)
       }
     }
     return found
