@@ -49,21 +49,43 @@ it('stops a renamed unit before the one that keeps its container name starts', a
   ])
 })
 
-it('warns of an anonymous volume in apply and status, which stay successful', async () => {
+/** A world whose first machine adds to the state of each unit. */
+async function worldWithFindings(findings: () => object): Promise<World> {
   const world = await worldWith({ 'one/a.container': `${cache}MachineID=${first}\n` })
   const machine = world.cluster.machine(0)
   const { open } = machine.systemd
   vi.spyOn(machine.systemd, 'open').mockImplementation(() => {
     const manager = open()
     const list = async () =>
-      new Map([...(await manager.list())].map(([name, state]) => [name, { ...state, anonymousVolumes: ['/data'] }]))
+      new Map([...(await manager.list())].map(([name, state]) => [name, { ...state, ...findings() }]))
     return { ...manager, list }
   })
   await machine.stop()
   await machine.start()
   await world.cluster.clock.advance(10_000)
+  return world
+}
+
+it('warns of an anonymous volume in apply and status, which stay successful', async () => {
+  const world = await worldWithFindings(() => ({ anonymousVolumes: ['/data'] }))
   for (const line of ['apply --yes one/', 'status', 'status one/']) {
     const { exit, stdout } = await type(world, line)
     expect([exit, stdout]).toEqual([0, expect.stringMatching(/volumes: \/data of a.service\n +mount a named volume/)])
   }
+})
+
+it('waits for the inspection of a container that is ready, and then warns', async () => {
+  let findings: object = { isInspecting: true }
+  const world = await worldWithFindings(() => findings)
+  void world.cluster.clock.sleep(8000).then(() => {
+    findings = { anonymousVolumes: ['/data'] }
+    // A reload announces a change of every unit.
+    return world.cluster.machine(0).systemd.open().reload()
+  })
+  expect(await type(world, 'apply --yes one/')).toMatchObject({ exit: 0, stdout: expect.stringContaining('/data of') })
+})
+
+it('succeeds without a warning if the inspection never ends', async () => {
+  const world = await worldWithFindings(() => ({ isInspecting: true }))
+  expect(await type(world, 'apply --yes one/')).toMatchObject({ exit: 0, stdout: expect.not.stringMatching('volume') })
 })

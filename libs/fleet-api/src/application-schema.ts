@@ -277,6 +277,7 @@ export const instance = wireObject({
     reason: v.optional(unitReason),
   }),
   anonymousVolumes: optionalTexts,
+  isInspecting: withOpenApiDescription('anonymousVolumes is not known yet', v.optional(v.boolean())),
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),
   isReady: withOpenApiDescription(

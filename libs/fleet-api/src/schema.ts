@@ -205,6 +205,11 @@ export const agentUnitReportSchema = wireObject({
     'Present in every state of a unit that has a health check. text: why the last check failed',
     v.optional(wireObject({ status: v.picklist(['starting', 'passing', 'failing']), text: optionalString })),
   ),
+  isInspecting: withWireName(
+    'inspecting',
+    v.optional(v.literal(true)),
+    'Its container has just started, and anonymousVolumes is not known yet',
+  ),
   invocation: withOpenApiDescription(
     "systemd's invocation ID of the last run; absent if the unit never ran",
     optionalString,

@@ -43,7 +43,7 @@ const report = {
   checked: below('report', 'ports order'),
   own: below(
     'report',
-    `fetch.hash hasEnded health.status invocation job.kind job.result outdated machineText restarts start.status
+    `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText restarts start.status
     start.outcome startedAtMs timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
   shown: below(

@@ -3,38 +3,33 @@ import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 
-const container = '[Service]\nExecStart=/usr/bin/podman run --name systemd-%N --rm redis\n'
+const files = [{ name: 'db.service', removedContainer: { client: '/usr/bin/podman', name: 'systemd-db' } }]
 const mounts = ok(`${'a'.repeat(64)} /my data\nnamed /kept\n /bound\n\n`)
+const running = { loadState: 'loaded', activeState: 'active', subState: 'running', hash: 'h', invocationId: '1' }
+const started = { job: { kind: 'start', result: 'done' } } as const
 
-function createFinder(text: string, outputs: readonly Result<string, string>[], hasConfiningFile = false) {
-  const commands: string[] = []
+function createFinder(outputs: readonly Result<string, string>[], hasConfiningFile = false) {
+  const [commands, inspected]: [string[], string[]] = [[], []]
   const complete = createAnonymousVolumeFinder({
-    readText: async () => text,
     hasConfiningFile: () => hasConfiningFile,
     capture: async (argv) => outputs[commands.push(`${argv[0]} ${argv.at(-1)}`) - 1] ?? err('no such container'),
-    onFound: () => undefined,
+    onInspected: (unit) => inspected.push(unit),
     clock: { sleep: async () => undefined },
     signal: new AbortController().signal,
   })
+  const stateOf = (more: Partial<UnitRuntimeState> = {}) =>
+    complete(files, new Map([['db.service', { ...running, ...more }]])).get('db.service')
   /** The volumes of a running unit, once the inspection is over. */
   const find = async (more: Partial<UnitRuntimeState> = {}) => {
-    const state = {
-      loadState: 'loaded',
-      activeState: 'active',
-      subState: 'running',
-      hash: 'h',
-      invocationId: '1',
-      ...more,
-    }
-    complete(new Map([['db.service', state]]))
+    stateOf(more)
     await new Promise(setImmediate)
-    return complete(new Map([['db.service', state]])).get('db.service')?.anonymousVolumes
+    return stateOf(more)?.anonymousVolumes
   }
-  return { find, commands }
+  return { stateOf, find, commands, inspected }
 }
 
 it('asks the engine once for each start, and not while the unit runs or restarts by itself', async () => {
-  const { find, commands } = createFinder(container, [mounts, ok('named /my data\n')])
+  const { find, commands } = createFinder([mounts, ok('named /my data\n')])
   expect([await find(), await find(), await find({ invocationId: '2', restarts: 1 })]).toEqual(
     Array(3).fill(['/my data']),
   )
@@ -44,16 +39,27 @@ it('asks the engine once for each start, and not while the unit runs or restarts
 })
 
 it('asks again if the container does not exist yet, three times at most', async () => {
-  expect(await createFinder(container, [err('no such container'), mounts]).find()).toEqual(['/my data'])
-  const { find, commands } = createFinder(container, [])
+  expect(await createFinder([err('no such container'), mounts]).find()).toEqual(['/my data'])
+  const { find, commands } = createFinder([])
   expect([await find(), await find(), commands.length]).toEqual([undefined, undefined, 3])
 })
 
 it.each([
-  ['keeps its container', container.replace(' --rm', ''), false],
-  ['is confined by its text', `${container}User=web\n`, false],
-  ['is confined by a drop-in', container, true],
-])('runs nothing for a unit that %s', async (_, text, hasConfiningFile) => {
-  const { find, commands } = createFinder(text, [mounts], hasConfiningFile)
-  expect([await find(), commands]).toEqual([undefined, []])
+  ['finds a volume', [mounts]],
+  ['finds none', [ok('')]],
+  ['fails', []],
+])('reports an inspection from the first state of a start, and its end if it %s', async (_, outputs) => {
+  const { stateOf, find, inspected } = createFinder(outputs)
+  expect(stateOf(started)?.isInspecting).toBe(true)
+  await find(started)
+  expect([stateOf(started)?.isInspecting, inspected]).toEqual([undefined, ['db.service']])
+})
+
+it('does not report the inspection of a run that an earlier process has started', () => {
+  expect(createFinder([mounts]).stateOf()).toEqual(running)
+})
+
+it('runs nothing for a unit that a drop-in confines', async () => {
+  const { stateOf, find, commands } = createFinder([mounts], true)
+  expect([stateOf(started)?.isInspecting, await find(), commands]).toEqual([undefined, undefined, []])
 })

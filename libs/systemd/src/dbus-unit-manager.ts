@@ -145,10 +145,9 @@ export async function openDbusUnitManager({
   const { load, reload, forget, isUnread } = installer
   const closed = new AbortController()
   const withAnonymousVolumes = createAnonymousVolumeFinder({
-    readText: directory.read,
     hasConfiningFile: isConfined,
     capture: (argv) => captureTransientUnit(argv, AbortSignal.timeout(callTimeoutMs)),
-    onFound: (name) => hub.announce([name]),
+    onInspected: (name) => hub.announce([name]),
     clock,
     signal: closed.signal,
   })
@@ -169,7 +168,7 @@ export async function openDbusUnitManager({
         ]
       }),
     )
-    return withAnonymousVolumes(states)
+    return withAnonymousVolumes(files, states)
   }
 
   /** Whether the unit has a file in our directory. Throws for an invalid name, and while disconnected. */

@@ -4,7 +4,7 @@
  */
 
 export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
-export { isConfined, isLifecycleKey, readServiceOptions, trustedClient } from './confinement.ts'
+export { isLifecycleKey, readServiceOptions, trustedClient } from './confinement.ts'
 export {
   appendedBlockMarker,
   confinedRestartRecordScript,

@@ -46,8 +46,23 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(file).toContain('\nExecStopPost=')
     expect(await directory.read('web@1.service')).toBe(own)
     expect(await directory.list()).toEqual([
-      { name: 'web@1.service', hash: hashOptions(options.ok ? options.value : []) },
+      {
+        name: 'web@1.service',
+        hash: hashOptions(options.ok ? options.value : []),
+        removedContainer: expect.anything(),
+      },
     ])
+  })
+
+  it.each([
+    ['names a container with --rm', '--rm redis', { client: '/usr/bin/podman', name: 'systemd-db' }],
+    ['omits a container that is kept', 'redis', undefined],
+    ['omits the container of a confined unit', '--rm redis\nUser=web', undefined],
+  ])('containers: %s', async (_, rest, expected) => {
+    const directory = await openUnitDirectory(folder, log)
+    await directory.write('db.service', `[Service]\nExecStart=/usr/bin/podman run --name systemd-%N ${rest}\n`)
+    const [{ removedContainer } = {}] = await directory.list()
+    expect(removedContainer).toEqual(expected && expect.objectContaining(expected))
   })
 
   it('says which folder cannot be made', async () => {

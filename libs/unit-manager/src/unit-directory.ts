@@ -11,7 +11,14 @@ import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluste
 import type { Logger } from '@cluster/prelude'
 import { errnoOf, messageOf } from '@cluster/prelude/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { type AtMostOneSettings, hashRenderedUnit, readAtMostOne, readOptions } from '@cluster/unit-file/internal'
+import {
+  type AtMostOneSettings,
+  findNamedContainers,
+  hashRenderedUnit,
+  readAtMostOne,
+  readOptions,
+} from '@cluster/unit-file/internal'
+import { isConfined } from './confinement.ts'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
 import { withContainerDns } from './container-dns.ts'
 import { withDrain } from './drain.ts'
@@ -27,6 +34,8 @@ export type UnitDirectoryEntry = {
   readonly hash: string | undefined
   readonly problem?: string
   readonly atMostOne?: AtMostOneSettings | undefined
+  /** The container that the file runs with `--rm`. Absent if the file confines the unit: root runs nothing that it names. */
+  readonly removedContainer?: { readonly client: string; readonly name: string } | undefined
   /** What the file says about serving clients; absent if the unit has neither ports nor a health check. */
   readonly serving?: Pick<UnitRuntimeState, 'ports' | 'healthCheck'>
 }
@@ -85,7 +94,13 @@ export async function openUnitDirectory(path: string, log: Logger) {
     if (options.ok) {
       const settings = readFleetSettings(name, options.value)
       const serving = portsAndHealthCheck(settings, readUnitPorts(Buffer.from(bytes).toString(), settings.ports))
-      const entry = { name, hash: hashRenderedUnit(own), atMostOne: readAtMostOne(name, options.value) }
+      const container = findNamedContainers(name, options.value).find((run) => run.options.includes('--rm'))
+      const entry = {
+        name,
+        hash: hashRenderedUnit(own),
+        atMostOne: readAtMostOne(name, options.value),
+        removedContainer: container && !isConfined(options.value) ? container : undefined,
+      }
       return Object.keys(serving).length === 0 ? entry : { ...entry, serving }
     }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)

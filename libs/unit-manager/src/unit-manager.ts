@@ -64,6 +64,8 @@ export type UnitRuntimeState = {
   readonly ports?: UnitPorts | undefined
   /** The paths of anonymous volumes in its running container, which `--rm` deletes. Known a moment after the start. */
   readonly anonymousVolumes?: readonly string[] | undefined
+  /** Set from a start through this manager until `anonymousVolumes` is known, or the engine has failed to tell. */
+  readonly isInspecting?: true | undefined
   /** The health check of the loaded file, with its `ReadyTimeoutSec=`. */
   readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */

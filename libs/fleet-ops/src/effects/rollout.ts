@@ -136,6 +136,9 @@ const isBusy = (status: ApplicationStatus | undefined): boolean =>
   status?.state === 'rolling-back' ||
   instancesOf(status).some((instance) => instance.status.kind === 'pulling')
 
+/** How long a success waits for the anonymous volumes of which it warns. A hung container engine must not fail it. */
+const inspectionWaitMs = 20_000
+
 function outcomeOf(
   goal: ApplicationGoal,
   status: ApplicationStatus | undefined,
@@ -157,7 +160,10 @@ function outcomeOf(
     if (role !== 'regular') return role === 'leaving' || state !== 'paused'
     return !isReady || (goal.kind === 'revision' && revision !== status.wanted)
   })
-  if (pending.length === 0) return { kind: 'done', status }
+  if (pending.length === 0) {
+    const isInspecting = instancesOf(status).some((instance) => instance.isInspecting)
+    return isInspecting && idleMs < inspectionWaitMs ? undefined : { kind: 'done', status }
+  }
   const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
   const hasFailed = goal.kind === 'scale' && pending.some(isGivenUp)
   const isLate = groups.every(({ readyTimeoutMs }) => idleMs > readyTimeoutMs)

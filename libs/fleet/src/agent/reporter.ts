@@ -101,6 +101,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
       anonymousVolumes: runtime?.anonymousVolumes,
+      isInspecting: runtime?.isInspecting,
     }
     return { loadState, activeState, subState, machine, hash, report, bootId }
   }

@@ -239,7 +239,10 @@ function revisionsByHash({ application, revisions }: StoredApplication, name: st
   return byHash
 }
 
-type InstanceState = Pick<ApplicationInstance, 'machine' | 'status' | 'isReady' | 'anonymousVolumes'> & {
+type InstanceState = Pick<
+  ApplicationInstance,
+  'machine' | 'status' | 'isReady' | 'anonymousVolumes' | 'isInspecting'
+> & {
   readonly hash?: string | undefined
 }
 
@@ -269,6 +272,7 @@ function instanceStates(
       status: { ...found, kind, reason: reason && { kind: reason.kind, text: reason.text } },
       isReady: !isStopped && (found.isReady || isFine),
       anonymousVolumes: state?.report?.anonymousVolumes,
+      isInspecting: state?.report?.isInspecting,
       hash: state?.report?.isOutdated ? undefined : state?.hash,
     }
   })

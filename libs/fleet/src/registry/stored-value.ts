@@ -136,6 +136,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     anonymousVolumes: report.anonymousVolumes?.slice(0, 10).map((path) => sanitizeLine(path.slice(0, 100))),
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
+    isInspecting: report.isInspecting,
     isOutdated: report.isOutdated,
     machineText: lineOf(report.machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
