@@ -115,16 +115,21 @@ function parse(text: string) {
   return { lineCounter, documents, error: documents.map(firstErrorOf).find((error) => error !== undefined) }
 }
 
+/** Each added indentation parses the file again. In bytes of text; a diagnostic is an `Error`, which captures a stack. */
+const reparseCosts = { budget: 256 * 1024, parse: 2048, diagnostic: 32 }
+
 /** Compose's parser also accepts a `[…]` or a quoted text that continues without indentation. Such lines get one here. */
 function parseLeniently(text: string) {
   const first = parse(text)
   let [current, parsed] = [text, first]
-  for (let bytesLeft = 256 * 1024; parsed.error !== undefined; parsed = parse(current)) {
+  for (let bytesLeft = reparseCosts.budget; parsed.error !== undefined; parsed = parse(current)) {
     const { message, pos } = parsed.error
     const isQuote = message.startsWith('Missing closing')
     const before = isQuote ? current.slice(pos[0]).search(/\S/) + pos[0] : pos[0]
-    bytesLeft -= current.length + 2048
-    if (bytesLeft < 0 || !(isQuote || message.includes('sufficiently indented'))) return first
+    const diagnostics = parsed.documents.reduce((sum, { errors, warnings }) => sum + errors.length + warnings.length, 0)
+    bytesLeft -= current.length + reparseCosts.parse + diagnostics * reparseCosts.diagnostic
+    const startsLine = current.slice(current.lastIndexOf('\n', before - 1) + 1, before).trim() === ''
+    if (bytesLeft < 0 || !startsLine || !(isQuote || message.includes('sufficiently indented'))) return first
     current = `${current.slice(0, before)}${' '.repeat(32)}${current.slice(before)}`
   }
   return parsed
