@@ -28,6 +28,7 @@ const seed = Number(process.env['FUZZ_SEED'] ?? 1)
 const testInputs = 300
 /** An input that takes more processor time than this is a finding. Checked only in long runs. */
 const slowMs = 1000
+const slowPlace = 'slow'
 const sizeMax = runMs > 0 ? 16 * 1024 : 1024
 const poolMax = 5000
 
@@ -57,7 +58,9 @@ export function fuzz(test: string, { examples, words = [], check }: FuzzTarget):
         pool.push(input)
       })
       if (failure !== undefined && !findings.has(failure.place)) {
-        const smallest = shrink(input, (smaller) => failureOf(check, smaller)?.place === failure.place)
+        const stillFails = (smaller: string) => failureOf(check, smaller)?.place === failure.place
+        // Shrinking tries thousands of inputs, and each would take about `slowMs`.
+        const smallest = failure.place === slowPlace ? input : shrink(input, stillFails)
         findings.set(failure.place, `${shown(smallest)}\n${failure.text}`)
         cases.push(smallest)
         if (runMs > 0) writeFileSync(casesFile, `${JSON.stringify(cases, undefined, 2)}\n`)
@@ -93,7 +96,7 @@ function failureOf(
   const { user, system } = process.cpuUsage(before)
   const tookMs = (user + system) / 1000
   return runMs > 0 && tookMs > slowMs
-    ? { text: `took ${Math.round(tookMs)} ms of processor time`, place: 'slow' }
+    ? { text: `took ${Math.round(tookMs)} ms of processor time`, place: slowPlace }
     : undefined
 }
 
