@@ -74,18 +74,31 @@ it('warns of an anonymous volume in apply and status, which stay successful', as
   }
 })
 
-it('waits for the inspection of a container that is ready, and then warns', async () => {
-  let findings: object = { isInspecting: true }
+it.each([
+  { outcome: 'is done', setting: '' },
+  { outcome: 'is paused', setting: 'Canary=1' },
+])('waits for the inspection of a container, and then warns, if the update $outcome', async ({ outcome, setting }) => {
+  let findings = {}
   const world = await worldWithFindings(() => findings)
-  void world.cluster.clock.sleep(8000).then(() => {
+  const template = (own: string) =>
+    container(own, `MachineID=${first}`, 'Replicas=2', 'MaxSurge=0', 'DrainSec=0', setting)
+  world.files.set('two/b@.container', template('Exec=old'))
+  await type(world, 'apply --yes two/')
+  world.files.set('two/b@.container', template('Exec=new'))
+  findings = { isInspecting: true }
+  void world.cluster.clock.sleep(15_000).then(() => {
     findings = { anonymousVolumes: ['/data'] }
     // A reload announces a change of every unit.
     return world.cluster.machine(0).systemd.open().reload()
   })
-  expect(await type(world, 'apply --yes one/')).toMatchObject({ exit: 0, stdout: expect.stringContaining('/data of') })
+  const { exit, stdout } = await type(world, 'apply --yes two/')
+  expect([exit, stdout]).toEqual([0, expect.stringMatching(new RegExp(`${outcome}.*/data of b@1`, 's'))])
 })
 
-it('succeeds without a warning if the inspection never ends', async () => {
-  const world = await worldWithFindings(() => ({ isInspecting: true }))
-  expect(await type(world, 'apply --yes one/')).toMatchObject({ exit: 0, stdout: expect.not.stringMatching('volume') })
-})
+it.each(['apply --yes one/', 'apply --yes --timeout 10 one/'])(
+  '%s succeeds without a warning if the inspection never ends',
+  async (line) => {
+    const world = await worldWithFindings(() => ({ isInspecting: true }))
+    expect(await type(world, line)).toMatchObject({ exit: 0, stdout: expect.not.stringMatching('volume') })
+  },
+)

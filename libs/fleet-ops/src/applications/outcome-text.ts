@@ -95,6 +95,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         `${revision} is paused for its canary`,
         `to continue: fleetctl promote ${name}/`,
         ...(good === undefined ? [] : [`to go back: fleetctl rollback ${name}/`]),
+        ...warnOfAnonymousVolumes(instancesOf(status)),
       ]
     case 'rolled-back':
       return [

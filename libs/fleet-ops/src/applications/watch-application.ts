@@ -34,6 +34,7 @@ export async function* watchApplication(
   const lastingWaits = createLastingWaitFinder()
   let status: ApplicationStatus | undefined
   let outcome: ApplicationOutcome | undefined
+  let provisional: ApplicationOutcome | undefined
   let isAnswered = false
   yield* poll<ApplicationEvent>(context, {
     async *attempt(elapsedMs) {
@@ -44,6 +45,7 @@ export async function* watchApplication(
       const checked = rollout.check(status, elapsedMs())
       yield* [...checked.events, ...lastingWaits(status, elapsedMs())]
       outcome = checked.outcome
+      provisional = checked.provisional
       if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
       const isPaused = instancesOf(status).some((each) => each.status.reason?.kind === 'paused')
       if (outcome !== undefined || !isPaused || goal.kind !== 'revision') return outcome !== undefined
@@ -62,6 +64,7 @@ export async function* watchApplication(
     outageMsMax,
     timeoutMs,
   })
+  outcome ??= provisional
   if (outcome === undefined) return { kind: 'timeout', status }
   const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : outcome.kind === 'done'
   // After a rollback the spare is removed, and `status` would report it until it has stopped.

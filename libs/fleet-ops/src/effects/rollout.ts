@@ -84,7 +84,10 @@ export function createRolloutCheck(goal: ApplicationGoal) {
   let before: ApplicationStatus | undefined
   let changedAtMs = 0
   return {
-    /** `outcome` is absent while the leader is at work. */
+    /**
+     * `outcome` is absent while the leader is at work, and while a success waits for its warnings. A caller that cannot
+     * wait longer takes `provisional`, which is the outcome without that second wait.
+     */
     check(status: ApplicationStatus | undefined, elapsedMs: number) {
       const events = statusChanges(before, status, added)
       for (const { unit } of instancesOf(status)) seen.add(unit)
@@ -103,7 +106,9 @@ export function createRolloutCheck(goal: ApplicationGoal) {
         awaited.has(unit) && status.kind === 'running' && !isReady
       if (events.some(isProgress) || isBusy(status) || instancesOf(status).some(isJobRunning)) changedAtMs = elapsedMs
       before = status
-      return { events, outcome: outcomeOf(goal, status, awaited, elapsedMs - changedAtMs) }
+      const idleMs = elapsedMs - changedAtMs
+      const provisional = outcomeOf(goal, status, awaited, idleMs)
+      return { events, provisional, outcome: awaitsInspection(provisional, idleMs) ? undefined : provisional }
     },
     /** The units that the application has had and no longer has. The work is done only when they have stopped. */
     removed(): readonly string[] {
@@ -139,6 +144,11 @@ const isBusy = (status: ApplicationStatus | undefined): boolean =>
 /** How long a success waits for the anonymous volumes of which it warns. A hung container engine must not fail it. */
 const inspectionWaitMs = 20_000
 
+const awaitsInspection = (outcome: ApplicationOutcome | undefined, idleMs: number): boolean =>
+  (outcome?.kind === 'done' || outcome?.kind === 'paused') &&
+  idleMs < inspectionWaitMs &&
+  instancesOf(outcome.status).some((instance) => instance.isInspecting)
+
 function outcomeOf(
   goal: ApplicationGoal,
   status: ApplicationStatus | undefined,
@@ -160,10 +170,7 @@ function outcomeOf(
     if (role !== 'regular') return role === 'leaving' || state !== 'paused'
     return !isReady || (goal.kind === 'revision' && revision !== status.wanted)
   })
-  if (pending.length === 0) {
-    const isInspecting = instancesOf(status).some((instance) => instance.isInspecting)
-    return isInspecting && idleMs < inspectionWaitMs ? undefined : { kind: 'done', status }
-  }
+  if (pending.length === 0) return { kind: 'done', status }
   const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
   const hasFailed = goal.kind === 'scale' && pending.some(isGivenUp)
   const isLate = groups.every(({ readyTimeoutMs }) => idleMs > readyTimeoutMs)
