@@ -3,7 +3,7 @@ import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 
-const files = [{ name: 'db.service', removedContainer: { client: '/usr/bin/podman', name: 'systemd-db' } }]
+const files = [{ name: 'db.service', ephemeralContainer: { client: '/usr/bin/podman', name: 'systemd-db' } }]
 const mounts = ok(`${'a'.repeat(64)} /my data\nnamed /kept\n /bound\n\n`)
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', hash: 'h', invocationId: '1' }
 const started = { job: { kind: 'start', result: 'done' } } as const

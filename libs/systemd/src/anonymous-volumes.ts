@@ -18,7 +18,7 @@ type FinderOptions = {
   readonly signal: AbortSignal
 }
 
-type UnitFile = Pick<UnitDirectoryEntry, 'name' | 'removedContainer'>
+type UnitFile = Pick<UnitDirectoryEntry, 'name' | 'ephemeralContainer'>
 type Findings = Pick<UnitRuntimeState, 'anonymousVolumes' | 'isInspecting'>
 type Inspection = { readonly invocationId: string | undefined; findings: Findings }
 
@@ -41,13 +41,13 @@ export function createAnonymousVolumeFinder({ hasConfiningFile, capture, onInspe
     return []
   }
 
-  function inspect({ name: unit, removedContainer }: UnitFile, { invocationId, job }: UnitRuntimeState): void {
+  function inspect({ name: unit, ephemeralContainer }: UnitFile, { invocationId, job }: UnitRuntimeState): void {
     const inspection: Inspection = { invocationId, findings: {} }
     inspections.set(unit, inspection)
-    if (removedContainer === undefined || hasConfiningFile(unit)) return
-    // Nobody waits for a run that an earlier process has started, and each change of a state is a write to the store.
+    if (ephemeralContainer === undefined || hasConfiningFile(unit)) return
+    // No client waits for a run that an earlier process has started, and each change of a state is a write to the store.
     if (job !== undefined) inspection.findings = { isInspecting: true }
-    const argv = [removedContainer.client, 'container', 'inspect', '--format', mountsFormat, removedContainer.name]
+    const argv = [ephemeralContainer.client, 'container', 'inspect', '--format', mountsFormat, ephemeralContainer.name]
     void findPaths(argv, () => inspections.get(unit) === inspection && !signal.aborted)
       // The result is only advice.
       .catch(() => [])

@@ -49,7 +49,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
       {
         name: 'web@1.service',
         hash: hashOptions(options.ok ? options.value : []),
-        removedContainer: expect.anything(),
+        ephemeralContainer: expect.anything(),
       },
     ])
   })
@@ -61,8 +61,8 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
   ])('containers: %s', async (_, rest, expected) => {
     const directory = await openUnitDirectory(folder, log)
     await directory.write('db.service', `[Service]\nExecStart=/usr/bin/podman run --name systemd-%N ${rest}\n`)
-    const [{ removedContainer } = {}] = await directory.list()
-    expect(removedContainer).toEqual(expected && expect.objectContaining(expected))
+    const [{ ephemeralContainer } = {}] = await directory.list()
+    expect(ephemeralContainer).toEqual(expected && expect.objectContaining(expected))
   })
 
   it('says which folder cannot be made', async () => {

@@ -35,7 +35,7 @@ export type UnitDirectoryEntry = {
   readonly problem?: string
   readonly atMostOne?: AtMostOneSettings | undefined
   /** The container that the file runs with `--rm`. Absent if the file confines the unit: root runs nothing that it names. */
-  readonly removedContainer?: { readonly client: string; readonly name: string } | undefined
+  readonly ephemeralContainer?: { readonly client: string; readonly name: string } | undefined
   /** What the file says about serving clients; absent if the unit has neither ports nor a health check. */
   readonly serving?: Pick<UnitRuntimeState, 'ports' | 'healthCheck'>
 }
@@ -99,7 +99,7 @@ export async function openUnitDirectory(path: string, log: Logger) {
         name,
         hash: hashRenderedUnit(own),
         atMostOne: readAtMostOne(name, options.value),
-        removedContainer: container && !isConfined(options.value) ? container : undefined,
+        ephemeralContainer: container && !isConfined(options.value) ? container : undefined,
       }
       return Object.keys(serving).length === 0 ? entry : { ...entry, serving }
     }
