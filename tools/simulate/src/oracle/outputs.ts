@@ -1,6 +1,6 @@
 /** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
 
-import type { ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
+import type { ApplicationPlan, ApplicationStatus, EventFact, FleetBackup } from '@cluster/fleet-api'
 import type { ClusterProblem } from '@cluster/fleet-ops'
 import type { Observation } from './observation.ts'
 
@@ -33,6 +33,7 @@ export type Outputs = {
     readonly name: string
     readonly instances: readonly { readonly unit: string; readonly machineId: string; readonly isServing: boolean }[]
   }[]
+  readonly events: readonly { readonly time: string; readonly fact: EventFact }[]
   readonly engine: { readonly machine: string | null }
   readonly brake: { readonly held: number | boolean }
   readonly reboot: readonly { readonly waitsFor?: object }[]

@@ -10,7 +10,7 @@ import {
   ranAlone,
   readyTimeoutMs,
 } from './observation.ts'
-import { type ApplicationReport, queryApplication } from './outputs.ts'
+import { type ApplicationReport, queryApplication, queryJson } from './outputs.ts'
 
 export async function checkVersions(observation: Observation, command: Command): Promise<void> {
   const { name, argv, startMs } = command
@@ -19,7 +19,7 @@ export async function checkVersions(observation: Observation, command: Command):
   const own = observation.processes.filter(({ unit }) => observation.foldersOf(unit).includes(folder))
   const application = await queryApplication(observation, folder)
   if (application === undefined || application.newest.atMs < startMs || !ranAlone(observation, command)) return
-  if (application.state === 'done') checkAccepted(observation, application, own)
+  if (application.state === 'done') await checkAccepted(observation, application, own)
   else if (!failsForItsCondition(command, application)) checkRejected(observation, application, own)
 }
 
@@ -30,11 +30,18 @@ const failsForItsCondition = ({ files }: Command, { newest }: ApplicationReport)
       stemOf(path) === stemOf(newest.failure?.unit ?? '') && file['ConditionPathExists'] === '/etc/missing',
   )
 
-function checkAccepted(
+/** When the update to a revision has ended. Infinite if no event says so yet. */
+async function queryDoneMs(observation: Observation, application: string, revision: number): Promise<number> {
+  const events = await queryJson(observation, 'events', `${application}/`)
+  const done = events?.findLast(({ fact }) => fact.kind === 'done' && fact.revision === revision)
+  return done === undefined ? Infinity : Date.parse(done.time)
+}
+
+async function checkAccepted(
   observation: Observation,
-  { newest, good }: ApplicationReport,
+  { name, newest, good }: ApplicationReport,
   processes: readonly Process[],
-): void {
+): Promise<void> {
   // A revision whose units are stopped during its update is done without them, but must not be the good one.
   const wasCutShort = commandsSince(observation, 0, 'stop', 'unload').some(({ startMs }) =>
     commandsSince(observation, startMs, 'apply', 'start').some((update) => update.startMs < startMs),
@@ -42,7 +49,11 @@ function checkAccepted(
   if (wasCutShort && good !== newest.number) return
   const isNew = ({ flags }: Process): boolean =>
     processes.every((each) => each.flags.version !== flags.version || each.startMs >= newest.atMs)
-  const crashes = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))
+  const all = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))
+  if (all.length === 0) return
+  // `apply` outlasts the update while its spare drains. A crash in that time belongs to the revision's probation.
+  const doneMs = await queryDoneMs(observation, name, newest.number)
+  const crashes = all.filter(({ endMs = 0 }) => endMs <= doneMs)
   const [first, second] = crashes
   if (first === undefined || second === undefined) return
   const { unit, text, readyMs = Infinity, endMs = 0 } = first
