@@ -41,10 +41,12 @@ export function createDataCheck() {
     const isFormerHome = restores.length > 0 && writer.machine !== machine && found === data.written
     if (isFormerHome && isAway(observation, machine)) return void abandoned.add(process)
     const open = restores.filter((each) => !spent.get(key).has(each))
-    const restore = open.find((each) => hasChosenData(observation, each, process))
+    const matching = open.filter((each) => hasChosenData(observation, each, process))
+    const recreation = recreationOf(observation, process)
+    // An earlier restore, even a refused one, may have chosen the same snapshot as `apply --restore`.
+    const restore = matching.find((each) => each === recreation) ?? matching[0]
     const isUntouched = writer.data === data && found === data.written
     const hasAllWrites = isUntouched || (writer.endMs !== undefined && found === writer.written)
-    const recreation = recreationOf(observation, process)
     if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
     else if (recreation !== undefined && writer.startMs < recreation.startMs)
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
