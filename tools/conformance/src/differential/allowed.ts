@@ -12,6 +12,8 @@ type V2Exchange = {
   readonly ours: Answer
   readonly theirs: Answer
   readonly differences: readonly AnswerDifference[]
+  /** Whether the episode has given a role an empty pattern. */
+  readonly hasEmptyPattern: boolean
 }
 type V3Exchange = { readonly request: V3Request; readonly ours: V3Answer; readonly theirs: V3Answer }
 
@@ -26,7 +28,12 @@ export const allowedDifferences: readonly AllowedDifference[] = [
   {
     name: 'etcd panics on empty names and patterns',
     reason: 'an empty pattern in a role, or an empty user name, makes etcd cut the connection; we refuse or ignore it',
-    applies: ({ ours, theirs }) => theirs.status === 0 && (ours.status === 401 || ours.status === 404),
+    // Another pattern may grant the request, and then we answer it like any other.
+    applies: ({ request, ours, theirs, hasEmptyPattern }) =>
+      theirs.status === 0 &&
+      (ours.status === 401 ||
+        ours.status === 404 ||
+        (hasEmptyPattern && request.path.startsWith('/v2/keys') && ours.status >= 200 && ours.status < 500)),
   },
 ]
 

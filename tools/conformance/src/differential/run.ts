@@ -105,6 +105,9 @@ class Stage {
     readonly pair: readonly [PendingRequest, PendingRequest]
   }[] = []
   #withCredentials = false
+  #hasEmptyPattern = false
+  /** We have accepted a request that etcd has not, so later answers cannot be compared. */
+  #hasDiverged = false
   #slowestMs = 0
 
   constructor(
@@ -159,7 +162,7 @@ class Stage {
     }
     await this.#compare({ method: 'PUT', path: '/v2/auth/enable', headers: root })
     this.#withCredentials = true
-    for (let step = 0; step < episodeRequests / 2 && this.found.length === 0; step += 1) {
+    for (let step = 0; step < episodeRequests / 2 && this.found.length === 0 && !this.#hasDiverged; step += 1) {
       await this.#compare(chance(generator, 0.3) ? authRequest(generator) : keyRequest(generator))
     }
     this.#withCredentials = false
@@ -192,6 +195,7 @@ class Stage {
         ? { ...request, headers: { ...request.headers, ...credentials(this.#generator) } }
         : request
     this.#story.push(curlLine(asked))
+    this.#hasEmptyPattern ||= asked.path.startsWith('/v2/auth/roles/') && /[[,]""/.test(asked.body ?? '')
     const [ours, theirs] = await this.#both(asked)
     this.#learn(theirs)
     this.#checkAnswers(asked, ours, theirs)
@@ -234,7 +238,9 @@ class Stage {
   #checkAnswers(request: DifferentialRequest, ours: Answer, theirs: Answer): void {
     const differences = this.#differences(ours, theirs)
     if (differences.length === 0) return
-    const entry = this.#allowed.find(({ applies }) => applies({ request, ours, theirs, differences }))
+    const exchange = { request, ours, theirs, differences, hasEmptyPattern: this.#hasEmptyPattern }
+    const entry = this.#allowed.find(({ applies }) => applies(exchange))
+    this.#hasDiverged ||= ours.status < 300
     if (entry === undefined) this.found.push(this.#tell(request, differences))
     else this.#used.set(entry.name, (this.#used.get(entry.name) ?? 0) + 1)
   }
