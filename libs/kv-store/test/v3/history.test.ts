@@ -76,6 +76,16 @@ it.each([1, 2, 3, 4])('a snapshot and the versions have every key of a store tha
     expect(namesOf(one.versions())).toEqual(['c@2', 'b@3', 'a@4'])
 })
 
+// etcd loses this key: https://github.com/etcd-io/etcd/issues/22376
+it('a key that one revision deletes and puts again outlasts a compaction at that revision', () => {
+  const store = storeAfter(put('b'), txn([del('a', '\0'), put('b')]), put('c'), compact(3))
+  reclaimAll(store)
+  for (const one of [store, restore(createMvccStore(), partsOf(store))]) {
+    const read = one.read({ kind: 'range', ...all })
+    expect(read.kind === 'range' && namesOf(read.kvs)).toEqual(['b@3', 'c@4'])
+  }
+})
+
 it('a pinned history keeps its versions by revision and its leases by unsigned ID, until it is closed', () => {
   const ids = [5n, -1n, 2n ** 63n - 1n, 1n, -(2n ** 63n), 3n, 2n]
   const store = applyAll(createMvccStore({ sliceChangesMax: 2 }), ...ids.map((id) => grant(id)))

@@ -33,11 +33,13 @@ export function runV3Differential(
   apis: Pair<EtcdApi>,
   { seed, requests, say }: Pick<RunOptions, 'seed' | 'requests' | 'say'>,
 ): Promise<RunResult> {
+  const fatalRevisions = new Set<number>()
   return runEpisodes({ requests, say }, async (number, used) => {
     const revision = await resetStores(apis)
     await using ours = await openWatchLog(apis[0])
     await using theirs = await openWatchLog(apis[1])
-    const episode = new Episode(apis, [ours, theirs], seededRandom(seed * 1_000_003 + number), revision, used)
+    const random = seededRandom(seed * 1_000_003 + number)
+    const episode = new Episode(apis, [ours, theirs], random, revision, used, fatalRevisions)
     await episode.play()
     return { sent: episode.sent, found: episode.found.map((text) => `seed ${seed}, episode ${number}: ${text}`) }
   })
@@ -67,6 +69,8 @@ class Episode {
   readonly #watchLogs: Pair<WatchLog>
   readonly #generator: { readonly random: Random; revision: number }
   readonly #used: Map<string, number>
+  /** etcd may lose a key that a revision has deleted and put again, if it is compacted there (its issue 22376). */
+  readonly #fatalRevisions: Set<number>
   readonly #history: unknown[] = []
   readonly #watchers = new Map<bigint, WatchCreateRequest>()
   #startRevisionMax = 0
@@ -77,11 +81,13 @@ class Episode {
     random: Random,
     revision: number,
     used: Map<string, number>,
+    fatalRevisions: Set<number>,
   ) {
     this.#apis = apis
     this.#watchLogs = watchLogs
     this.#generator = { random, revision }
     this.#used = used
+    this.#fatalRevisions = fatalRevisions
   }
 
   async play(): Promise<void> {
@@ -93,6 +99,7 @@ class Episode {
       else if (chance(generator, 0.005)) await this.#cancel(someWatchId(generator))
       else {
         const request = v3Request(generator)
+        if (request.method === 'compact' && this.#fatalRevisions.has(request.body.revision ?? 0)) continue
         // Otherwise timing would decide whether a watcher gets its events before they are compacted.
         if (request.method === 'compact') await this.#compareEvents()
         await this.#compare(request)
@@ -105,6 +112,8 @@ class Episode {
   async #compare(request: V3Request): Promise<void> {
     const [ours, theirs] = await onBoth(this.#apis, (api) => fetchV3Answer(api, request))
     this.#generator.revision = Math.max(this.#generator.revision, theirs.header?.revision ?? 0)
+    if (request.method === 'txn' && /"deleted":[1-9].*"responsePut"/.test(renderMessage(theirs)))
+      this.#fatalRevisions.add(theirs.header?.revision ?? 0)
     if (!this.#isAllowed(request, ours, theirs)) this.#report(request, ours, theirs)
     this.#record(request)
   }
