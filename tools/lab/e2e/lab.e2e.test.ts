@@ -1,8 +1,10 @@
 /** The lab itself: two side by side, and nothing left of one that is taken down, however it ended. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { groupFolders, hostCgroups, processesOf } from '../src/cgroups.ts'
+import { groupFolders, hostCgroups, killGroup, processesOf } from '../src/cgroups.ts'
 import { bringUp, type Lab, takeDown } from '../src/lab.ts'
+import { machineGroup, requireInitPid } from '../src/machine.ts'
 import { type LabNames, labNames, machineIdentities, nspawnName } from '../src/names.ts'
 import { silentProgress } from '../src/progress.ts'
 import { programs } from '../src/repository.ts'
@@ -88,6 +90,14 @@ describe('a machine', () => {
     expect(before).toContain(second?.machineId)
     expect(before).toContain(`\n${second?.hostname}\n`)
     expect(before).toContain(`${second?.address}/24`)
+  })
+
+  it('boots while the network namespace of its previous boot still exists', async () => {
+    const lab = await oneBareMachine()
+    await using _namespace = await open(`/proc/${requireInitPid(hostCgroups(), names, 'm1')}/ns/net`)
+    await killGroup(hostCgroups(), machineGroup(names, 'm1'))
+    await lab.boot('m1')
+    expect((await lab.status()).machines).toMatchObject([{ condition: 'up' }])
   })
 
   it('runs commands with an environment of its own and gives their exit code', async () => {

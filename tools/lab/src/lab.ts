@@ -34,6 +34,7 @@ import {
   cutStoreLink,
   isLinked,
   isStoreLinked,
+  removeLink,
   removeNetwork,
   restoreLink,
   restoreStoreLink,
@@ -182,6 +183,7 @@ export function openLab(names: LabNames): Lab {
     }
     await killGroup(host, machineGroup(names, name))
     await removeGroup(host, machineGroup(names, name))
+    await removeLink(names, name)
     await bootMachine(host, names, root, machine)
   }
   const exec: Lab['exec'] = async (machine, command, options) =>

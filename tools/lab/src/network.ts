@@ -39,6 +39,15 @@ export const restoreLink = async (names: LabNames, machine: string): Promise<voi
   await setPrivateLink(names, machine, `master ${privateBridgeName}`)
 }
 
+/**
+ * Removes the link of a machine's previous boot, if it remains. An nspawn that is killed leaves it to the kernel, which
+ * destroys a network namespace some time after its last process.
+ */
+export async function removeLink(names: LabNames, machine: string): Promise<void> {
+  const link = linkName(names, machine)
+  await runInNetwork(names, 'sh', ['-c', `ip link delete ${link} || ! ip link show ${link}`])
+}
+
 /** Does nothing for a machine with one interface. */
 function setPrivateLink(names: LabNames, machine: string, setting: string): Promise<string> {
   const link = privateLinkName(machine)
