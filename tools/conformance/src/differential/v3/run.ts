@@ -15,6 +15,7 @@ import {
   type WatchCreateRequest,
   watchCreateRequest,
 } from './generate.ts'
+import { mayRecreateKey } from './recreated-key.ts'
 import { fetchV3Answer, renderMessage, type V3Answer } from './request.ts'
 import { openWatchLog, type WatchLog } from './watch-log.ts'
 
@@ -112,7 +113,7 @@ class Episode {
   async #compare(request: V3Request): Promise<void> {
     const [ours, theirs] = await onBoth(this.#apis, (api) => fetchV3Answer(api, request))
     this.#generator.revision = Math.max(this.#generator.revision, theirs.header?.revision ?? 0)
-    if (request.method === 'txn' && /"deleted":[1-9].*"responsePut"/.test(renderMessage(theirs)))
+    if (request.method === 'txn' && mayRecreateKey(request.body, theirs))
       this.#fatalRevisions.add(theirs.header?.revision ?? 0)
     if (!this.#isAllowed(request, ours, theirs)) this.#report(request, ours, theirs)
     this.#record(request)
