@@ -51,8 +51,8 @@ export function checkWork(observation: Observation, process: Process): void {
   if (named(startMs, 'stop', 'unload', 'destroy', 'restart').length > 0) return
   if (named(startMs, 'start', 'submit').some(({ argv }) => argv.includes('--replace'))) return
   const ageMs = observation.nowMs() - startMs
-  // The leader counts from the end of the previous run, which precedes this start by `RestartSec=`.
-  const isOverdue = ageMs + 1000 >= readyTimeoutMs(process)
+  // The leader's deadline for a replay can end a little before one that is counted from the start of the process.
+  const isOverdue = ageMs + (isJob ? 0 : 1000) >= readyTimeoutMs(process)
   const updates = ['apply', 'rollback', 'secret set']
   const moves = commandsSince(observation, 0, 'drain', 'reboot', 'move', 'machine label')
   const detail = `${unit} is stopped on ${machine} after ${ageMs / 1000} s of its work`
