@@ -115,7 +115,11 @@ function parse(text: string) {
   return { lineCounter, documents, error: documents.map(firstErrorOf).find((error) => error !== undefined) }
 }
 
-/** Each added indentation parses the file again. In bytes of text; a diagnostic is an `Error`, which captures a stack. */
+/**
+ * Bounds the work of `parseLeniently`, which parses the whole file again for each line that it indents. The unit is the
+ * time to parse one byte. A pass costs the length of the text, `parse` for its set-up, and `diagnostic` for each error or
+ * warning, because those capture a stack trace.
+ */
 const reparseCosts = { budget: 256 * 1024, parse: 2048, diagnostic: 32 }
 
 /** Compose's parser also accepts a `[…]` or a quoted text that continues without indentation. Such lines get one here. */
