@@ -128,8 +128,14 @@ async function cloneCheckout(root: string, clone: string, destination: Destinati
   await git(clone, 'clean', '--force', '-d')
 }
 
-/** Has nx write the version, commit and tag, as `release` in nx.json says. The clone borrows this program's nx. */
-async function commitVersion(clone: string, specifier: string): Promise<void> {
+/** nx, and what the plugin in tools/config/nx-targets.mjs loads. */
+const borrowedPackages = ['nx', 'fast-glob']
+
+/**
+ * Has nx write the version, commit and tag, as `release` in nx.json says. The clone has no packages yet, so it borrows
+ * this program's.
+ */
+export async function commitVersion(clone: string, specifier: string): Promise<void> {
   if ((await git(clone, 'tag', '--list', `v${specifier}`)) !== '') {
     throw new ReleaseError('release/bad-version', `the tag v${specifier} exists`, {
       hint: 'name a higher version: npm run release -- minor',
@@ -138,7 +144,7 @@ async function commitVersion(clone: string, specifier: string): Promise<void> {
   const { resolve } = createRequire(import.meta.url)
   const modules = join(clone, 'node_modules')
   mkdirSync(modules)
-  symlinkSync(dirname(resolve('nx/package.json')), join(modules, 'nx'))
+  for (const name of borrowedPackages) symlinkSync(dirname(resolve(`${name}/package.json`)), join(modules, name))
   const args = [resolve('nx/bin/nx'), 'release', 'version', specifier, '--git-commit', '--git-tag']
   await run(process.execPath, args, { cwd: clone, env: { NX_WORKSPACE_ROOT_PATH: clone } })
   rmSync(modules, { recursive: true })

@@ -1,11 +1,14 @@
 /** The built program, with real git, nx, npm and Verdaccio, on a small repository. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, existsSync, readdirSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
 import { openLoopbackRegistry } from '../src/loopback-registry.ts'
+import { readProject } from '../src/project.ts'
+import { commitVersion } from '../src/release.ts'
 import { run } from '../src/run-program.ts'
 import { createSmallRepository, projectRoot } from './small-repository.ts'
 
@@ -49,6 +52,18 @@ it('a dry run writes all files, from uncommitted changes too, and changes nothin
   expect(components.map((component: Record<string, string>) => component['bom-ref'])).toEqual(
     expect.arrayContaining(['@other/app@0.2.0', '@other/tool@0.2.0', 'node@26.0.0-arm64']),
   )
+})
+
+it('nx sets the version in a clone of this repository, whose plugin the small one lacks', async () => {
+  const clone = mkdtempSync(join(tmpdir(), 'cluster-version-'))
+  onTestFinished(() => rmSync(clone, { recursive: true }))
+  await run('git', ['clone', '-c', 'user.name=Ann', '-c', 'user.email=ann@example.org', projectRoot, '.'], {
+    cwd: clone,
+  })
+  await commitVersion(clone, '999.0.0')
+  expect(readProject(clone).version).toBe('999.0.0')
+  expect(await run('git', ['status', '--porcelain'], { cwd: clone })).toBe('')
+  expect(await run('git', ['tag', '--points-at', 'HEAD'], { cwd: clone })).toContain('v999.0.0')
 })
 
 it.each([
