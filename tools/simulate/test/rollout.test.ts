@@ -25,6 +25,10 @@ it.each([260_693_644, 260_695_008])('seed %i keeps a budget while an instance mo
   expect((await simulateRollout(seed)).violation).toBeUndefined()
 })
 
+it('a spare stays in its application when a deposed leader deletes the previous one late', async () => {
+  expect((await simulateRollout(674_285_035)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

@@ -1,8 +1,10 @@
+import type { Kv } from '@cluster/kv'
 import type { Application, UnitText, Write } from '@cluster/rollout'
 import { createManualClock, createModelKv } from '@cluster/testing'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { unitKeys, viewOf } from '../../test/secret-views.ts'
 import { encodeJobObject, encodeUnitCommand } from './codec.ts'
+import { atRevision } from './key-client.ts'
 import { createKeyspace } from './keyspace.ts'
 import { createRegistry } from './registry.ts'
 
@@ -42,4 +44,38 @@ it.each<[Write, string, string]>([
     await createRegistry(kv, createKeyspace('/f')).rollout(view, new AbortController().signal)(write),
   ).toBeUndefined()
   expect(await kv.range('/f')).toEqual(before)
+})
+
+describe('an instance of which a deposed leader is still deleting the owner', () => {
+  const spare = 'web@4.service'
+  const keyspace = createKeyspace('/f')
+
+  async function prepare(kv: Kv) {
+    await kv.put(keyspace.owner(spare), 'shop')
+    const onlyIf = atRevision((await kv.get(keyspace.owner(spare)))?.revision)
+    const execute = createRegistry(kv, keyspace).rollout(
+      viewOf({ [`job/${spare}/app`]: 'shop' }),
+      new AbortController().signal,
+    )
+    return {
+      create: () => execute({ kind: 'create', unit: spare, text, targetState: 'launched' }),
+      deleteOwner: () => kv.delete(keyspace.owner(spare), { onlyIf }),
+    }
+  }
+
+  it('keeps its owner if it is created before the deletion arrives', async () => {
+    await using kv = createModelKv({ clock: createManualClock() })
+    const { create, deleteOwner } = await prepare(kv)
+    expect(await create()).toBeDefined()
+    await deleteOwner()
+    expect((await kv.get(keyspace.owner(spare)))?.value).toBe('shop')
+  })
+
+  it('is not created if the deletion has arrived since the plan', async () => {
+    await using kv = createModelKv({ clock: createManualClock() })
+    const { create, deleteOwner } = await prepare(kv)
+    await deleteOwner()
+    expect(await create()).toBeUndefined()
+    expect(await kv.get(keyspace.jobObject(spare))).toBeUndefined()
+  })
 })

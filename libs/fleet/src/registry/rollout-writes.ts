@@ -4,7 +4,7 @@
  * that was damaged or reformatted by hand blocks nothing.
  */
 import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
-import type { UnitText, Write } from '@cluster/rollout'
+import { groupOf, type UnitText, type Write } from '@cluster/rollout'
 import { orderTtlSeconds } from './api-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand } from './codec.ts'
@@ -63,11 +63,23 @@ export function createRolloutWriter(
 
   const forgetEnd = (unit: string) => swap(keyspace.ended(unit), (text) => text !== undefined, undefined)
 
+  /**
+   * An owner without a unit may be left from a `destroy` whose last request is still under way. Its new revision makes
+   * that deletion fail, which would otherwise leave a new spare outside its application for good. The owner of a group
+   * needs no such fencing, because the application claims it again.
+   */
+  async function rewriteOwner(unit: string) {
+    const owner = await kv.get(keyspace.owner(unit), signal)
+    return owner && (await replace(owner.key, owner, owner.value))
+  }
+
   /** The object comes last, because readers ignore the other keys until it exists. */
   async function create({ unit, text, targetState }: Extract<Write, { kind: 'create' }>) {
     const object = await kv.get(keyspace.jobObject(unit), signal)
     if (!hasHash(unit, undefined)(object?.value)) return undefined
     await storeText(text)
+    const hasOldOwner = groupOf(unit) !== unit && view.records.owner.has(unit)
+    if (hasOldOwner && (await rewriteOwner(unit)) === undefined) return undefined
     if (view.leftovers.has(unit)) await forgetEnd(unit)
     if ((await swap(keyspace.targetState(unit), () => true, targetState)) === undefined) return undefined
     return await replace(keyspace.jobObject(unit), object, encodeJobObject({ name: unit, hash: text.hash }))
