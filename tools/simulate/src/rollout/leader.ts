@@ -11,7 +11,7 @@ import {
   swapDataRecord,
 } from '@cluster/fleet/internal'
 import type { Write } from '@cluster/rollout'
-import { defaultPolicy } from '@cluster/scheduler'
+import { defaultPolicy, describeTaskReason } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { violated } from '@cluster/testing/internal/sim'
 import type { Checker } from './checker.ts'
@@ -103,7 +103,7 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
       await swapDataRecord(registry.engine.keys, write)
     const homes = tasks.map((task) => homesBeforeTask(view, task, placement.unitByName(task.unit)))
     for (const [at, task] of tasks.entries()) {
-      world.say(`${task.kind} ${task.unit} ${task.machine}: ${task.reason}`)
+      world.say(`${task.kind} ${task.unit} ${task.machine}: ${describeTaskReason(task.reason)}`)
       checker.beforeTask(task)
       for (const write of homes[at] ?? []) await swapDataRecord(registry.engine.keys, write)
       if (!(await registry.engine[task.kind](task.unit, task.machine)).ok) return
