@@ -145,7 +145,8 @@ export async function commitVersion(clone: string, specifier: string): Promise<v
   const modules = join(clone, 'node_modules')
   mkdirSync(modules)
   for (const name of borrowedPackages) symlinkSync(dirname(resolve(`${name}/package.json`)), join(modules, name))
-  const args = [resolve('nx/bin/nx'), 'release', 'version', specifier, '--git-commit', '--git-tag']
+  // Without --verbose, nx does not say why a plugin has failed.
+  const args = [resolve('nx/bin/nx'), 'release', 'version', specifier, '--git-commit', '--git-tag', '--verbose']
   await run(process.execPath, args, { cwd: clone, env: { NX_WORKSPACE_ROOT_PATH: clone } })
   rmSync(modules, { recursive: true })
 }
