@@ -159,6 +159,15 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/two-engines.test.ts'],
   },
   {
+    name: 'owner-deletion-not-fenced',
+    about: 'a deposed leader deletes the owner of a spare that the next leader has created',
+    promise: ['ARCHITECTURE.md', 'so two engines do no harm'],
+    file: 'libs/fleet/src/registry/rollout-writes.ts',
+    find: 'owner && (await replace(owner.key, owner, owner.value))',
+    replace: 'owner?.revision',
+    test: ['libs/fleet/src/registry/rollout-writes.test.ts', 'keeps its owner'],
+  },
+  {
     name: 'start-before-old-instance-ends',
     about: 'a unit starts while its old machine is still stopping it',
     promise: ['ARCHITECTURE.md', 'A unit is started while another listed machine reports that it runs there.'],
