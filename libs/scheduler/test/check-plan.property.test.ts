@@ -215,6 +215,17 @@ describe('checkPlan', () => {
     )
   })
 
+  it('finds an overtaken unit that would have fitted only beside one that replaces it', () => {
+    const state = {
+      machines: [spare],
+      units: [requiring(bare, { replaces: ['*'] }), unitFromData('urgent', { priority: 9 }), unitFromData('idle')],
+    }
+    expect(planCluster(state, defaultPolicy).tasks[0]).toMatchObject({ unit: 'urgent', machine: 'spare' })
+    expect(checkPlan(state, [task('schedule', 'idle', 'spare')], defaultPolicy)).toMatchObject([
+      { rule: 'priority', unit: 'idle', other: 'urgent' },
+    ])
+  })
+
   it('names every rival, every peer and every key, on both sides', () => {
     const many = requiring(bare, {
       machineOf: ['p1.service', 'p2.service'],

@@ -121,6 +121,7 @@ function checkArrivals(state: ClusterState, tasks: readonly EngineTask[], after:
   const openLedger = createLimitLedgers(state, rules.policy)
   const limits = openLedger(locate)
   const limitsWithOrigins = openLedger(locateOrOrigin)
+  const wouldTake = rules.policy.replacement === 'replaced-unit-if-it-fits' ? fitsAsLastResort : fits
   for (const { kind, unit: name, machine } of tasks) {
     const [unit, place] = [units.get(name), scene.get(machine)]
     if (unit !== undefined && place !== undefined) {
@@ -131,7 +132,7 @@ function checkArrivals(state: ClusterState, tasks: readonly EngineTask[], after:
         const broken = reportOn({ ...unit, machine })
         if (checkAdmission(unit, next, limits, broken).length > 0) misfits.add(name)
         const isOvertaken = (other: Unit) =>
-          priorityOf(other) > priorityOf(unit) && fits(other, place, limitsWithOrigins)
+          priorityOf(other) > priorityOf(unit) && wouldTake(other, place, limitsWithOrigins)
         const other = priorityOf(unit) < highest ? waiting.find(isOvertaken)?.name : undefined
         if (other !== undefined) overtakings.push(...broken('priority', `${other} has a higher priority`, other))
       }
@@ -438,10 +439,16 @@ function takesAll(place: Place, group: readonly Unit[]): boolean {
 }
 
 function fits(unit: Unit, place: Place, limits: LimitLedger): boolean {
+  const isEvicting = place.present.some((other) => isReplacing(unit, other) || isReplacing(other, unit))
+  return !isEvicting && fitsAsLastResort(unit, place, limits)
+}
+
+/** Whether the unit fits, apart from `Replaces=`, which the default policy only ranks for a waiting unit. */
+function fitsAsLastResort(unit: Unit, place: Place, limits: LimitLedger): boolean {
   const { id } = place.machine
   const { from, to, avoid = [] } = unit.constraints?.move ?? {}
   if (isClosed(place.machine) || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
   const broken = reportOn(unit)
   if (checkUnit(unit, place, broken).length > 0 || checkAdmission(unit, place, limits, broken).length > 0) return false
-  return !place.present.some((other) => isConflict(unit, other) || isReplacing(unit, other) || isReplacing(other, unit))
+  return !place.present.some((other) => isConflict(unit, other))
 }
