@@ -47,6 +47,38 @@ describe('stop', () => {
     })
   })
 
+  it.each([
+    ['stop', 'launched', 'stopped'],
+    ['unload', 'launched', 'unloaded'],
+    ['unload', 'loaded', 'unloaded'],
+  ] as const)('%s ends at once when another client has %s the unit again', async (verb, targetState, past) => {
+    const world = await started({ 'a.service': service() })
+    world.cluster.machine(first).systemd.slowStop('a.service')
+    world.meanwhile = () => world.cluster.client.setTargetState('a.service', targetState)
+    const { exit, stderr, elapsedMs } = await fleetctlIn(world, [verb, '--timeout=60s', 'a'])
+    expect([exit, stderr]).toEqual([
+      1,
+      `a.service is no longer to be ${past}: somebody else has ${targetState} it again\n`,
+    ])
+    expect(elapsedMs).toBeLessThan(1000)
+  })
+
+  it.each([
+    ['stop', 'Global=false', 'launched'],
+    ['stop', 'Global=true', 'launched'],
+    ['start', 'Global=false', 'loaded'],
+    ['start', 'Global=true', 'loaded'],
+  ] as const)('%s with %s ends if it is undone before its first poll', async (verb, setting, targetState) => {
+    const world = await started({ 'a.service': service('[X-Fleet]', setting) })
+    await world.cluster.client.setTargetState('a.service', targetState)
+    await advance(world)
+    world.api.overrides.setTargetState = (name) => world.cluster.client.setTargetState(name, targetState)
+    expect(await fleetctlIn(world, [verb, '--timeout=60s', 'a'])).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('a.service is no longer to be'),
+    })
+  })
+
   it('of what a socket has started stops it, and says that it can be started again', async () => {
     const world = await started(echo)
     await fleetctlIn(world, ['stop', 'echo'])

@@ -36,7 +36,7 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/backup-failed'
   /** A restore, or a move with data, has failed. */
   | 'fleet-ops/transfer-failed'
-  /** Another client stopped or destroyed the unit, or replaced the update, during the wait. */
+  /** Another client started, stopped or destroyed the unit, or replaced the update, during the wait. */
   | 'fleet-ops/withdrawn'
   /** The wait timed out. The request stays in effect. */
   | 'fleet-ops/timeout'
@@ -134,6 +134,8 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
       const [state] = event.states
       return state && stateError('fleet-ops/stop-failed', `${event.unit} did not stop`, state)
     }
+    case 'stop-withdrawn':
+      return new FleetOpsError('fleet-ops/withdrawn', `another client has ${event.targetState} ${event.unit} again`)
     case 'machine-lost': {
       const { unit, machineId } = event
       const hint = 'the unit stops if the machine returns'

@@ -120,6 +120,8 @@ export type StopEvent =
   | { readonly kind: 'stop-wait-begun'; readonly units: readonly string[]; readonly targetState: TargetState }
   /** These machines still run the unit. */
   | UnitEvent<'stop-failed', { states: readonly FleetUnitState[] }>
+  /** Another client has given the unit this target state before it had stopped. */
+  | UnitEvent<'stop-withdrawn', { targetState: string }>
   /** The unit's machine is down, so it is unknown whether the unit still runs. */
   | UnitEvent<'machine-lost', { machineId: string }>
   /** These sockets, timers or paths are launched and can start the unit again. */

@@ -111,6 +111,10 @@ function createStopPrinter(context: FleetContext, results: UnitResultCollector, 
           states.map(deriveUnitFailureReason)[0]?.text,
         )
       }
+      case 'stop-withdrawn': {
+        const reason = `somebody else has ${event.targetState} it again`
+        return fail(event.unit, [`${event.unit} is no longer to be ${past}: ${reason}`], reason)
+      }
       case 'machine-lost': {
         const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is down.`
         return fail(event.unit, [`${line} It will be ${past} if the machine returns`], 'its machine is down')

@@ -11,6 +11,7 @@ import type { OperationEvents, StopEvent } from '../events.ts'
 import { createThrottledPlacementQuery, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
 import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
 import { isActiveOrChanging, type UnitWithStates } from '../wait/unit-status.ts'
+import { createWithdrawalCheck } from '../wait/withdrawal.ts'
 
 /** The options of `stopUnits`. */
 export type StopOptions = {
@@ -132,14 +133,19 @@ async function* waitForStop(
   { verb, timeoutMs }: StopOptions,
 ): OperationEvents<StopEvent> {
   const names = units.map(({ name }) => name)
-  const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'unknown'>()
+  const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'withdrawn' | 'unknown'>()
   const checkerOf = (expected: StoppingUnit) => {
     const unit = expected.name
     const why = createThrottledPlacementQuery(context, unit, firstStateMs)
+    const isWithdrawn = createWithdrawalCheck()
     return async (status: UnitWithStates, elapsedMs: number): Promise<UnitPollResult<StopEvent>> => {
-      const { currentState, machineId } = status.unit ?? {}
+      const { currentState, machineId, targetState = 'inactive' } = status.unit ?? {}
       const outcome = checkStopOutcome(expected, status, elapsedMs)
       if (outcome === undefined) {
+        if (isWithdrawn(targetState === expected.targetState || targetState === 'inactive', elapsedMs)) {
+          ends.set(unit, 'withdrawn')
+          return { isDone: true, events: [{ kind: 'stop-withdrawn', unit, targetState }] }
+        }
         const isLost = machineId !== undefined && status.states.length === 0 && isUnschedulable(await why(elapsedMs))
         if (!isLost) return { isDone: false }
         ends.set(unit, 'lost')
@@ -164,7 +170,7 @@ async function* waitForStop(
   const [stopped, failed] = [endedAs('stopped'), endedAs('failed')]
   if (verb === 'stop') yield* findTriggers(context, [...stopped, ...failed])
   yield { kind: 'stop-wait-ended', stopped, timedOut }
-  return timedOut.length + failed.length + endedAs('lost').length === 0
+  return timedOut.length + failed.length + endedAs('lost').length + endedAs('withdrawn').length === 0
 }
 
 /** Names of the launched sockets, timers, paths and automounts that can start a unit. */

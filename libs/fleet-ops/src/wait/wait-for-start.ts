@@ -16,6 +16,7 @@ import {
 } from './poll-units.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from './start-outcome.ts'
 import { hasReachedState, type UnitWithStates } from './unit-status.ts'
+import { createWithdrawalCheck } from './withdrawal.ts'
 
 /** A unit whose start has been requested. */
 export type StartingUnit = {
@@ -52,8 +53,14 @@ export async function* waitForStart(
   options: StartWaitOptions,
 ): OperationEvents<StartEvent> {
   const together = units.map(({ name }) => name)
-  const checkerOf = (unit: StartingUnit): Checker =>
-    (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together })
+  const checkerOf = (unit: StartingUnit): Checker => {
+    const check = (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together })
+    const isWithdrawn = createWithdrawalCheck()
+    return async (status, elapsedMs) =>
+      isWithdrawn(status.unit?.targetState === options.targetState, elapsedMs)
+        ? { isDone: true, events: [{ kind: 'withdrawn', unit: unit.name }] }
+        : await check(status, elapsedMs)
+  }
   const checkers = new Map(units.map((unit) => [unit.name, checkerOf(unit)]))
   let hasFailed = false
   const timedOut = yield* pollUnits<StartEvent>(context, {
@@ -91,16 +98,12 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
   const { name, source, order } = unit
   const { targetState } = options
   const why = createThrottledPlacementQuery(context, name, placementMs)
-  let hasTarget = false
   let reachedMs: number | undefined
   let current: { readonly machineId: string; readonly check: StartOutcomeChecker } | undefined
   return async (status, elapsedMs) => {
     const { unit: stored, states } = status
     // A read right after the request may still show the old target state.
-    const hadTarget = hasTarget
-    hasTarget = stored?.targetState === targetState
-    if (stored === undefined || !hasTarget)
-      return hadTarget ? { isDone: true, events: [{ kind: 'withdrawn', unit: name }] } : notYet
+    if (stored?.targetState !== targetState) return notYet
     const { machineId } = stored
     const state = states.find((each) => each.machineId === machineId)
     if (state === undefined) {
