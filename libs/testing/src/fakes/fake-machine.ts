@@ -35,8 +35,8 @@ export type FakeUnit = {
   file: LoadableUnit
   settings: FleetSettings
   ports: UnitPorts
-  /** The text at the last start. */
-  startedText?: string
+  /** The text of the last start, which is the one of the reload before it. */
+  startedText?: string | undefined
   startedAtMs?: number
   /** The unit file as of the last reload; undefined before the first one. */
   read: ParsedFakeUnitFile | undefined
@@ -63,6 +63,7 @@ export type FakeUnit = {
 }
 
 export type ParsedFakeUnitFile = {
+  readonly text: string
   readonly hash: string
   readonly evaluation: UnitEvaluation
   /** Absent if the unit file fails to load. */
@@ -215,7 +216,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     invocations += 1
     const invocationId = invocations.toString(16).padStart(32, '0')
     unit.lastTriggerMs = undefined
-    unit.startedText = unit.file.text
+    unit.startedText = unit.read?.text
     if (restarts === 0) Object.assign(unit, { previousRun: undefined, starts: { sinceMs: clock.nowMs(), count: 1 } })
     change(name, unit, { invocationId, restarts, exit: undefined, wasStopped: false, result: 'success' })
     const start = startOf(name, definition)
@@ -238,7 +239,8 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     const exit = (how: UnitExit): void => {
       if (unit.main !== undefined && unit.main.process === process) end(name, unit, how)
     }
-    const process = host?.spawn({ unit: name, argv: commands.ExecStart[0]?.argv ?? [], text: unit.file.text, exit })
+    const text = unit.startedText ?? ''
+    const process = host?.spawn({ unit: name, argv: commands.ExecStart[0]?.argv ?? [], text, exit })
     return process && { process, rules }
   }
 

@@ -255,6 +255,6 @@ const typesWithResult: ReadonlySet<string> = new Set(['service', 'socket', 'time
 const readFile = (name: string, { text, hash }: LoadableUnit): ParsedFakeUnitFile => {
   const evaluation = evaluateUnit(text, { unitName: name })
   return evaluation.loadState === 'loaded'
-    ? { hash, evaluation, definition: readUnitDefinition(evaluation, text, placeholderSpecifierContext) }
-    : { hash, evaluation }
+    ? { text, hash, evaluation, definition: readUnitDefinition(evaluation, text, placeholderSpecifierContext) }
+    : { text, hash, evaluation }
 }
