@@ -244,6 +244,21 @@ it.each([
   expect(held[0]?.by).toEqual({ kind })
 })
 
+it('all clients know that the brake holds the units of machines lost long ago when a new machine has room', async () => {
+  await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
+  const plain = ['MachineOf=web@2.service', 'MachineOf=web@3.service']
+  await deploy(clients, { ...plainWorkload, web: ['Conflicts=web@*.service'], hasSidecar: true, plain })
+  const lost = ['web@2.service', 'web@3.service'].map((unit) => `m${clients.cluster.runsOn(unit)[0]}`)
+  await checkWhatIf(clients, 'lose', ...lost)
+  await clients.pass(70)
+  const { moves, held, placed } = await checkWhatIf(clients, 'add', 'disk=ssd', 'zone=z1')
+  expect({ moves, placed, by: held.map(({ by }) => by.kind) }).toEqual({
+    moves: [],
+    placed: [],
+    by: ['brake', 'brake', 'brake'],
+  })
+})
+
 it('all clients know what a new machine or the removal of a group makes room for', async () => {
   await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
   const { api } = clients

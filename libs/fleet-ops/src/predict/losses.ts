@@ -1,6 +1,6 @@
 /** What the loss of machines would do to the store, the engine, the brake and spares. */
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { applyRescheduleBrake, type EngineTask } from '@cluster/scheduler'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
@@ -56,10 +56,40 @@ export function isPlannedLoss({ knownMachines }: ClusterMirror, id: string): boo
   return cordon === 'draining' || reboot?.state === 'cleared'
 }
 
-/** `undefined` if the brake lets the units go. @param lost without planned losses */
+/**
+ * The machines that were lost together, and still have more units than the brake lets move, because these fit nowhere.
+ * The engine treats them as just lost, however long ago that was: see `stranded` in fleet's brake-tracker.ts.
+ */
+export function findStrandedMachines(cluster: ClusterMirror): readonly string[] {
+  const { brake, brakePolicy, units } = cluster
+  const { placedUnits, lostBefore } = deriveOnce(cluster, indexCluster)
+  if (brakePolicy === 'off' || lostBefore.length <= brakePolicy.freeLosses) return []
+  const unitsOn = groupBy(units.values(), ({ machineId }) => machineId)
+  const losses = lostBefore
+    .filter(({ id }) => unitsOn.has(id) && !isPlannedLoss(cluster, id) && !brake?.released.includes(id))
+    .map(({ id, downSinceMs = 0 }) => ({ id, downSinceMs, count: unitsOn.get(id)?.length ?? 0 }))
+    .sort((one, other) => one.downSinceMs - other.downSinceMs)
+  const areStranded = (some: typeof losses): boolean =>
+    some.length > brakePolicy.freeLosses &&
+    some.reduce((sum, { count }) => sum + count, 0) > placedUnits * brakePolicy.movedShareMax
+  let together: typeof losses = []
+  for (const loss of losses) {
+    const sinceMs = areStranded(together) ? Number.NEGATIVE_INFINITY : loss.downSinceMs - brakePolicy.windowMs
+    together = [...together.filter(({ downSinceMs }) => downSinceMs > sinceMs), loss]
+  }
+  return areStranded(together) ? together.map(({ id }) => id) : []
+}
+
+/**
+ * `undefined` if the brake lets the units go.
+ *
+ * @param lost the machines that count as just lost, without planned losses
+ * @param liveMachines those that the scenario brings back
+ */
 export function brakeEffect(
   cluster: ClusterMirror,
   lost: readonly string[],
+  liveMachines: ReadonlySet<string>,
   tasks: readonly EngineTask[],
 ): PredictedEffect | undefined {
   const { brake, brakePolicy, nowMs } = cluster
@@ -71,11 +101,11 @@ export function brakeEffect(
   const movedAtMs: number[] = []
   for (const { id, downSinceMs } of lostBefore) {
     if (downSinceMs === undefined || isPlannedLoss(cluster, id) || brake?.released.includes(id)) continue
-    lostAtMs.set(id, downSinceMs)
+    if (!lostAtMs.has(id)) lostAtMs.set(id, downSinceMs)
     // The engine has moved these units when it noticed the loss.
     movedAtMs.push(...Array<number>(movesFrom.get(id) ?? 0).fill(downSinceMs))
   }
-  const input = { nowMs, placedUnits, liveMachines: new Set<string>(), history: { lostAtMs, movedAtMs } }
+  const input = { nowMs, placedUnits, liveMachines, history: { lostAtMs, movedAtMs } }
   const decision = applyRescheduleBrake(leaving, input, brakePolicy)
   if (decision.kind === 'allowed') return undefined
   const { wouldMove, moved, allowed } = decision.reason

@@ -14,7 +14,15 @@ import { leavesByStep, matchesMetadata } from '@cluster/scheduler/internal'
 import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import { budgetedCompanions, createBudgetCheck } from './budgets.ts'
-import { brakeEffect, engineEffect, findUnusedSpares, isPlannedLoss, isQuorumLost, storeEffect } from './losses.ts'
+import {
+  brakeEffect,
+  engineEffect,
+  findStrandedMachines,
+  findUnusedSpares,
+  isPlannedLoss,
+  isQuorumLost,
+  storeEffect,
+} from './losses.ts'
 import type { HeldMove, PredictedMove, Prediction, UnplacedUnit, WhatIfScenario } from './prediction.ts'
 import { unitsAfterChanges } from './scenario-changes.ts'
 
@@ -44,8 +52,10 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     ...machineLossChanges(lost),
     ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
   ])
-  const unplanned = lost.filter((id) => !isPlannedLoss(cluster, id))
-  const brake = outage ? undefined : brakeEffect(cluster, unplanned, run.attempt.tasks)
+  const returned = new Set(given.flatMap((change) => (change.kind === 'put-machine' ? change.machine.id : [])))
+  const stranded = deriveOnce(cluster, findStrandedMachines).filter((id) => !returned.has(id))
+  const unplanned = [...lost.filter((id) => !isPlannedLoss(cluster, id)), ...stranded]
+  const brake = outage ? undefined : brakeEffect(cluster, unplanned, returned, run.attempt.tasks)
   const destinations = new Map([...pending, ...run.attempt.moves].map(({ unit, to }) => [unit, to]))
   for (const unit of run.attempt.newlyUnplaced) destinations.delete(unit)
   const unplaced = run.attempt.newlyUnplaced
