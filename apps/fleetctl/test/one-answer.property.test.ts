@@ -259,6 +259,18 @@ it('all clients know that the brake holds the units of machines lost long ago wh
   })
 })
 
+it('all clients know that the brake lets the units of one lost machine go to another that returns', async () => {
+  await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
+  await deploy(clients, {
+    ...plainWorkload,
+    web: ['MachineMetadata=disk=ssd'],
+    plain: Array(4).fill('MachineMetadata=disk=ssd'),
+  })
+  await checkWhatIf(clients, 'lose', 'm0', 'm1')
+  const { moves, held } = await checkWhatIf(clients, 'recover', 'm0')
+  expect([moves.length > 2, held]).toEqual([true, []])
+})
+
 it('all clients know what a new machine or the removal of a group makes room for', async () => {
   await using clients = await openFourClients({ machines: 3, members: 0, hasBrake: true })
   const { api } = clients
