@@ -248,7 +248,9 @@ export function drawEdit(draw: Draw, folder: Folder, all: readonly Folder[], ver
   const isReferenced = others.some(
     (each) => each.settings.includes(`=${stemOf(path)}`) || stemOf(each.path) === stemOf(path),
   )
-  const mayLeave = !isReferenced && others.some((each) => each.kind !== 'other')
+  // A Compose service is a job only while another waits for it. Without that, its end is a failure.
+  const awaitsJob = target.settings.includes('WaitsFor=')
+  const mayLeave = !isReferenced && !awaitsJob && others.some((each) => each.kind !== 'other')
   const neighbour = all.find((each) => each !== folder && each.deployment === 'apply')
   return weighted([
     [8, edit(`version=${version} ${cleared}`)],
