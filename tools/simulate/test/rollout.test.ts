@@ -29,6 +29,10 @@ it('a spare stays in its application when a deposed leader deletes the previous 
   expect((await simulateRollout(674_285_035)).violation).toBeUndefined()
 })
 
+it('a rollback that waits for a sick machine has a reason again after each recovery', async () => {
+  expect((await simulateRollout(882_592_739)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

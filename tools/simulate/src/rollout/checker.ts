@@ -234,6 +234,11 @@ export function createChecker(world: World, shape: Shape) {
     },
     /** Whether the application is in a state that lasts. */
     hasEnded: (): boolean => !/^(?:rolling|destroying)/.test(applicationOf(world.view())?.state ?? ''),
+    /** Whether an update has not ended, and a step of `Recover=` is under way. */
+    isRecovering(): boolean {
+      const steps = [...world.view().records.steps.values()].flatMap((group) => group.steps)
+      return !this.hasEnded() && steps.some(({ cause }) => cause.kind === 'recovery')
+    },
     /** @param mayWait whether a machine that is lost, drained or sick may keep an update from ending */
     atEnd(mayWait: boolean): void {
       const view = world.view()

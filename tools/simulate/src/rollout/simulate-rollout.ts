@@ -12,6 +12,8 @@ const faultPhaseMs = 100_000
 const endMs = faultPhaseMs + 400_000
 /** A run ends when its state has lasted this long after the faults. */
 const quietMs = 40_000
+/** Time for one step of `Recover=`, which ends when the instance passes or its ready timeout expires. */
+const recoveryMs = 60_000
 
 /** Runs a seed. `entries` counts the leader's decisions. */
 export async function simulateRollout(seed: number): Promise<SimOutcome> {
@@ -72,12 +74,17 @@ export async function simulateRollout(seed: number): Promise<SimOutcome> {
     for (const agent of agents) agent.register()
     operator.apply()
     leader.stepDown(0)
-    for (let lastBusyMs = faultPhaseMs; timeline.nowMs < Math.min(endMs, lastBusyMs + quietMs); ) {
-      timeline.next(endMs)?.()
+    const advance = async (untilMs: number): Promise<void> => {
+      timeline.next(untilMs)?.()
       if (leader.isDue()) await leader.settle()
+    }
+    for (let lastBusyMs = faultPhaseMs; timeline.nowMs < Math.min(endMs, lastBusyMs + quietMs); ) {
+      await advance(endMs)
       if (chance(0.02) && world.store.isUp) leader.checkAtRest(['application shop'])
       if (!checker.hasEnded()) lastBusyMs = Math.max(lastBusyMs, timeline.nowMs)
     }
+    // An instance on a sick machine is recovered again and again, and a group stores no reason during a step.
+    while (checker.isRecovering() && timeline.nowMs < endMs + recoveryMs) await advance(endMs + recoveryMs)
     const { cordons } = world.view()
     checker.atEnd(shape.hasFixedPort || cordons.size > 0 || world.machines.some(({ isOn, isSick }) => !isOn || isSick))
   } catch (error) {
