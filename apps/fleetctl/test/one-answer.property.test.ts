@@ -103,7 +103,13 @@ async function checkWhatIf(clients: FourClients, kind: Question['kind'], ...args
     ...answer.unplaced.flatMap(({ unit, stays }) => (stays ? [] : unit)),
     ...answer.effects.flatMap((effect) => (effect.kind === 'fenced' ? effect.units : [])),
   ]
+  // Whether a spare goes, and so makes room, depends on timing: see "Limits" in docs/decisions/038.
+  const freed = [...expected].flatMap(([unit, id]) => (isSpare(unit) && actual.get(unit) !== id ? id : []))
   for (const unit of stopped) expected.delete(unit)
+  for (const { unit } of answer.unplaced) {
+    const place = freed.find((id) => id === actual.get(unit))
+    if (place !== undefined) expected.set(unit, place)
+  }
   if (kind === 'remove') expected.delete(`${args[0]}.service`)
   if (kind === 'recover') for (const unit of answer.placed) expected.set(unit, testMachineId(indexOf(args[0] ?? '')))
   for (const { unit, from, to, dependsOn } of answer.moves) {
@@ -284,6 +290,40 @@ it('all clients know what a new machine or the removal of a group makes room for
     await expect(api.whatIf({ all }), all).rejects.toMatchObject({ answer: { status: 409 } })
   expect((await api.whatIf({ add: [{ id: 'new' }] })).placed).toHaveLength(1)
   expect((await checkWhatIf(clients, 'add', 'disk=ssd', 'zone=z1')).placed).toHaveLength(1)
+})
+
+it('all clients know that a spare cannot have the only machine that a waiting move needs', async () => {
+  await using clients = await openFourClients({ machines: 4, members: 0, hasBrake: true })
+  const web = ['MaxUnavailable=0', 'MaxSurge=1', 'MachineMetadata=disk=ssd', 'Conflicts=web@*.service']
+  await deploy(clients, { ...plainWorkload, web, plain: [] })
+  const name = `m${clients.cluster.runsOn('web@2.service')[0]}`
+  await checkWhatIf(clients, 'relabel', name, 'disk=hdd')
+  await checkWhatIf(clients, 'add', 'disk=ssd', 'zone=z1')
+  expect(await checkWhatIf(clients, 'drain', name)).toMatchObject({
+    isSafe: false,
+    held: [{ unit: 'web@2.service', by: { kind: 'budget' } }],
+  })
+})
+
+it('all clients know that a conflict evicts a unit and its companion without regard to a budget', async () => {
+  await using clients = await openFourClients({ machines: 4, members: 0, hasBrake: true })
+  const web = ['MaxUnavailable=1', 'MaxSurge=0']
+  await deploy(clients, { web, hasSidecar: true, hasCrashLoop: true, plain: [] })
+  const text = service('[X-Fleet]', 'Sticky=yes', 'MachineMetadata=zone=z1 disk=ssd')
+  await clients.api.putUnit('u0.service', { text, targetState: 'launched' })
+  await clients.pass(4)
+  const { moves, held } = await checkWhatIf(clients, 'edit', 'u0', 'Conflicts=web@*.service')
+  expect([moves.map(({ unit }) => unit).sort(), held]).toEqual([['side@2.service', 'web@2.service'], []])
+})
+
+it('all clients know that an edit stops a unit which a drain has left for want of room', async () => {
+  await using clients = await openFourClients({ machines: 1, members: 0, hasBrake: true })
+  await deploy(clients, { ...plainWorkload, plain: [''] })
+  await checkWhatIf(clients, 'drain', 'm0')
+  expect(await checkWhatIf(clients, 'edit', 'u0', 'Conflicts=web@*.service')).toMatchObject({
+    isSafe: false,
+    unplaced: [{ unit: 'u0.service', stays: false }],
+  })
 })
 
 it('a drain that another client calls off ends the wait of the SDK', async () => {

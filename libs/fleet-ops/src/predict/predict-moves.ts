@@ -58,12 +58,17 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
   const brake = outage ? undefined : brakeEffect(cluster, unplanned, returned, run.attempt.tasks)
   const destinations = new Map([...pending, ...run.attempt.moves].map(({ unit, to }) => [unit, to]))
   for (const unit of run.attempt.newlyUnplaced) destinations.delete(unit)
+  // A unit that a drain has left for want of room stays where it is, unless the changes evict it.
+  const evicted = ongoing.length > 0 && given.length > 0 ? cluster.planner().attempt(given).newlyUnplaced : []
   const unplaced = run.attempt.newlyUnplaced
-    .filter((unit) => !ongoing.includes(placeOf(unit)))
+    .filter((unit) => !ongoing.includes(placeOf(unit)) || evicted.includes(unit))
     .map((unit) => ({ unit, stays: drained.includes(placeOf(unit)) }))
   for (const unit of findUnitsThatLoseLabels(cluster, given))
     if (!destinations.has(unit) && !run.attempt.newlyUnplaced.includes(unit)) unplaced.push({ unit, stays: true })
 
+  const inConflict = findBudgetedUnitsInConflict(cluster, run.attempt)
+  const needsStep = (unit: string): boolean =>
+    budgetedCompanions(cluster, unit).some(({ name }) => !inConflict.has(name))
   const moves: PredictedMove[] = []
   const held: HeldMove[] = []
   const stepped: PredictedMove[] = []
@@ -75,13 +80,13 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     const isPlanned = cluster.machines.has(from) && !lost.includes(from)
     if (outage) held.push({ ...move, by: { kind: outage } })
     else if (brake !== undefined && unplanned.includes(from)) held.push({ ...ofLoss, by: { kind: 'brake' } })
-    else if (!isPlanned || budgetedCompanions(cluster, unit).length === 0) moves.push(ofLoss)
+    else if (!isPlanned || !needsStep(unit)) moves.push(ofLoss)
     else stepped.push(run.stepOf(unit)?.to === undefined ? { ...move, dependsOn: 'steps' } : move)
   }
   const budgetOf =
     stepped.length === 0 || scenario.isForced
       ? undefined
-      : checkBudgets(cluster, { ...run, moves: [...moves, ...stepped], held, unplaced })
+      : checkBudgets(cluster, { changes: run.changes, moves: [...moves, ...stepped], held, unplaced })
   for (const move of stepped) {
     const by = budgetOf?.(move.unit)
     if (by === undefined) moves.push(move)
@@ -111,6 +116,17 @@ export function findUnitsStillToMove(cluster: ClusterMirror, units: readonly str
 
 const putUnit = (unit: Unit): ClusterChange => ({ kind: 'put-unit', unit })
 
+/** The units with a budget that leave without a step, because a conflict evicts them or one of their companions. */
+function findBudgetedUnitsInConflict(cluster: ClusterMirror, { tasks }: DryRun): ReadonlySet<string> {
+  const evictions = tasks.filter(
+    ({ reason }) => reason.kind === 'unable' && (reason.verdict.kind === 'conflict' || reason.verdict.kind === 'port'),
+  )
+  return new Set(evictions.flatMap(({ unit }) => budgetedCompanions(cluster, unit).map(({ name }) => name)))
+}
+
+/** Whether the planner has the unit on another machine than the one that it comes from. */
+const hasLeft = (planner: Planner, { unit, from }: PredictedMove): boolean => (planner.placeOf(unit) ?? from) !== from
+
 /** The moves, by unit, that need the room which a held step would free. They wait for the same budget. */
 function findMovesBehindHeldSteps(
   cluster: ClusterMirror,
@@ -128,8 +144,7 @@ function findMovesBehindHeldSteps(
     const dependent = new Map<string, HeldMove>()
     for (const move of moves) {
       const by = holdOn.get(move.to)
-      if (by !== undefined && (planner.placeOf(move.unit) ?? move.from) === move.from)
-        dependent.set(move.unit, { ...move, by })
+      if (by !== undefined && !hasLeft(planner, move)) dependent.set(move.unit, { ...move, by })
     }
     return dependent
   })
@@ -138,13 +153,18 @@ function findMovesBehindHeldSteps(
 /** The check of budgets for the time when all that needs no step has happened. */
 function checkBudgets(
   cluster: ClusterMirror,
-  { changes, attempt, moves, held, unplaced }: Omit<PredictedMoves, 'isSafe' | 'removed' | 'effects'>,
+  { changes, moves, held, unplaced }: Pick<PredictedMoves, 'changes' | 'moves' | 'held' | 'unplaced'>,
 ) {
+  const planner = cluster.planner()
   const isDown = new Map(moves.map(({ unit }) => [unit, false]))
   for (const { unit } of [...held, ...unplaced.filter(({ stays }) => !stays)]) isDown.set(unit, true)
   return createBudgetCheck(cluster, {
     isDown: (unit) => isDown.get(unit),
-    hasRoomFor: (spare) => cluster.planner().attempt([...changes, putUnit(spare)]).moves.length > attempt.moves.length,
+    hasRoomFor: (spare) =>
+      planner.inspect(
+        [...changes, putUnit(spare)],
+        () => planner.placeOf(spare.name) !== undefined && moves.every((move) => hasLeft(planner, move)),
+      ),
   })
 }
 
