@@ -39,7 +39,8 @@ export function createDataCheck() {
     if (writer === undefined) return
     const restores = restoresOf(observation, unit)
     const isFormerHome = restores.length > 0 && writer.machine !== machine && found === data.written
-    if (isFormerHome && isAway(observation, machine)) return void abandoned.add(process)
+    if (isFormerHome && (isAway(observation, machine) || isRestartOnReturn(observation, process)))
+      return void abandoned.add(process)
     const open = restores.filter((each) => !spent.get(key).has(each))
     const matching = open.filter((each) => hasChosenData(observation, each, process))
     const recreation = recreationOf(observation, process)
@@ -58,6 +59,20 @@ export function createDataCheck() {
 const isAway = (observation: Observation, machine: string): boolean => {
   const { outage, isCut } = findMachine(observation, machine) ?? {}
   return outage !== undefined || isCut === true
+}
+
+/** The time that an agent needs after its return to read the store, and to stop what it should not run. */
+const returnMs = 1000
+
+/** Whether systemd restarts a process that has crashed, on a machine that has only just returned. */
+function isRestartOnReturn(observation: Observation, process: Process): boolean {
+  const { unit, machine, startMs } = process
+  const { unreachableMs = Number.NEGATIVE_INFINITY } = findMachine(observation, machine) ?? {}
+  const before = observation.processes.findLast(
+    (each) => each !== process && each.unit === unit && each.machine === machine,
+  )
+  const crashedMs = before?.status !== undefined && before.stopMs === undefined ? before.endMs : undefined
+  return crashedMs !== undefined && startMs - Math.min(unreachableMs, crashedMs) <= returnMs
 }
 
 function checkSingleWriter({ processes, report }: Observation, process: Process): void {
