@@ -13,6 +13,7 @@ import {
   isServing,
   isSkipped,
   lastChangeMs,
+  namesExactly,
   type Observation,
   type ObservedMachine,
   type Operator,
@@ -186,13 +187,21 @@ function checkApplications(observation: Observation, { status, units, listed, ap
   }
 }
 
-/** Whether a sidekick has started the unit with itself. An instance that the operator has stopped still counts as stopped. */
-function isPulledIn({ processes }: Observation, unit: string): boolean {
+/**
+ * Whether a sidekick's start has started the unit, or has cancelled its stop job, which `stop` reports as a failure.
+ * An instance that the operator has stopped still counts as stopped.
+ */
+function isPulledIn(observation: Observation, unit: string): boolean {
+  const { processes } = observation
   const own = processes.findLast((each) => each.unit === unit)
+  const hasCancelledStop = (atMs: number): boolean =>
+    commandsSince(observation, atMs, 'stop').some(
+      (command) => command.startMs <= atMs && command.exit === 1 && namesExactly(command, unit),
+    )
   return processes.some(
     ({ machine, startMs, text }) =>
       machine === own?.machine &&
-      startMs === own.startMs &&
+      (startMs === own.startMs || hasCancelledStop(startMs)) &&
       stemOf(readSetting(text, 'BindsTo') ?? '') === stemOf(unit),
   )
 }
