@@ -191,7 +191,8 @@ export function proposeRollback(
   if (kept.length > 0 && isSameContent(wantedRevision(stored), revision))
     return needsDowngrade(`revision ${number} differs only in units with data: ${kept.join(', ')}`, kept)
   // A paused revision is not current: its rollback must not wait for `promote`.
-  const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
+  const isThere =
+    application?.state !== 'paused' && !leavesFailedRestart(application, number) && isCurrent(stored, revision)
   const listed = (names: string[]) => (names.length === 0 ? undefined : names)
   const changed = revisionSecrets(target).filter((each) => secrets.get(each.name)?.version !== each.version)
   const keptSecrets = listed([...new Set(changed.map((each) => each.name))].sort())
@@ -202,6 +203,17 @@ export function proposeRollback(
     keptSecrets,
     cause: { kind: 'rollback', to: number, kept: listed(kept), downgraded: listed(downgraded) },
   })
+}
+
+/** A restart that has failed on probation may have the content of the revision before it. Only a new revision leaves it. */
+function leavesFailedRestart(application: Application | undefined, to: number): boolean {
+  const newest = application?.state === 'done' ? application.revisions.at(-1) : undefined
+  return (
+    newest?.failure !== undefined &&
+    newest.number !== to &&
+    newest.cause.kind === 'apply' &&
+    newest.cause.isRestart === true
+  )
 }
 
 /** The command that rolls an application back together with these groups, which have data. */
