@@ -1,6 +1,7 @@
 /** The routes of applications and blobs, with revisions that are written by hand: what they refuse, and to whom. */
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { createFleetOps } from '@cluster/fleet-ops'
 import type { Revision, RevisionGroup } from '@cluster/rollout'
 import { sha256Hex } from '@cluster/rollout/internal'
 import { createModelKv } from '@cluster/testing'
@@ -371,6 +372,25 @@ describe('a blob', () => {
     await expectRefusal(cluster, () => client.putBlob(sha256, 'AAAA'), 400, /has the SHA-256/)
     await expectRefusal(cluster, () => client.putBlob(sha256, '*'), 400, /base64/)
     await expectRefusal(cluster, () => upload(client, new Uint8Array(2 ** 20 + 1)), 413, /at most/)
+  })
+
+  it.each([
+    { method: 'PUT', status: 500, failures: 5, requests: 6, applications: 1 },
+    { method: 'POST', status: 503, failures: 1, requests: 2, applications: 1 },
+    { method: 'PUT', status: 500, failures: 6, requests: 6, applications: 0 },
+    { method: 'PUT', status: 507, failures: 1, requests: 1, applications: 0 },
+    { method: 'PUT', status: 409, failures: 1, requests: 1, applications: 0 },
+  ])('takes $requests $method requests of an apply if $failures get status $status', async (expected) => {
+    await using cluster = await startCluster({ size: 1 })
+    let requests = 0
+    const transport: FleetTransport = async (request) => {
+      const isCounted = request.method === expected.method && request.path.includes('blobs')
+      if (isCounted && ++requests <= expected.failures) return { status: expected.status, body: '', warnings: [] }
+      return await createInProcessTransport(cluster.machine(0).fleet().api)(request)
+    }
+    const ops = createFleetOps(createFleetClient('test', transport), { clock: cluster.clock })
+    await cluster.wait(Promise.allSettled([ops.apply('shop', { 'web.service': textOf(1) })]))
+    expect({ ...expected, requests, applications: (await cluster.client.listApplications()).length }).toEqual(expected)
   })
 
   /** Adds an index entry for a blob of this size, as if another fleetd had stored it. */

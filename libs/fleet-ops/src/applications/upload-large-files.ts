@@ -1,10 +1,11 @@
 /** Uploads large files to the members, in parts, so that an upload survives a slow line and a lost connection. */
-import { isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
+import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { FileRefusal, LargeFile } from '@cluster/rollout'
 import { isAborted, type OpsContext, unlessFailed } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
+import { isRetryableUploadError, uploadRetry } from './upload-retry.ts'
 
 /** The progress of the large files of one commit. The counts are those of all files together. */
 export type UploadProgress = {
@@ -17,9 +18,8 @@ export type UploadProgress = {
 
 /** A part doubles while it takes less than `quickMs`, and halves above `slowMs`: fleetd allows a request 60 s. */
 const parts = { bytesMin: 64 * 1024, bytesMax: 4 * 1024 * 1024, quickMs: 1000, slowMs: 10_000 } as const
-/** Requests in a row that may fail, and times that a file may have to begin again, as at another member. */
-const setbacksMax = 5
-const retryMs = 2000
+/** How often a file may have to begin again, as at another member. */
+const restartsMax = 5
 /** The cluster deletes a file that nothing has asked for in ten minutes. */
 const renewEveryMs = 240_000
 
@@ -60,16 +60,17 @@ async function* uploadFile(context: OpsContext, sha256: string, file: LargeFile,
     const startMs = clock.monotonicMs()
     const reply = await fleet.putLargeFile(sha256, { sizeBytes, offset }, part, signal).catch((error: unknown) => {
       if (isAborted(error)) throw error
-      if (!isWorthRetrying(error) || ++failures > setbacksMax) throw uploadError(file, explain(error))
+      if (!isRetryableUploadError(error) || ++failures > uploadRetry.failuresMax)
+        throw uploadError(file, explain(error))
     })
     if (reply === undefined) {
       partBytes = 0
-      await clock.sleep(retryMs, signal)
+      await clock.sleep(uploadRetry.pauseMs, signal)
       continue
     }
     yield reply
     if (reply.isStored) return
-    if (reply.receivedBytes < offset && ++restarts > setbacksMax)
+    if (reply.receivedBytes < offset && ++restarts > restartsMax)
       throw uploadError(file, { why: 'the upload keeps beginning again', remedy: 'see: fleetctl status' })
     if (reply.receivedBytes > offset) failures = 0
     const tookMs = clock.monotonicMs() - startMs
@@ -77,12 +78,6 @@ async function* uploadFile(context: OpsContext, sha256: string, file: LargeFile,
     partBytes = Math.min(parts.bytesMax, Math.max(parts.bytesMin, partBytes * factor))
     offset = reply.receivedBytes
   }
-}
-
-/** 408: the part was too large for the line. 507: the disk is full. */
-function isWorthRetrying(error: unknown): boolean {
-  const status = isFleetApiError(error) ? error.answer?.status : undefined
-  return status === 408 || (status !== 507 && isTransientError(error))
 }
 
 function explain(error: unknown): FileRefusal {
