@@ -1,6 +1,6 @@
 /** The leader keeps a record for each backup set, and carries out moves with data and restores. */
 
-import { isUnitReady } from '@cluster/fleet-api/browser'
+import { isUnitReady, isUnitRunning } from '@cluster/fleet-api/browser'
 import { isExecuting } from '@cluster/fleet-api/internal'
 import { groupOf } from '@cluster/rollout'
 import {
@@ -87,6 +87,9 @@ function observeBackup(
     units.get(name)?.settings?.isOneshot === true && unitStatesOnLiveMachines(view, name).some(isExecuting)
   const isServing = (name: string): boolean =>
     units.get(name)?.targetState === 'launched' && unitStatesOnLiveMachines(view, name).some(isUnitReady)
+  /** A oneshot that has finished counts as ready, but a transfer does not interrupt it. */
+  const wouldBeInterrupted = (name: string): boolean =>
+    isServing(name) && unitStatesOnLiveMachines(view, name).some(isUnitRunning)
   const hasBudget = (name: string): boolean =>
     readFleetSettings(name, units.get(name)?.options ?? []).maxUnavailable !== undefined
   return {
@@ -102,7 +105,7 @@ function observeBackup(
       // A unit that its backup has paused is about to serve again.
       if (isServing(unit) || (isForced !== true && names.some(isJobRunning))) return false
       // The companions stop too, and the step counts in their budgets.
-      return isForced === true || !names.some((name) => hasBudget(name) && isServing(name))
+      return isForced === true || !names.some((name) => hasBudget(name) && wouldBeInterrupted(name))
     },
     objection(to) {
       // While a machine is not registered, the scheduler's answer about it is not final.
