@@ -37,6 +37,19 @@ it('a verdict on another text, or from before the order, is ignored', () => {
   expect(createStartOutcomeChecker({ ...expected, order: '2' })(up, 60_000)).toBeUndefined()
 })
 
+it.each([
+  ['active', { kind: 'up' }],
+  ['activating', undefined],
+  ['inactive', { kind: 'failed', reason: { kind: 'unknown', text: expect.stringContaining('does not know how') } }],
+])('an order that the agent has taken and has no result for is judged by the state %s', (activeState, outcome) => {
+  const check = createStartOutcomeChecker({ ...expected, order: '2' })
+  const pending = stateOf(activeState, { order: '2', start: { status: 'pending' } })
+  const untracked = stateOf(activeState, { order: '2' })
+  const waiting = [check(untracked, 0), check(pending, 1000), check(untracked, 6000), check(untracked, 10_000)]
+  expect(waiting).toEqual([undefined, undefined, undefined, undefined])
+  expect(check(untracked, 11_000)).toEqual(outcome)
+})
+
 it('a unit that has crashed since its successful start is not up', () => {
   expect(createStartOutcomeChecker(expected)({ ...up, activeState: 'failed' }, 0)).toEqual({ kind: 'failed' })
 })

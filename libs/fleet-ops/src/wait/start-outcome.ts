@@ -11,7 +11,7 @@ import {
 import { isOneshot } from '@cluster/fleet-api/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { isMachineLacking } from '@cluster/unit-file/internal'
-import { isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
+import { isActiveOrChanging, isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
 /** How the start of a unit has ended on one machine. */
 export type StartOutcome =
@@ -49,12 +49,16 @@ const dependencyGraceMs = 5000
 /** If a machine refuses a unit because it has one of that name or lacks a path, allow this long for the engine to move it on. */
 const refusalGraceMs = 2000
 
+/** An agent that has taken an order reports a result for it within this time, unless it has lost track of the start. */
+const resultGraceMs = 5000
+
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
 export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartOutcomeChecker {
   const { targetState, expectedHash, before, order, together = [] } = expected
   const checkOriginal = createOriginalChecker(expected)
   let blockedSinceMs: number | undefined
   let refusedSinceMs: number | undefined
+  let untrackedSinceMs: number | undefined
   return (state, elapsedMs) => {
     const { report, loadState } = state
     if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
@@ -75,6 +79,8 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     // An agent never acknowledges a start command for a unit that it cannot load, so fail instead of waiting for ever.
     if (order !== undefined && !hasAgentAcceptedOrder(report, order))
       return loadState === 'loaded' || elapsedMs < staleStateGraceMs ? undefined : { kind: 'failed' }
+    untrackedSinceMs = order !== undefined && report.start === undefined ? (untrackedSinceMs ?? elapsedMs) : undefined
+    if (elapsedMs - (untrackedSinceMs ?? elapsedMs) >= resultGraceMs) return untrackedOutcome(state)
     // While the agent retries a start, the failure reason is only in `report.start`, not in `report.reason`.
     const blocker = (report.reason ?? report.start?.reason)?.about
     if (blocker !== undefined && together.includes(blocker)) {
@@ -93,6 +99,17 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
   // A start stays `succeeded` even if the unit crashes later, so check systemd's state before reporting the unit as up.
   const hasCrashed = state.activeState === 'failed' || (!isUnitRunning(state) && reason !== undefined)
   return outcome === 'up' && hasCrashed ? { kind: 'failed' } : { kind: outcome }
+}
+
+/**
+ * The outcome of an order for which the agent has no result: its fleetd has restarted since, or a later order has stopped
+ * the unit. systemd forgets a run that ends meanwhile, so an inactive unit is not known to have run.
+ */
+function untrackedOutcome(state: FleetUnitState): StartOutcome | undefined {
+  if (isUnitRunning(state)) return { kind: 'up' }
+  if (isActiveOrChanging(state)) return undefined
+  const text = 'it is inactive, and fleetd does not know how its run has ended'
+  return { kind: 'failed', reason: state.report?.reason ?? { kind: 'unknown', text } }
 }
 
 /** Whether systemd refused to restart the unit, for example for an invalid new text, so the old process still runs. */
