@@ -147,7 +147,7 @@ function checkUnitList(observation: Observation, { status, units }: Reports): vo
   }
 }
 
-function checkApplications(observation: Observation, { status, units, listed, applications }: Reports): void {
+function checkApplications(observation: Observation, { status, units, files, listed, applications }: Reports): void {
   const { report } = observation
   for (const { name, state, exit, groups } of applications) {
     const instances = groups.flatMap((group) => group.instances).filter(({ role }) => role === 'regular')
@@ -166,7 +166,10 @@ function checkApplications(observation: Observation, { status, units, listed, ap
     } of instances) {
       const machine = findMachine(observation, id)
       const trouble = status.troubles.find(({ about, kind }) => about === unit && kind !== 'stray')
-      if (trouble !== undefined && exit === 0 && state === 'done')
+      // An update does not wait until a unit that is only loaded has its new file.
+      const isNotAwaited =
+        trouble?.kind === 'outdated' && files.some((each) => each.unit === unit && each.targetState === 'loaded')
+      if (trouble !== undefined && !isNotAwaited && exit === 0 && state === 'done')
         report(
           'agreement',
           isSkipped(observation, unit) ? 'skipped-service' : `application-hides-${trouble.kind}`,
