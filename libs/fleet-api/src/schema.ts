@@ -222,6 +222,11 @@ export const agentUnitReportSchema = wireObject({
     'The ID of the last order that the agent took; job is of this order or later',
     optionalString,
   ),
+  isUnlaunched: withWireName(
+    'unlaunched',
+    v.optional(v.literal(true)),
+    'With a stop job and an order: no order keeps the unit stopped, so it starts once its target state is launched',
+  ),
   isOutdated: withWireName(
     'outdated',
     v.optional(v.literal(true)),

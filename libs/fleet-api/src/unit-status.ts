@@ -172,14 +172,14 @@ function kindOfRun(state: State, unit: Unit): UnitStatusKind {
 }
 
 function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
-  const { reason, job, order, start, hasEnded } = report ?? {}
+  const { reason, job, start, hasEnded } = report ?? {}
   if (job?.result === 'running' && job.kind !== 'stop') return 'starting'
   if (reason?.kind === 'stopped') return 'stopped'
   if (isSkipped(report)) return unit === undefined || mayBeSkipped(unit.options, unit.isGlobal) ? 'skipped' : 'failed'
   // A global unit has no record of its end.
   const hasSucceeded = reason === undefined && (hasEnded || start?.outcome === 'ended')
   if (hasSucceeded && (unit === undefined || isOneshot(unit))) return 'finished'
-  if (unit === undefined || (job?.kind === 'stop' && order !== undefined)) return 'stopped'
+  if (unit === undefined || isStoppedByOrder(report)) return 'stopped'
   const isLaunched = unit.currentState === 'launched'
   const isStartDue = report !== undefined && !isLaunched && (start ?? reason ?? hasEnded) === undefined
   if (isStartDue) return 'starting'
@@ -187,6 +187,10 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
   const hasRun = (isLaunched || unit.isGlobal) && job?.kind !== 'stop'
   return hasRun && (isPlainOneshot(unit) || unit.hasActiveTrigger?.()) ? 'finished' : 'stopped'
 }
+
+/** `order` stays in the report, so it may be an old restart of a unit that its target state has stopped since. */
+const isStoppedByOrder = (report: State['report']): boolean =>
+  report?.job?.kind === 'stop' && report.order !== undefined && !report.isUnlaunched
 
 const isSkipped = (report: State['report']): boolean =>
   report?.reason?.kind === 'condition' || report?.start?.outcome === 'skipped'
@@ -201,11 +205,11 @@ export const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>
   isOneshot(unit) && parseBoolean(serviceSetting(unit, 'RemainAfterExit')) !== true
 
 function endOf({ activeState, loadState, report = {} }: State): UnitStatus['endedBy'] {
-  const { reason, job, order, start, hasEnded } = report
+  const { reason, job, start, hasEnded } = report
   if (activeState !== 'inactive' && activeState !== 'failed') return undefined
   // A unit that was stopped with a requirement starts again with it.
   if (reason?.kind === 'stopped' && reason.about === undefined) return 'operator'
-  if (job?.kind === 'stop' && job.result === 'done' && order !== undefined) return 'operator'
+  if (isStoppedByOrder(report) && job?.result === 'done') return 'operator'
   if (isSkipped(report)) return 'failure'
   if (start === undefined || start.status === 'pending') return undefined
   // Other failures of a start, such as a dependency that is not loaded yet, are retried by the agent.

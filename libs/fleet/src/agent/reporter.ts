@@ -79,7 +79,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     findings: AgentUnitReport,
     nowMs: number,
   ): UnitState | undefined => {
-    const { order, fetch, reload, pendingUntilMs = 0 } = summary ?? {}
+    const { order, launchedHash, fetch, reload, pendingUntilMs = 0 } = summary ?? {}
     const problem = summary?.problem ?? (runtime === undefined ? firstFetchProblem(fetch) : undefined)
     const hash = runtime === undefined ? (fetch?.hash ?? (problem && summary?.hash)) : runtime.hash
     if (hash === undefined) return undefined
@@ -94,6 +94,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       invocation: runtime?.invocationId,
       job: job && { kind: job.kind, result: job.result },
       order,
+      isUnlaunched: (job?.kind === 'stop' && order !== undefined && launchedHash === undefined) || undefined,
       isOutdated: isOutdated(runtime, summary) || undefined,
       // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.
       fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
