@@ -110,10 +110,21 @@ export function backupProblem(
     )
     return { code: 'restore-failed', about, failure, ...text }
   }
+  const lacksMachine = (unit: string) => ['machine-lost', 'no-machine'].includes(healthOf(unit)?.reason?.kind ?? '')
+  const transfer = findActiveTransfer(backup)
+  // The leader fails any other transfer that loses its machine. This one waits, because the data may be half replaced.
+  if (transfer?.phase === 'install' && transfer.from === transfer.to && lacksMachine(about)) {
+    const failure = { kind: 'machine-lost', text: 'its home was lost' } as const
+    const text = subjectText('restore', about, `stays stopped, because its restore waits: ${failure.text}`, {
+      text: 'start that machine; see',
+      command: `fleetctl data list ${shellQuoted(about)}`,
+      lastResort: { text: 'to restore it on another one', command: restoreCommand(about) },
+    })
+    return { code: 'restore-failed', about, failure, ...text }
+  }
   const service = healthOf(job)
   // No backup can be made now, and no data is written. A lost home is a problem of its own.
-  const isAway = service?.kind === 'inactive' || ['machine-lost', 'no-machine'].includes(service?.reason?.kind ?? '')
-  if (isAway || findActiveTransfer(backup)) return undefined
+  if (service?.kind === 'inactive' || lacksMachine(job) || transfer) return undefined
   const age = describeNewestCopy(backup, nowMs)
   // A run that was killed has left no result.
   const ended = service?.kind === 'failed' ? { text: `${job} has failed`, ...service.reason } : undefined
