@@ -6,8 +6,9 @@ import { byteStringOf, isClusterError } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import type { PasswordChecker, PasswordCheckResult, PasswordHasher } from '../auth/passwords.ts'
 import { changeV3Auth, isRoot, root, type V3AuthDraft, type V3AuthState } from '../auth/v3-state.ts'
+import { readMembers } from '../membership.ts'
 import { NotCommittedError } from '../replica/commit.ts'
-import type { Service, V3Context } from './context.ts'
+import { authStateTtlMs, type Service, type V3Context } from './context.ts'
 import { requireKnown, toGrpcError } from './errors.ts'
 import { byKey } from './permissions.ts'
 import type { Tokens } from './tokens.ts'
@@ -22,6 +23,8 @@ export type AuthServiceOptions = {
 /** A bcrypt hash. A higher cost would let a client keep the password thread busy with logins. */
 const hashPattern = /^\$2[aby]\$(0[4-9]|1[0-4])\$[./A-Za-z0-9]{53}$/
 const nameBytesMax = 1024
+/** The margin is for clocks that run at different rates. */
+const enableDelayMs = 1.25 * authStateTtlMs
 
 function check(holds: boolean, error: EtcdErrorName): asserts holds {
   if (!holds) throw etcdError(error)
@@ -85,11 +88,19 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
     check(tokenKey === undefined || !isAffected, 'invalidAuthManagement')
 
   return {
-    authEnable: (_, call) =>
-      change(call, (draft) => {
-        check(isRoot(found(draft.users.get(root), 'rootUserNotFound')), 'rootRoleNotFound')
+    authEnable: async (_, call) => {
+      const checkRoot = ({ users }: V3AuthState): void =>
+        check(isRoot(found(users.get(root), 'rootUserNotFound')), 'rootRoleNotFound')
+      const state = await read(call)
+      checkRoot(state)
+      const hasPeers = readMembers(replica.store).some(({ id }) => id !== replica.status.memberId)
+      if (state.tokenKey === undefined && hasPeers)
+        await new Promise<void>((resolve) => context.timers.after(enableDelayMs, resolve))
+      return await change(call, (draft) => {
+        checkRoot(draft)
         draft.tokenKey ??= randomBytes(32).toString('base64url')
-      }),
+      })
+    },
     authDisable: (_, call) =>
       change(call, (draft) => {
         draft.tokenKey = undefined

@@ -59,11 +59,17 @@ export type V3Context = V3Dependencies & {
   readonly linearize: () => Promise<void>
 }
 
+/**
+ * While there are no users, a member authorizes writes from its own state for this long after a read index. `authEnable`
+ * waits for longer, so a member that has missed even the first user lets no later write pass.
+ */
+export const authStateTtlMs = 200
+
 /** Converts a member's or a cluster's ID from hex to the number on the wire. */
 export const toWireId = (id: string): bigint => BigInt(`0x${id}`)
 
 export function createV3Context(dependencies: V3Dependencies): V3Context {
-  const { replica, access } = dependencies
+  const { replica, access, monotonicMs } = dependencies
   const mvcc = replica.v3
   const { store } = mvcc
   const [clusterId, memberId] = [toWireId(replica.status.clusterId), toWireId(replica.status.memberId)]
@@ -71,12 +77,19 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
     const refusal = access.check(call, request)
     if (refusal !== undefined) throw refusal
   }
+  /** When the newest read index that has succeeded was asked for. */
+  let linearizedAtMs = Number.NEGATIVE_INFINITY
   const linearize = (): Promise<void> =>
-    new Promise((resolve, reject) =>
-      replica.readIndex((failure) =>
-        failure === undefined ? resolve() : reject(toGrpcError({ kind: 'failed', failure })),
-      ),
-    )
+    new Promise((resolve, reject) => {
+      const askedAtMs = monotonicMs()
+      replica.readIndex((failure) => {
+        if (failure !== undefined) return reject(toGrpcError({ kind: 'failed', failure }))
+        linearizedAtMs = Math.max(linearizedAtMs, askedAtMs)
+        resolve()
+      })
+    })
+  const mayHaveLostRights = ({ peer }: ServerCall): boolean =>
+    access.hasUsers || (peer !== undefined && monotonicMs() - linearizedAtMs >= authStateTtlMs)
   const run: V3Context['submit'] = (command, call) =>
     new Promise((resolve, reject) => {
       authorize(call, command)
@@ -99,7 +112,7 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
     // A member that lags may not know yet that the caller has lost a right. So a write is authorized after a read
     // index, and a read again after its own.
     submit: (command, call) =>
-      access.hasUsers && !isReadOnly(command) ? linearize().then(() => run(command, call)) : run(command, call),
+      !isReadOnly(command) && mayHaveLostRights(call) ? linearize().then(() => run(command, call)) : run(command, call),
     linearize,
   }
 }

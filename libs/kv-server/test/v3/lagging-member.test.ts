@@ -39,6 +39,12 @@ const reads: [string, Ask, object][] = [
   ['a change of a user', (api) => api.userGrantRole({ user: 'root', role: 'root' }), { header: {} }],
 ]
 
+async function addRoot(api: EtcdApi): Promise<void> {
+  await api.userAdd({ name: 'root', options: { noPassword: true } })
+  await api.roleAdd({ name: 'root' })
+  await api.userGrantRole({ user: 'root', role: 'root' })
+}
+
 function openWithKeys() {
   const opened = open({ passwords: { check: (_user, _password, _hash, _source, settle) => settle('right') } })
   for (let index = 0; index < 2100; index += 1) opened.put(`k${index}`)
@@ -52,11 +58,9 @@ it.each(reads)('a member that lags answers %s only after it has caught up', asyn
     for (const one of [key, bytes('e/1')]) await other.put({ key: one })
     await other.leaseGrant({ id: 1n, ttl: 60 })
     await other.alarm({ action: 'ACTIVATE', alarm: 'NOSPACE' })
-    createMembershipStore(replica.store).change({ kind: 'add', id: 'b2', peerUrls: ['u'], isPromotedManually: true }, 9)
-    await other.userAdd({ name: 'root', options: { noPassword: true } })
-    await other.roleAdd({ name: 'root' })
-    await other.userGrantRole({ user: 'root', role: 'root' })
+    await addRoot(other)
     await other.authEnable({})
+    createMembershipStore(replica.store).change({ kind: 'add', id: 'b2', peerUrls: ['u'], isPromotedManually: true }, 9)
   }
   const { readIndex } = replica
   replica.readIndex = (onIndex) => {
@@ -85,6 +89,35 @@ it.each<[string, Ask]>([
   const { api, replica } = open()
   Object.assign(replica, { failure: 'timeout', leaderId: undefined })
   await expect(ask(api)).resolves.toBeDefined()
+})
+
+it('a member that knows no user relies on a read index for 200 ms, and then refuses a write by the state that it has missed', async () => {
+  let nowMs = 0
+  const { apiOf, local, replica } = open({ monotonicMs: () => nowMs })
+  const stranger = apiOf({ kind: 'unix' })
+  await stranger.put({ key })
+  const { readIndex } = replica
+  replica.readIndex = (onIndex) => {
+    replica.readIndex = readIndex
+    void addRoot(local)
+      .then(() => local.authEnable({}))
+      .then(() => onIndex(undefined))
+  }
+  nowMs = 199
+  await stranger.put({ key })
+  nowMs = 200
+  await expect(stranger.put({ key })).rejects.toThrow('user name is empty')
+})
+
+it('authentication is enabled only when no other member can rely on an earlier read index', async () => {
+  const { api, replica, delaysMs, fireTimers } = open()
+  createMembershipStore(replica.store).change({ kind: 'add', id: 'b2', peerUrls: ['u'], isPromotedManually: true }, 9)
+  await addRoot(api)
+  const enabling = api.authEnable({})
+  await expect.poll(() => delaysMs).toContain(250)
+  expect(await api.authStatus({})).toMatchObject({ enabled: false })
+  fireTimers()
+  await expect(enabling).resolves.toBeDefined()
 })
 
 it('a renewal in the memory of a leader that has lost its majority fails', async () => {

@@ -869,8 +869,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'v3-stale-rights',
     about: 'a member that lags authorizes a write by the rights that it knows',
     file: 'libs/kv-server/src/v3/context.ts',
-    find: 'access.hasUsers && !isReadOnly(command) ?',
-    replace: 'access.hasUsers && isReadOnly(command) ?',
+    find: '!isReadOnly(command) && mayHaveLostRights(call) ?',
+    replace: 'isReadOnly(command) && mayHaveLostRights(call) ?',
   },
   {
     name: 'v3-lock-of-newest',
