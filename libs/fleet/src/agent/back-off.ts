@@ -32,8 +32,9 @@ export type RetryDelaysInput = {
 }
 
 /**
- * The retry delay of each unit in back-off. An operator's start, stop or restart is never delayed. A failed
- * start is retried at once when other units are loaded, because its missing dependency may be among them.
+ * The retry delay of each unit in back-off. An operator's start, stop or restart waits only for a load that has failed:
+ * it stays due until the load succeeds, and would repeat it without a pause. A failed start is retried at once when
+ * other units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysByUnit(
   steps: readonly AgentStep[],
@@ -45,12 +46,13 @@ export function retryDelaysByUnit(
     if (ms > 0) waits.set(step.unit, ms)
   }
   const loads = new Set(steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : [])))
-  if ([...loads].some((unit) => !waits.has(unit))) {
+  const delayedLoads = new Set([...loads].filter((unit) => waits.has(unit)))
+  if (delayedLoads.size < loads.size) {
     for (const { kind, unit } of steps) if (kind === 'start' && !loads.has(unit)) waits.delete(unit)
   } else if (reloadRemainingMs > 0) {
     const needsReload = ['start', 'restart', 'reload-unit']
     for (const { kind, unit } of steps) if (needsReload.includes(kind)) waits.set(unit, reloadRemainingMs)
   }
-  for (const { unit, order } of steps) if (order !== undefined) waits.delete(unit)
+  for (const { unit, order } of steps) if (order !== undefined && !delayedLoads.has(unit)) waits.delete(unit)
   return waits
 }

@@ -78,6 +78,8 @@ export const unitBatchArrivalWindowMs = 1000
 /** Extracts what the publisher needs from a unit's state. @param registryHash hash of the registry's unit file */
 export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
   const { activity, startJob, failure, refusal, reload } = unit
+  // A load has no systemd job. Its failure is reported even during a hold, because the end of the hold would not help.
+  const hasLoadFailed = failure !== undefined && failure.job === undefined
   return {
     reload,
     hasEndedElsewhere: unit.hasEndedElsewhere,
@@ -88,7 +90,9 @@ export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefine
     order: unit.takenOrder,
     // A start that the agent postpones is reported to clients as a systemd job that is still running.
     problem:
-      activity.kind === 'held' ? { reason: activity.reason, job: { kind: 'start', result: 'running' } } : failure,
+      activity.kind === 'held' && !hasLoadFailed
+        ? { reason: activity.reason, job: { kind: 'start', result: 'running' } }
+        : failure,
     pendingUntilMs:
       activity.kind === 'starting' ? Number.POSITIVE_INFINITY : refusal && refusal.sinceMs + unitBatchArrivalWindowMs,
   }

@@ -96,6 +96,11 @@ it('a hold ends the back-off, and the wait for a follower counts from its first 
   expect(nextUnitState(unit, { type: 'released' }).activity).toEqual({ kind: 'idle' })
 })
 
+it.each(['load', 'stop'] as const)('a %s that fails during a hold keeps its back-off', (kind) => {
+  const round = [held('at-most-one', 0), failed({ kind })]
+  expect(after(...round, ...round, held('at-most-one', 0)).backOff).toMatchObject({ failures: 2 })
+})
+
 it('a slow unload outlasts its round', () => {
   const unit = after(
     loaded,

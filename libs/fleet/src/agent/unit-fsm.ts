@@ -177,8 +177,10 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'held' }, ({ reason, nowMs }) => {
       const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
       const followerWaitSinceMs = sinceMs ?? (reason.kind === machineOfWaitReasonKind ? nowMs : undefined)
-      // Waiting for another unit is not a failure of this one, so the back-off ends.
-      return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
+      // Waiting for another unit is not a failure of this one, so the back-off ends when the hold begins. Every round
+      // repeats this event, and a load or stop that fails during the hold must keep its back-off.
+      const backOff = unit.activity.kind === 'held' ? unit.backOff : undefined
+      return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff }
     })
     .with({ type: 'released' }, () => leave(unit, 'held'))
     .with({ type: 'text-adopted' }, ({ hash }) => ({ ...withLaunchedHash(unit, hash), reload: undefined }))
