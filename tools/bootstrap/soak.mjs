@@ -15,6 +15,9 @@ const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config=tools/config/
 /** Seeds of consecutive rounds are this far apart, because a round counts upwards from its seed. */
 const seedsPerRound = 1000
 
+/** A round is killed after this time. A continuous one has its share of the minutes in addition. */
+const roundTimeoutMinutes = 15
+
 /**
  * `round` gives Node's arguments for some 15 to 60 seconds of work. A round depends only on its seed, so that
  * `npm test -- soak PART --seed N` begins by repeating it. A part that `isContinuous` has one round instead, which lasts
@@ -97,8 +100,11 @@ async function runRound(part, seed, minutes, signal) {
     CLUSTER_LAB_NAME: labNameOf(part),
   }
   const onLine = isContinuous ? print : undefined
+  // timeout(1) kills the whole process group, including a worker that is in a busy loop and handles no signal.
+  const limit = ['--verbose', '--signal=KILL', `${roundTimeoutMinutes + (isContinuous ? minutes : 0)}m`]
   try {
-    await step(`${name}, seed ${seed}`, process.execPath, round(seed, minutes), { env, onLine, signal })
+    const command = [...limit, process.execPath, ...round(seed, minutes)]
+    await step(`${name}, seed ${seed}`, 'timeout', command, { env, onLine, signal })
     return undefined
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
