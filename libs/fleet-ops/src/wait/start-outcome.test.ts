@@ -50,6 +50,16 @@ it.each([
   expect(check(untracked, 11_000)).toEqual(outcome)
 })
 
+it.each([
+  ['passing', { kind: 'up' }],
+  ['starting', undefined],
+  ['failing', { kind: 'failed', reason: expect.objectContaining({ kind: 'not-ready' }) }],
+] as const)('an order without a result is judged by the health %s of an active unit', (status, outcome) => {
+  const check = createStartOutcomeChecker({ ...expected, order: '2' })
+  const untracked = stateOf('active', { order: '2', health: { status, text: 'connection refused' } })
+  expect([check(untracked, 0), check(untracked, 5000)]).toEqual([undefined, outcome])
+})
+
 it('a unit that has crashed since its successful start is not up', () => {
   expect(createStartOutcomeChecker(expected)({ ...up, activeState: 'failed' }, 0)).toEqual({ kind: 'failed' })
 })

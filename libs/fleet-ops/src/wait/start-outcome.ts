@@ -7,6 +7,7 @@ import {
   hasAgentAcceptedOrder,
   isUnitRunning,
   type UnitFailureReason,
+  unitStatusOf,
 } from '@cluster/fleet-api/browser'
 import { isOneshot } from '@cluster/fleet-api/internal'
 import type { UnitOption } from '@cluster/unit-file'
@@ -106,7 +107,10 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
  * the unit. systemd forgets a run that ends meanwhile, so an inactive unit is not known to have run.
  */
 function untrackedOutcome(state: FleetUnitState): StartOutcome | undefined {
-  if (isUnitRunning(state)) return { kind: 'up' }
+  const { isServing, reason } = unitStatusOf({ state })
+  if (isServing) return { kind: 'up' }
+  // The agent changes `starting` to `failing` after `ReadyTimeoutSec=`.
+  if (isUnitRunning(state) && state.report?.health?.status === 'failing') return { kind: 'failed', reason }
   if (isActiveOrChanging(state)) return undefined
   const text = 'it is inactive, and fleetd does not know how its run has ended'
   return { kind: 'failed', reason: state.report?.reason ?? { kind: 'unknown', text } }
