@@ -62,29 +62,6 @@ it('the unit gets its TimeoutStopSec=, and why says what the next machine waits 
   expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
 })
 
-it.each([
-  ['with it', only],
-  ['without it', sleepServiceText()],
-])(
-  '%s, a load that fails is retried with back-off despite a restart, and why names the failure',
-  async (_what, text) => {
-    await using cluster = await startCluster({ size: 1 })
-    const { systemd } = cluster.machine(0)
-    // A daemon-reload signals a change of this unit, which triggers the next round.
-    await cluster.put('other.service', sleepServiceText())
-    systemd.refuse(db)
-    await cluster.put(db, text)
-    await cluster.clock.advance(2000)
-    expect((await cluster.ask('PUT', `/fleet/v1/units/${db}/order`, { kind: 'restart' })).json).toHaveProperty('id')
-    await cluster.clock.advance(8000)
-    expect(systemd.calls().filter((call) => call === 'reload').length).toBeLessThan(10)
-    const why = await cluster.ask('GET', `/fleet/v1/units/${db}/why`)
-    expect(why.text).toContain(`load of ${db}: systemd refused`)
-    systemd.allow(db)
-    expect(await places(cluster, 30_000)).toEqual(['', '0'])
-  },
-)
-
 it('a destroy and a new start wait for the old instance', async () => {
   await using cluster = await running()
   await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})

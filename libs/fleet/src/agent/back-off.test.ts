@@ -14,3 +14,13 @@ it("an operator's start does not wait for the back-off", () => {
 it("an operator's start waits for the back-off of the load that it needs", () => {
   expect(retryDelaysByUnit([load, orderedStart], inBackOff).get(unit)).toBe(500)
 })
+
+it.each(['start', 'restart', 'reload-unit'] as const)("an operator's %s waits for a failed daemon-reload", (kind) => {
+  const delays = retryDelaysByUnit([{ ...orderedStart, kind }], { ...inBackOff, reloadRemainingMs: 2000 })
+  expect(delays.get(unit)).toBe(2000)
+})
+
+it("an operator's stop waits for neither a load nor a daemon-reload", () => {
+  const steps: readonly AgentStep[] = [load, { ...orderedStart, kind: 'stop' }]
+  expect(retryDelaysByUnit(steps, { ...inBackOff, reloadRemainingMs: 2000 }).has(unit)).toBe(false)
+})

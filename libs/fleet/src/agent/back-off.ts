@@ -3,7 +3,7 @@
  * file or target state is tried at once. Pure.
  */
 import { jitteredBackoffMs } from '@cluster/prelude'
-import type { AgentStep } from './round-plan.ts'
+import { type AgentStep, needsCurrentText } from './round-plan.ts'
 
 /** Consecutive failures and the time of the next try. `key` identifies what failed; a new key resets the count. */
 export type BackOff = { readonly key: string; readonly failures: number; readonly untilMs: number }
@@ -32,9 +32,9 @@ export type RetryDelaysInput = {
 }
 
 /**
- * The retry delay of each unit in back-off. An operator's start, stop or restart waits only for a load that has failed:
- * it stays due until the load succeeds, and would repeat it without a pause. A failed start is retried at once when
- * other units are loaded, because its missing dependency may be among them.
+ * The retry delay of each unit in back-off. An operator's command waits only for a load or daemon-reload that it needs:
+ * it stays due until that succeeds, and would repeat it without a pause. A failed start is retried at once when other
+ * units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysByUnit(
   steps: readonly AgentStep[],
@@ -47,12 +47,13 @@ export function retryDelaysByUnit(
   }
   const loads = new Set(steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : [])))
   const delayedLoads = new Set([...loads].filter((unit) => waits.has(unit)))
+  for (const step of steps) {
+    if (step.order !== undefined && !(needsCurrentText(step) && delayedLoads.has(step.unit))) waits.delete(step.unit)
+  }
   if (delayedLoads.size < loads.size) {
     for (const { kind, unit } of steps) if (kind === 'start' && !loads.has(unit)) waits.delete(unit)
   } else if (reloadRemainingMs > 0) {
-    const needsReload = ['start', 'restart', 'reload-unit']
-    for (const { kind, unit } of steps) if (needsReload.includes(kind)) waits.set(unit, reloadRemainingMs)
+    for (const { unit } of steps.filter(needsCurrentText)) waits.set(unit, reloadRemainingMs)
   }
-  for (const { unit, order } of steps) if (order !== undefined && !delayedLoads.has(unit)) waits.delete(unit)
   return waits
 }

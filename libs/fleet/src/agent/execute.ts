@@ -1,7 +1,7 @@
 /**
  * Executes the steps of a round in phases: unloads, loads, one reload, stops, starts. In each phase, sockets, timers
  * and paths come before the units that they start. A failed step skips only the later steps of the same unit
- * (docs/rules/fleet.md trap 11).
+ * (docs/rules/fleet.md trap 11), and never a stop, which needs no new text.
  */
 
 import type { Clock } from '@cluster/prelude'
@@ -9,7 +9,7 @@ import type { MachineTask } from '@cluster/scheduler'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
 import { forEachLimited } from '../for-each-limited.ts'
 import { withTimeLimit } from '../time-limit.ts'
-import type { AgentStep } from './round-plan.ts'
+import { type AgentStep, needsCurrentText } from './round-plan.ts'
 import { isTriggerUnit } from './unit-dependencies.ts'
 
 type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
@@ -50,7 +50,7 @@ export async function runUnitSteps(
     triggersFirst.filter(({ kind }) => kinds.includes(kind))
 
   const attempt = async (step: AgentStep, work: () => Promise<void>): Promise<void> => {
-    if (skipped.has(step.unit)) return
+    if (skipped.has(step.unit) && step.kind !== 'stop') return
     try {
       await work()
       onDone(step)
@@ -77,7 +77,7 @@ export async function runUnitSteps(
   })
 
   const starts = of('start', 'restart')
-  const afterReload = [...starts, ...of('reload-unit')]
+  const afterReload = steps.filter(needsCurrentText)
   const changesFiles = of('load', 'unload').length > 0
   let isPending = isReloadPending || changesFiles
   if (changesFiles || (isPending && afterReload.length > 0)) {

@@ -78,8 +78,8 @@ export const unitBatchArrivalWindowMs = 1000
 /** Extracts what the publisher needs from a unit's state. @param registryHash hash of the registry's unit file */
 export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
   const { activity, startJob, failure, refusal, reload } = unit
-  // A load has no systemd job. Its failure is reported even during a hold, because the end of the hold would not help.
-  const hasLoadFailed = failure !== undefined && failure.job === undefined
+  // A hold replaces only the failure of a start. Its end would not help a load or a stop.
+  const hasOtherStepFailed = failure !== undefined && failure.step !== 'start' && failure.step !== 'restart'
   return {
     reload,
     hasEndedElsewhere: unit.hasEndedElsewhere,
@@ -90,7 +90,7 @@ export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefine
     order: unit.takenOrder,
     // A start that the agent postpones is reported to clients as a systemd job that is still running.
     problem:
-      activity.kind === 'held' && !hasLoadFailed
+      activity.kind === 'held' && !hasOtherStepFailed
         ? { reason: activity.reason, job: { kind: 'start', result: 'running' } }
         : failure,
     pendingUntilMs:

@@ -140,6 +140,9 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
 /** Whether a step starts or restarts its unit. */
 export const isStartOrRestart = ({ kind }: AgentStep): boolean => kind === 'start' || kind === 'restart'
 
+/** Whether a step runs commands of the unit's text, so that the load and the daemon-reload must succeed first. */
+export const needsCurrentText = (step: AgentStep): boolean => isStartOrRestart(step) || step.kind === 'reload-unit'
+
 const isUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): boolean =>
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 

@@ -1,7 +1,7 @@
 import type { UnitFailureKind } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { createManagedUnits } from './managed-units.ts'
+import { createManagedUnits, summarizeUnit } from './managed-units.ts'
 import { type AgentStep, machineOfWaitReasonKind } from './round-plan.ts'
 import { initialManagedUnit, type ManagedUnit, nextUnitState, type UnitEvent } from './unit-fsm.ts'
 
@@ -99,6 +99,21 @@ it('a hold ends the back-off, and the wait for a follower counts from its first 
 it.each(['load', 'stop'] as const)('a %s that fails during a hold keeps its back-off', (kind) => {
   const round = [held('at-most-one', 0), failed({ kind })]
   expect(after(...round, ...round, held('at-most-one', 0)).backOff).toMatchObject({ failures: 2 })
+})
+
+it.each([
+  ['load', 1],
+  ['start', undefined],
+] as const)('after a failed %s and a stop, the back-off counts %s', (kind, failures) => {
+  expect(after(failed({ kind }), { type: 'stopped', isTargetLaunched: true }).backOff?.failures).toBe(failures)
+})
+
+it.each([
+  ['load', undefined],
+  ['stop', { kind: 'stop', result: 'failed' }],
+  ['start', { kind: 'start', result: 'running' }],
+] as const)('a held unit whose %s has failed reports the job %j', (kind, job) => {
+  expect(summarizeUnit(after(failed({ kind }), held('at-most-one', 0)), undefined).problem?.job).toEqual(job)
 })
 
 it('a slow unload outlasts its round', () => {

@@ -39,6 +39,7 @@ export type StartJob = { readonly kind: 'none' } | { readonly kind: 'queued' | '
 
 /** A failed load, start, stop or unload. It is reported until the unit's hash, target state or invocation changes. */
 export type StepFailure = Pick<AgentUnitReport, 'job'> & {
+  readonly step: AgentStep['kind']
   readonly reason: UnitFailureReason
   readonly target: string
   readonly invocation: string | undefined
@@ -206,6 +207,8 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     }))
     .with({ type: 'stopped' }, ({ isTargetLaunched, order }) => ({
       ...afterStop(unit),
+      // The load is still due. A stop that every round repeats, as for a transfer, must not end its back-off.
+      backOff: unit.failure?.step === 'load' ? unit.backOff : undefined,
       // A one-time stop keeps the target state. The unit stays `launched`, or the planner would start it again.
       lifecycle:
         order !== undefined && isTargetLaunched ? unit.lifecycle : { kind: 'loaded', hash: unitFileHashOnDisk(unit) },
@@ -301,7 +304,7 @@ function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
     step.kind === 'load' || step.kind === 'reload-unit'
       ? undefined
       : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
-  const failure = { reason, job, target, invocation: unit.invocation }
+  const failure = { step: step.kind, reason, job, target, invocation: unit.invocation }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
   const backOff = backOffAfterFailure(unit.backOff, stepBackOffKey(step, target), nowMs, jitter)
   return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }

@@ -86,6 +86,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   const faults = {
     failNextStart: new Set<string>(),
     refuse: new Set<string>(),
+    refuseLoad: new Set<string>(),
     slowStart: new Set<string>(),
     slowStop: new Set<string>(),
     refuseStop: new Set<string>(),

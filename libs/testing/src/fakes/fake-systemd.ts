@@ -63,7 +63,9 @@ export type FakeSystemd = {
   readonly say: (name: string, line: string) => void
   /** Every load, start and stop of the unit throws `systemd/refused`, until allowed again. */
   readonly refuse: (name: string) => void
-  /** Ends `refuse` and `refuseStop` for the unit. */
+  /** Like `refuse`, but only for loads: the unit keeps the text that it has. */
+  readonly refuseLoad: (name: string) => void
+  /** Ends `refuse`, `refuseLoad` and `refuseStop` for the unit. */
   readonly allow: (name: string) => void
   /** Stops of the unit stay `deactivating` until `finishStop`; `unload` waits for it. */
   readonly slowStop: (name: string) => void
@@ -138,8 +140,10 @@ export function createFakeSystemd({
     say: (name, message) =>
       void logs.set(name, [...(logs.get(name) ?? []), { invocationId: units.get(name)?.invocationId, message }]),
     refuse: (name) => void faults.refuse.add(name),
+    refuseLoad: (name) => void faults.refuseLoad.add(name),
     allow: (name) => {
       faults.refuse.delete(name)
+      faults.refuseLoad.delete(name)
       faults.refuseStop.delete(name)
     },
     slowStop: (name) => void faults.slowStop.add(name),

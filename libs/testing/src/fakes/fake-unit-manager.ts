@@ -51,7 +51,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
       requireConnection()
       requireManageableName(name)
       calls.push(`${verb} ${name}`)
-      if (faults.refuse.has(name) && verb !== 'unload') {
+      if ((faults.refuse.has(name) && verb !== 'unload') || (faults.refuseLoad.has(name) && verb === 'load')) {
         throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd refused: told to by the test`)
       }
       const pending = act(machine, name, ...rest)
