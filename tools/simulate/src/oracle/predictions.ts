@@ -1,7 +1,7 @@
 /** Asks for a prediction in a cluster at rest, makes the change, and compares the machines with the prediction. */
 import { match, P } from 'ts-pattern'
 import { findMachine, type Operator } from './observation.ts'
-import { type Move, queryJson } from './outputs.ts'
+import { type Move, queryApplication, queryJson } from './outputs.ts'
 import { waitForRest } from './settling.ts'
 
 /** The change is made even if the cluster is not at rest; it is then only one more step of the script. */
@@ -108,6 +108,8 @@ async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   const { exit, startMs } = await operator.type(['apply', '--yes', '--prune', folder], 'prediction')
   if (plan?.groups === undefined || exit !== 0 || plan.groups.some(({ canary }) => canary)) return
   if (operator.machines.some(({ disconnectedMs }) => disconnectedMs >= startMs)) return
+  // The canary of an earlier revision may still wait for `promote`.
+  if ((await operator.wait(queryApplication(operator, folder)))?.state === 'paused') return
   const changes = new Map(plan.groups.flatMap(({ instances }) => instances.map(({ unit, change }) => [unit, change])))
   for (const unit of plan.groups.flatMap(({ interrupts = [] }) => interrupts)) changes.set(unit, 'restart')
   for (const server of servers) {
