@@ -153,6 +153,8 @@ export function createAgent(options: AgentOptions) {
     const wanted = actionable.map((unit) => withEndedRun(unit, view, changes.get(unit.name)))
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
+    // A unit that is back before its unload has ended gets no step, but the start of another unit may pull it in.
+    const returned = target.units.filter(({ name }) => managed.get(name).activity.kind === 'unloading')
     const plan = planAgentRound({
       tasks: planUpdateSteps({
         tasks: tasks.filter((task) => task.kind !== 'reload'),
@@ -164,7 +166,7 @@ export function createAgent(options: AgentOptions) {
       fetching,
       isReloading: (unit) => isReloadRunning(managed.get(unit)),
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
-      wanted: new Set(wanted.map(({ name }) => name)),
+      wanted: new Set([...wanted, ...returned].map(({ name }) => name)),
       runtimes,
       dataWriters: trackDataWriters(runtimes, view),
       view,

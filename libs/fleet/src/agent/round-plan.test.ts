@@ -1,3 +1,4 @@
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { type Keys, unitKeys, viewOf } from '../../test/secret-views.ts'
 import { encodeMachine, encodeUnitState } from '../registry/codec.ts'
@@ -49,6 +50,18 @@ it.each([
     expect(plan(onOtherMachine(activeState), input).steps).toHaveLength(starts)
 })
 
+const stopping: UnitRuntimeState = { hash: '', loadState: 'loaded', activeState: 'deactivating', subState: 'stop' }
+
+it.each([db, app])('a start of %s waits for the other machine although an old copy is stopping here', (unit) => {
+  const { held } = plan(onOtherMachine('active'), { ...start(unit), runtimes: new Map([[db, stopping]]) })
+  expect(held.get(unit)?.kind).toBe('still-elsewhere')
+})
+
+it.each([db, app])('a start of %s waits for the StartAfter= of a unit that is stopping', (unit) => {
+  const keys = unitKeys(db, `${service}[X-Fleet]\nStartAfter=other.service\n`)
+  expect(plan(keys, { ...start(unit), runtimes: new Map([[db, stopping]]) }).held.get(unit)?.kind).toBe('start-after')
+})
+
 it('a start waits for a unit that it pulls in by WantedBy=, and that still runs elsewhere', () => {
   const units = { ...unitKeys(app, service), ...unitKeys(db, `${service}[Install]\nWantedBy=${app}\n`) }
   expect(plan({ ...units, ...onOtherMachine('active') }, start(app)).held.get(app)?.kind).toBe('still-elsewhere')
@@ -90,6 +103,15 @@ it.each([
 ])('a start on state:db beside a writer of %s is held only if the two overlap', (key, kind) => {
   const dataWriters = new Map([[app, [key]]])
   expect(plan({ ...keeping(db), ...keeping(app) }, { ...start(db), dataWriters }).held.get(db)?.kind).toBe(kind)
+})
+
+it('a start is held if it would run a stopping unit again on data that another one uses', () => {
+  const input = {
+    ...start(app),
+    runtimes: new Map([[db, stopping]]),
+    dataWriters: new Map([['b.service', ['state:db']]]),
+  }
+  expect(plan({ ...keeping(db), ...keeping('b.service') }, input).held.get(app)?.kind).toBe('data-in-use')
 })
 
 it('after a reboot, a unit starts on its data and the one that waits to succeed it does not', () => {

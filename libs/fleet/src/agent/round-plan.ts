@@ -80,7 +80,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   const coming = steps.some(isStartOrRestart) ? followersOf(input) : new Set<string>()
   if (leaving.size + coming.size > 0) {
     const started = startedAlong(view, [...input.wanted, ...coming])
-    for (const { unit } of steps.filter((step) => isStartOrRestart(step) && !isUp(runtimes, step.unit))) {
+    for (const { unit } of steps.filter((step) => isStartOrRestart(step) && !staysUp(runtimes, step.unit))) {
       const along = [...started(unit)]
       const late = along.find((name) => leaving.has(name))
       const machine = late === undefined ? undefined : leaving.get(late)
@@ -146,6 +146,10 @@ export const needsCurrentText = (step: AgentStep): boolean => isStartOrRestart(s
 const isUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): boolean =>
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 
+/** Whether a start job begins no new run. For a unit that is stopping, systemd runs the job after the stop. */
+const staysUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): boolean =>
+  isUp(runtimes, unit) && runtimes.get(unit)?.activeState !== 'deactivating'
+
 /**
  * Attaches each order (an operator's one-time start, stop or restart) to the unit's matching task, or adds a
  * step for it. The target state wins: an order does not start a unit that is about to be stopped or unloaded.
@@ -181,7 +185,7 @@ function withOrders(tasks: readonly UnitTask[], orders: readonly PendingUnitComm
 function unitsUpElsewhere({ wanted, runtimes, view, ownId }: AgentRoundInput): ReadonlyMap<string, RegistryMachine> {
   const found = new Map<string, RegistryMachine>()
   for (const unit of wanted) {
-    if (view.units.get(unit)?.requirements.global !== false || isUp(runtimes, unit)) continue
+    if (view.units.get(unit)?.requirements.global !== false || staysUp(runtimes, unit)) continue
     for (const { machine: id, activeState } of view.states.get(unit)?.values() ?? []) {
       const machine = id === ownId ? undefined : view.machines.get(id)
       if (machine !== undefined && activeState !== '' && !hasEnded(activeState)) found.set(unit, machine)
@@ -269,7 +273,7 @@ function startsOnDataInUse(
   const started = startedAlong(view, [...wanted])
   const starting = new Set(starts.flatMap((unit) => [...started(unit)]).filter((name) => wanted.has(name)))
   return starts.flatMap((unit) => {
-    const along = [...started(unit)].filter((name) => name === unit || (wanted.has(name) && !isUp(runtimes, name)))
+    const along = [...started(unit)].filter((name) => name === unit || (wanted.has(name) && !staysUp(runtimes, name)))
     const [reason] = along.flatMap((name) => findDataInUse(view, name, dataWriters, starting) ?? [])
     return reason === undefined ? [] : [[unit, reason] as const]
   })
@@ -282,7 +286,7 @@ function* startsWithUnreadyUnits(
   steps: readonly AgentStep[],
   { wanted, fetching, runtimes, view, names, ownId }: AgentRoundInput,
 ): Iterable<readonly [string, UnitFailureReason]> {
-  const starts = steps.filter(({ kind, unit }) => kind === 'restart' || (kind === 'start' && !isUp(runtimes, unit)))
+  const starts = steps.filter(({ kind, unit }) => kind === 'restart' || (kind === 'start' && !staysUp(runtimes, unit)))
   if (starts.length === 0) return
   const started = startedAlong(view, [...wanted])
   const hasReadyInstance = (name: string): boolean => {
@@ -301,7 +305,7 @@ function* startsWithUnreadyUnits(
     const needsThisStart = (name: string): boolean =>
       name === unit || name === groupOf(unit) || (along.has(name) && view.units.get(name)?.targetState === 'loaded')
     for (const name of along) {
-      if (!wanted.has(name) || (name !== unit && isUp(runtimes, name))) continue
+      if (!wanted.has(name) || (name !== unit && staysUp(runtimes, name))) continue
       const awaited = startAfterOf(view.units.get(name)).filter(
         (other) => !needsThisStart(other) && !hasReadyInstance(other),
       )
