@@ -69,8 +69,9 @@ export function checkWork(observation: Observation, process: Process): void {
   } else if (
     isOverdue &&
     !isOutdated(process, named(0, 'apply').at(-1)) &&
-    named(startMs, ...updates, 'move').length + commandsSince(observation, startMs, 'reboot', 'data restore').length ===
-      0
+    named(startMs, ...updates, 'move').length === 0 &&
+    commandsSince(observation, startMs, 'reboot', 'data restore').length === 0 &&
+    !commandsSince(observation, startMs, 'drain').some(({ argv }) => argv.includes('--with-data'))
   ) {
     // A replay begins again without harm after a restart that the operator has asked for.
     observation.report('work', 'replay-deadline', detail)
