@@ -34,12 +34,15 @@ export function jobRunSinceMs(
 ) {
   const run = view.machines.has(machine) ? runOnMachine(view, unit, machine) : undefined
   if (run === undefined) return undefined
-  const active = view.records.jobRuns.get(unit)?.active.find(({ machineId }) => machineId === machine)
+  const record = view.records.jobRuns.get(unit)
+  const active = record?.active.find(({ machineId }) => machineId === machine)
   // A timer stays `running` while a oneshot with `RemainAfterExit=` is active.
   const isDue = (timer: string): boolean => {
     const { subState, report } = view.states.get(timer)?.get(machine) ?? {}
     const hasElapsed = subState === 'running' && view.states.get(unit)?.get(machine)?.activeState !== 'active'
-    return hasElapsed || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < wallMs + dueWithinMs
+    // A timer whose pause has just ended is about to start, and may then catch up on a missed run at once.
+    const isResuming = report?.reason?.kind === 'job-runs' && !record?.pausedOn.includes(machine)
+    return hasElapsed || isResuming || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < wallMs + dueWithinMs
   }
   return active?.sinceMs ?? (run.isExecuting || [...timers].some(isDue) ? wallMs : undefined)
 }
