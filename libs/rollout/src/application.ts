@@ -44,7 +44,7 @@ const revisionRecordSchema = v.object({
   failure: v.optional(updateFailureSchema),
   /** The groups that had been started by hand before this revision. A rollback leaves them as they are. */
   takenOver: v.optional(v.array(v.string())),
-  /** A finished update has since removed one of its units with data, or retired one of its secrets. Only `rollback` returns to it. */
+  /** An update has since removed or replaced one of its units with data, or retired one of its secrets. Only `rollback` returns to it. */
   needsManualRollback: v.optional(v.literal(true)),
 })
 

@@ -326,13 +326,24 @@ export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
   readonly stopped?: readonly string[] | undefined
   /** From the plan. Absent: the application keeps those that it has. */
   readonly preferredMachines?: Application['preferredMachines']
+  /** The answer of `isGoodDataTakenOver`. The update then halts if it fails. */
+  readonly isDataTakenOver?: boolean | undefined
+}
+
+/**
+ * Whether the good revision would start a unit on data that a later revision has given to another program. The leader
+ * reads only the good and the newest revision, so a commit records this for those in between.
+ */
+export function isGoodDataTakenOver(stored: StoredApplication, units: UnitTexts): boolean {
+  const good = stored.application?.good
+  return good !== undefined && findDataTakeovers(stored, units, good).length > 0
 }
 
 /** The application after a proposal. `sha256` is that of the proposal's revision. */
 export function commitProposal(
   application: Application | undefined,
   { scale, scaledUp, cause }: Proposal,
-  { isForced, stopped = [], preferredMachines, ...record }: CommitFacts,
+  { isForced, stopped = [], preferredMachines, isDataTakenOver, ...record }: CommitFacts,
 ): Application {
   if (application !== undefined && cause === undefined) {
     const { unitsToStart } = application
@@ -346,7 +357,11 @@ export function commitProposal(
     }
   }
   const good = application?.state === 'destroying' ? undefined : application?.good
-  const earlier = (application?.revisions ?? []).map((each) => ({ ...each, outcome: each.outcome ?? 'superseded' }))
+  const earlier = (application?.revisions ?? []).map((each) => ({
+    ...each,
+    outcome: each.outcome ?? 'superseded',
+    ...(isDataTakenOver && each.number === good && { needsManualRollback: true as const }),
+  }))
   const all: RevisionRecord[] = [
     ...earlier,
     { number: newestNumber(application) + 1, ...record, cause: cause ?? { kind: 'apply' } },

@@ -24,6 +24,7 @@ export { expandUnitPath } from './build/unit-paths.ts'
 export {
   downgradeCommand,
   historyLength,
+  isGoodDataTakenOver,
   missingSecretRefusals,
   newestNumber,
   promoteApplication,

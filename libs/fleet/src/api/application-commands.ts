@@ -25,6 +25,7 @@ import {
   bindSecrets,
   encodeRevision,
   foreignUnitRefusals,
+  isGoodDataTakenOver,
   isLargeFile,
   mayNeedSecrets,
   missingSecretRefusals,
@@ -409,7 +410,7 @@ async function commitCommand(
 async function writeProposal(
   context: ApiContext,
   { name, user, signal }: RouteRequest,
-  { stored, proposal, plan, restores }: Planned,
+  { stored, view, proposal, plan, restores }: Planned,
   { isForced, action, content }: Command,
 ): Promise<Result<boolean, ErrorReply>> {
   const { blobs, applications } = context.registry
@@ -420,6 +421,7 @@ async function writeProposal(
     ...record,
     stopped: action === 'submit' ? stoppedUnits(plan) : [],
     preferredMachines: plan.preferredMachines,
+    isDataTakenOver: isGoodDataTakenOver(stored, view.units),
   })
   // Also for the same content again, which repairs a cluster that has lost files. A new secret or count needs none.
   const needsFiles = content !== undefined || proposal.cause?.kind === 'rollback'
