@@ -61,7 +61,7 @@ it.each(['MaxUnavailable=1', 'Recover=restart'])('a group with only %s is planne
 it.each([
   ['is due in two seconds', { subState: 'waiting', report: { timer: { nextElapseMs: 2000 } } }, true],
   ['has elapsed, and the run is not published yet', { subState: 'running' }, true],
-  ['is no longer paused', { subState: 'dead', report: { reason: { kind: 'job-runs', text: '' } } }, true],
+  ['is no longer paused', { subState: 'dead', report: { reason: { kind: 'job-runs' as const, text: '' } } }, true],
   ['is due in a minute', { subState: 'waiting', report: { timer: { nextElapseMs: 60_000 } } }, false],
 ])('an idle job whose timer %s is waited for only if its run is imminent', (_, timer, isRunning) => {
   const { jobRunSinceMs } = observe({
