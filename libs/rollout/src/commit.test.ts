@@ -4,6 +4,7 @@ import type { Application, RevisionRecord, StoredApplication } from './applicati
 import {
   type ApplyOptions,
   commitProposal,
+  isGoodDataTakenOver,
   newestNumber,
   type Proposal,
   promoteApplication,
@@ -268,6 +269,21 @@ describe('a rollback of units with data', () => {
     shop.deploy(content(withData('pg.service', 2), web(2)))
     const units = new Map([...before, ...shop.units])
     expect(proposeRollback(shop.stored(), units, 1)).toMatchObject({ error: { kind: 'needs-downgrade' } })
+  })
+
+  it.each([
+    ['needs an operator once a failed update has given the data to a renamed unit', 'pg.service', true],
+    ['stays automatic if a failed update has kept the name of the unit', 'db.service', undefined],
+  ])('%s', (_, name, needsManualRollback) => {
+    const shop = deployed([db(1), web(1)])
+    const later = withData(name, 2)
+    shop.fail(content(later, web(2)))
+    shop.units.set('db.service', { options: readOptionsOrEmpty(db(1).text), targetState: 'inactive' })
+    shop.units.set(name, { options: readOptionsOrEmpty(later.text), targetState: 'launched' })
+    const { proposal } = shop.propose(content(web(3)))
+    const facts = { sha256: '', atMs: 0, user: 'ann', isDataTakenOver: isGoodDataTakenOver(shop.stored(), shop.units) }
+    const { revisions } = commitProposal(shop.stored().application, proposal, facts)
+    expect(revisions.map((each) => each.needsManualRollback)).toEqual([needsManualRollback, undefined, undefined])
   })
 
   it('refuses a name that the application has never had', () =>
