@@ -95,9 +95,11 @@ export function createAgent(options: AgentOptions) {
     refusedBefore = new Set(refused.map(({ unit }) => unit))
   }
 
+  const isUnloading = (unit: string): boolean => managed.get(unit).activity.kind === 'unloading'
+
   /** Whether the agent may act on a unit: the registry's entry can be trusted, and no earlier unload is still running. */
   const isActionable = (view: ClusterView, unit: string): boolean =>
-    !view.unreadableUnits.has(unit) && !dataLossGuard.protects(unit) && managed.get(unit).activity.kind !== 'unloading'
+    !view.unreadableUnits.has(unit) && !dataLossGuard.protects(unit) && !isUnloading(unit)
 
   /** Marks a service that has already run to completion, so that the planner loads it but does not run it again. */
   const withEndedRun = (unit: TargetUnit, view: ClusterView, change: TextChange | undefined): TargetUnit =>
@@ -154,7 +156,7 @@ export function createAgent(options: AgentOptions) {
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
     // A unit that is back before its unload has ended gets no step, but the start of another unit may pull it in.
-    const returned = target.units.filter(({ name }) => managed.get(name).activity.kind === 'unloading')
+    const returned = target.units.filter(({ name }) => isUnloading(name))
     const plan = planAgentRound({
       tasks: planUpdateSteps({
         tasks: tasks.filter((task) => task.kind !== 'reload'),
@@ -165,6 +167,7 @@ export function createAgent(options: AgentOptions) {
       }),
       fetching,
       isReloading: (unit) => isReloadRunning(managed.get(unit)),
+      isUnloading,
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set([...wanted, ...returned].map(({ name }) => name)),
       runtimes,

@@ -17,6 +17,7 @@ const plan = (keys: Keys, input: Partial<AgentRoundInput>) =>
     wanted: new Set([db, app]),
     fetching: new Set(),
     isReloading: () => false,
+    isUnloading: () => false,
     runtimes: new Map(),
     dataWriters: new Map(),
     view: viewOf({ ...unitKeys(db, service), ...unitKeys(app, `[Unit]\nWants=${db}\n${service}`), ...keys }),
@@ -112,6 +113,21 @@ it('a start is held if it would run a stopping unit again on data that another o
     dataWriters: new Map([['b.service', ['state:db']]]),
   }
   expect(plan({ ...keeping(db), ...keeping('b.service') }, input).held.get(app)?.kind).toBe('data-in-use')
+})
+
+it.each([
+  ['is stopped and held', false, 1],
+  ['is left to its unload, if that still runs', true, 0],
+])('a timer whose service would be a second writer %s', (_, isUnloading, count) => {
+  const timer = 'db.timer'
+  const keys = { ...keeping(db), ...keeping('b.service'), ...unitKeys(timer, '[Timer]\nOnCalendar=daily\n') }
+  const { steps, held } = plan(keys, {
+    wanted: new Set([db, timer]),
+    runtimes: new Map([[timer, { ...stopping, activeState: 'active' }]]),
+    dataWriters: new Map([['b.service', ['state:db']]]),
+    isUnloading: () => isUnloading,
+  })
+  expect([steps.length, held.size]).toEqual([count, count])
 })
 
 it('after a reboot, a unit starts on its data and the one that waits to succeed it does not', () => {

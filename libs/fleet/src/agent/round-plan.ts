@@ -51,6 +51,8 @@ export type AgentRoundInput = {
   /** The units whose next text waits for its files or images. */
   readonly fetching: ReadonlySet<string>
   readonly isReloading: (unit: string) => boolean
+  /** Whether an earlier unload of the unit is still running. */
+  readonly isUnloading: (unit: string) => boolean
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
   readonly dataWriters: DataWriters
   readonly view: ClusterView
@@ -97,6 +99,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsOnDataInUse(steps, held, input)) held.set(unit, reason)
   for (const [unit, reason] of [...triggersOnDataInUse(input), ...pausedTriggers(input)]) {
+    if (input.isUnloading(unit)) continue
     const own = steps.filter((step) => step.unit === unit)
     if (isUp(runtimes, unit) || own.some(isStartOrRestart)) held.set(unit, reason)
     if (isUp(runtimes, unit) && own.every(({ kind }) => kind !== 'stop'))
