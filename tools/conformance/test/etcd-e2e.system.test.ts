@@ -59,12 +59,25 @@ const listed = execFileSync(program, ['-test.list=.'], { encoding: 'utf8' }).tri
 const names = listed.filter((name) => !Object.values(notApplicable).some((pattern) => pattern.test(name)))
 const passed: string[] = []
 
+/** The time limits of these tests hold only on an idle processor. */
+const exclusive = [
+  // It gives hundreds of runs of etcdctl one minute, and needs more than half of that against etcd too.
+  'TestCtlV3AuthCertCNWithWithConcurrentOperation',
+  // They interrupt etcdctl 200 ms after its start. If its transaction is still in flight, it leaves its key behind.
+  'TestCtlV3Elect',
+  'TestCtlV3Lock',
+]
+
+async function expectParity(name: string): Promise<void> {
+  const { result, output } = await run(name, kvdBin)
+  if (result === 'passed') passed.push(name)
+  else expect((await run(name, etcdBin)).result, output).not.toBe('passed')
+}
+
 describe('kvd passes unless etcd does not', () => {
-  it.concurrent.for(names.filter((name) => !(name in differences)))('%s', { timeout: 450_000 }, async (name) => {
-    const { result, output } = await run(name, kvdBin)
-    if (result === 'passed') passed.push(name)
-    else expect((await run(name, etcdBin)).result, output).not.toBe('passed')
-  })
+  const concurrent = names.filter((name) => !(name in differences) && !exclusive.includes(name))
+  it.for(exclusive)('%s', { timeout: 450_000 }, expectParity)
+  it.concurrent.for(concurrent)('%s', { timeout: 450_000 }, expectParity)
 })
 
 it.for(Object.keys(differences))('%s is still a difference', async (name) =>
@@ -73,5 +86,6 @@ it.for(Object.keys(differences))('%s is still a difference', async (name) =>
 
 it('nearly all tests have run, and each reason to leave some out names one', () => {
   expect(passed.length).toBeGreaterThan(0.9 * names.length)
+  expect(passed).toEqual(expect.arrayContaining(exclusive))
   for (const pattern of Object.values(notApplicable)) expect(listed).toContainEqual(expect.stringMatching(pattern))
 })
