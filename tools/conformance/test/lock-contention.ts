@@ -21,8 +21,15 @@ async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode === null && child.signalCode === null && child.kill('SIGKILL')) await once(child, 'close')
 }
 
-/** Expects that no two contenders hold the lock together, and that its tokens only rise. `command` starts a member. */
-export async function contendForLock(command: readonly string[], api: 'v2' | 'v3'): Promise<void> {
+/**
+ * Expects that no two contenders hold the lock together, and that its tokens only rise. `command` starts a member.
+ * `pausesOneMember` includes the faults that pause a single member for longer than the TTL.
+ */
+export async function contendForLock(
+  command: readonly string[],
+  api: 'v2' | 'v3',
+  { pausesOneMember = true } = {},
+): Promise<void> {
   const [program = '', ...first] = command
   await using built = await buildEntries(import.meta.url, { contender: './lock-contender.ts' })
   const folder = await mkdtemp(join(tmpdir(), 'cluster-locks-'))
@@ -112,7 +119,7 @@ export async function contendForLock(command: readonly string[], api: 'v2' | 'v3
     () => restartMembers([0, 1, 2], 0),
     // One of the three is the store's leader.
     ...[0, 1, 2].map((at) => () => restartMembers([at], 0.7)),
-    ...[0, 1, 2].map((at) => () => pauseMembers([at], 1.5)),
+    ...(pausesOneMember ? [0, 1, 2] : []).map((at) => () => pauseMembers([at], 1.5)),
     async (holder) => {
       // The release and the waiters' writes time out, and are applied later.
       const paused = pauseMembers([0, 1, 2], 0.7)
@@ -138,6 +145,6 @@ export async function contendForLock(command: readonly string[], api: 'v2' | 'v3
       .filter((earlier) => earlier.token >= token || earlier.lastMs >= firstMs)
       .map((earlier) => `${earlier.token} was held until ${earlier.lastMs}, and ${token} from ${firstMs}`),
   )
-  expect({ violations, crashes }).toEqual({ violations: [], crashes: [] })
+  expect({ violations, crashes }, api).toEqual({ violations: [], crashes: [] })
   expect(new Set(terms.map(({ child }) => child)).size).toBeGreaterThan(3)
 }
