@@ -79,6 +79,10 @@ function submit({ socket }: LocalMachine, unit: string) {
 const launch = (machine: LocalMachine, unit: string) =>
   until(() => submit(machine, unit), { ...longTimeout, what: `${unit} is taken`, is: ({ status }) => status < 300 })
 
+/** The metrics of the cluster come from the watched copy of the registry, and are absent while the watch is interrupted. */
+const isWatching = async ({ socket }: LocalMachine): Promise<boolean> =>
+  /^fleet_machines\{/m.test((await unixRequest(socket, { path: '/metrics' })).text)
+
 const reason = process.platform === 'linux' ? etcdSkipReason() : 'units run as processes only on Linux'
 if (reason !== undefined) console.warn(`left out: fleetd on the failure scenarios of a real etcd, ${reason}`)
 
@@ -121,7 +125,16 @@ it.skipIf(reason !== undefined)(
           .split(back)
           .map((part) => part.split(trouble).length - 1),
       )
+    const untilWatching = (expected: boolean) =>
+      until(() => Promise.all(daemons.map(isWatching)), {
+        ...longTimeout,
+        what: expected ? 'both watches run' : 'both watches are interrupted',
+        is: (all) => all.every((one) => one === expected),
+      })
+    await untilWatching(true)
     await Promise.all(others.map((member) => member.kill()))
+    // The warning may be from a request during the election. Only an interrupted watch logs the end of an outage.
+    await untilWatching(false)
     const during = await until(outages, {
       ...longTimeout,
       what: trouble,
