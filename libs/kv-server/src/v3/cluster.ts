@@ -25,7 +25,7 @@ export function createClusterService({ replica, header, linearize }: V3Context):
   const list = () => ({ header: header(0), members: readMembers(replica.store).map(toWire) })
 
   const change = async (requested: MembershipChange, call: ServerCall) => {
-    await replica.changeMembers(requested, { caller: new Caller(call) }).catch(rethrowAsGrpcError)
+    await replica.changeMembers(requested, { caller: Caller.afterWait(call) }).catch(rethrowAsGrpcError)
     return list()
   }
 

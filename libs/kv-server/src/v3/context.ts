@@ -90,8 +90,8 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
     })
   const mayHaveLostRights = ({ peer }: ServerCall): boolean =>
     access.hasUsers || (peer !== undefined && monotonicMs() - linearizedAtMs >= authStateTtlMs)
-  const run: V3Context['submit'] = (command, call) =>
-    new Promise((resolve, reject) => {
+  const run = <Command extends MvccCommand>(command: Command, call: ServerCall, caller: Caller) =>
+    new Promise<ResultOf<Command>>((resolve, reject) => {
       authorize(call, command)
       mvcc.submit(
         command,
@@ -100,7 +100,7 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
           const refusal = isReadOnly(command) ? access.check(call, command) : undefined
           return refusal === undefined ? resolve(outcome) : reject(refusal)
         },
-        new Caller(call),
+        caller,
       )
     })
   return {
@@ -112,7 +112,9 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
     // A member that lags may not know yet that the caller has lost a right. So a write is authorized after a read
     // index, and a read again after its own.
     submit: (command, call) =>
-      !isReadOnly(command) && mayHaveLostRights(call) ? linearize().then(() => run(command, call)) : run(command, call),
+      !isReadOnly(command) && mayHaveLostRights(call)
+        ? linearize().then(() => run(command, call, Caller.afterWait(call)))
+        : run(command, call, new Caller(call)),
     linearize,
   }
 }
@@ -126,6 +128,16 @@ export class Caller {
 
   constructor(call: ServerCall) {
     this.#call = call
+  }
+
+  /**
+   * The caller of a write that has waited, for example for a read index. The replica sends a new proposal before it polls
+   * the caller, so it would apply this write however long ago the call ended (docs/store.md, "Failed writes").
+   * @throws GrpcError if the call has ended
+   */
+  static afterWait(call: ServerCall): Caller {
+    call.signal.throwIfAborted()
+    return new Caller(call)
   }
 
   get isGone(): boolean {

@@ -71,7 +71,7 @@ export function withLimitedWrites(context: V3Context, gate: ClientAccessFilter, 
         command,
         (outcome) =>
           outcome.kind === 'refused' || outcome.kind === 'failed' ? reject(toGrpcError(outcome)) : resolve(outcome),
-        new Caller(call),
+        Caller.afterWait(call),
       )
     })
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { manualLearnerCommand, publishMemberCommand } from '../../src/membership.ts'
 import { createMembershipStore } from '../../src/replica/membership-store.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
-import { all, bytes, open, watch } from './open-api.ts'
+import { all, bytes, open, peerNamed, settle, watch } from './open-api.ts'
 
 type Ask = (api: EtcdApi) => Promise<unknown>
 
@@ -107,6 +107,33 @@ it('a member that knows no user relies on a read index for 200 ms, and then refu
   await stranger.put({ key })
   nowMs = 200
   await expect(stranger.put({ key })).rejects.toThrow('user name is empty')
+})
+
+it.each<[string, string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>]>([
+  ['a put', 'admin', (api, signal) => api.put({ key }, { signal })],
+  ['a transaction', 'admin', (api, signal) => api.txn({ success: [{ requestPut: { key } }] }, { signal })],
+  ['a put of a limited client', 'agent', (api, signal) => api.put({ key: bytes('/a') }, { signal })],
+  ['a grant of a limited client', 'agent', (api, signal) => api.leaseGrant({ ttl: 60 }, { signal })],
+  ['a new role', 'admin', (api, signal) => api.roleAdd({ name: 'r' }, { signal })],
+  ['a new learner', 'admin', (api, signal) => api.memberAdd(learner, { signal })],
+])('%s is not proposed if its call ends while the member waits for a read index', async (_, name, write) => {
+  const gate = () => (name === 'agent' ? () => undefined : undefined)
+  const { apiOf, replica } = open({ gate })
+  const [api, caller, before] = [apiOf(peerNamed(name)), new AbortController(), replica.appliedIndex]
+  // The replica in memory has no peers, and would refuse a new member.
+  replica.changeMembers = async () => replica.sync()
+  const held: (() => void)[] = []
+  replica.held = held
+  const ended = write(api, caller.signal)
+  await expect.poll(() => held).toHaveLength(1)
+  caller.abort()
+  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
+  replica.held = undefined
+  held[0]?.()
+  await settle()
+  expect(replica.appliedIndex).toBe(before)
+  await write(api, new AbortController().signal)
+  expect(replica.appliedIndex).toBeGreaterThan(before)
 })
 
 it('authentication is enabled only when no other member can rely on an earlier read index', async () => {

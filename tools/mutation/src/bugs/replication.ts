@@ -869,8 +869,15 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'v3-stale-rights',
     about: 'a member that lags authorizes a write by the rights that it knows',
     file: 'libs/kv-server/src/v3/context.ts',
-    find: '!isReadOnly(command) && mayHaveLostRights(call) ?',
-    replace: 'isReadOnly(command) && mayHaveLostRights(call) ?',
+    find: '!isReadOnly(command) && mayHaveLostRights(call)',
+    replace: 'isReadOnly(command) && mayHaveLostRights(call)',
+  },
+  {
+    name: 'v3-write-of-ended-call',
+    about: 'a write that has waited for a read index is proposed although its call has ended',
+    file: 'libs/kv-server/src/v3/context.ts',
+    find: 'call.signal.throwIfAborted()',
+    replace: '',
   },
   {
     name: 'v3-lock-of-newest',
