@@ -11,7 +11,7 @@ import type { Exchange, HttpPeer } from '@cluster/http'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AuthorizationResult, Authorizer, RequiredAccess } from '../http/api-ports.ts'
 import type { Replica } from '../replica/replica.ts'
-import type { PasswordChecker } from './passwords.ts'
+import type { PasswordChecker, PasswordCheckResult } from './passwords.ts'
 import { type AuthRecords, countAuthReadsInStats } from './records.ts'
 import { isRoot, type V3AuthState } from './v3-state.ts'
 
@@ -28,6 +28,9 @@ export type AuthorizerOptions = {
 }
 
 export type AccessDenial = { readonly principal: Principal; readonly access: RequiredAccess; readonly rule: string }
+
+/** A client that has half-closed its connection looks gone, so its write is dropped only after a check this long. */
+const slowCheckMs = 1000
 
 /** Creates the authorizer for a replica's users and roles. While auth is disabled, it allows every request. */
 export function createAuthorizer(options: AuthorizerOptions): Authorizer {
@@ -50,14 +53,23 @@ export function createAuthorizer(options: AuthorizerOptions): Authorizer {
     return user?.passwordHash === before?.passwordHash ? user : undefined
   }
 
+  /** Wraps the callback of a password check, so that a slow check does not lead to a late write. */
+  const unlessGone = (exchange: Exchange, settle: (finding: PasswordCheckResult) => void): typeof settle => {
+    const beganMs = replica.nowMs()
+    const isWrite = exchange.method !== 'GET' && exchange.method !== 'HEAD'
+    return (finding) =>
+      settle(isWrite && exchange.isGone && replica.nowMs() - beganMs > slowCheckMs ? 'unchecked' : finding)
+  }
+
   /** While only v3 has authentication, its root administers the cluster: a new member would get the v3 keys. */
   const checkV3Root = ({ users }: V3AuthState, exchange: Exchange, settle: (result: AuthorizationResult) => void) => {
     const credentials = parseAuthorization(exchange.header('authorization'))
     if (credentials.kind !== 'basic') return settle('refused')
     const user = users.get(decodeUtf8ByteString(credentials.user))
-    passwords.check(`v3/${credentials.user}`, credentials.password, user?.hash, exchange, (finding) =>
+    const onChecked = unlessGone(exchange, (finding) =>
       settle(finding === 'unchecked' ? finding : finding === 'right' && isRoot(user) ? 'allowed' : 'refused'),
     )
+    passwords.check(`v3/${credentials.user}`, credentials.password, user?.hash, exchange, onChecked)
   }
 
   /** A certificate identifies a client, and so does the right to open a local socket. */
@@ -96,13 +108,14 @@ export function createAuthorizer(options: AuthorizerOptions): Authorizer {
         case 'basic': {
           const { user: name, password } = credentials
           const asked = counted.userOf(name)
-          return passwords.check(name, password, asked?.passwordHash, exchange, (finding) => {
+          const onChecked = unlessGone(exchange, (finding) => {
             if (finding === 'unchecked') return settle('unchecked')
             const user = finding === 'right' ? unchanged(name, asked) : undefined
             if (user !== undefined) logins.set(peer, { header, name, user })
             const why = asked === undefined ? `there is no user ${name}` : `wrong password for user ${name}`
             settle(permissionOf(user === undefined ? { kind: 'stranger', why } : userToPrincipal(user), access))
           })
+          return passwords.check(name, password, asked?.passwordHash, exchange, onChecked)
         }
         default:
           return credentials satisfies never

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
+import { FakeExchange } from '../fake-exchange.ts'
 import { createAuthCase, createEnabledCase } from './auth-case.ts'
 
 const keys = '/v2/keys'
@@ -233,6 +234,27 @@ describe('passwords', () => {
     expect((await ask('GET', `${keys}/`, { as: 'root:pw' })).status).toBe(500)
     expect(String(failures[0])).toBe('Error: no thread')
   })
+})
+
+it.each([
+  ['PUT', true, 1001, 500],
+  ['PUT', true, 1000, 201],
+  ['PUT', false, 1001, 201],
+  ['GET', true, 1001, 404],
+])('a %s whose client looks gone (%s) after a password check of %i ms gets %i', async (method, isGone, ms, status) => {
+  let nowMs = 0
+  const verify = async (): Promise<boolean> => {
+    nowMs = ms
+    return true
+  }
+  const { handler, replica } = await createEnabledCase({ hasher: { ...createBlockingHasher({ cost: 4 }), verify } })
+  replica.nowMs = () => nowMs
+  const headers = { authorization: `Basic ${btoa('root:pw')}` }
+  const exchange = Object.assign(new FakeExchange({ method, target: `${keys}/a`, headers }), { isGone })
+  handler(exchange)
+  await expect.poll(() => exchange.answer).toBeDefined()
+  expect(exchange.answer?.status).toBe(status)
+  expect(replica.store.valueOf('/1/a') !== undefined).toBe(status === 201)
 })
 
 describe('many users and roles', () => {
