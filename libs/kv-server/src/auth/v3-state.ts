@@ -67,11 +67,16 @@ export function createV3AuthReader(store: Store): () => V3AuthState {
 }
 
 /**
- * Applies `change` to the current state and commits it. If another change comes between, it starts again.
+ * Applies `change` to the current state and commits it. If another change comes between, it starts again. When
+ * `signal` aborts, the change is no longer sent to a leader.
  *
  * @throws NotCommittedError, and what `change` throws
  */
-export async function changeV3Auth(replica: Replica, change: (draft: V3AuthDraft) => void): Promise<void> {
+export async function changeV3Auth(
+  replica: Replica,
+  change: (draft: V3AuthDraft) => void,
+  signal?: AbortSignal,
+): Promise<void> {
   for (;;) {
     const stored = replica.store.valueOf(path)
     const draft = decode(stored)
@@ -85,6 +90,7 @@ export async function changeV3Auth(replica: Replica, change: (draft: V3AuthDraft
       stored === undefined
         ? { ...common, kind: 'create', isDirectory: false }
         : { ...common, kind: 'compare-and-swap', compare: { value: stored, index: undefined }, isRefresh: false },
+      signal,
     )
     if (outcome.kind === 'changed') return
     assert(replica.store.valueOf(path) !== stored, 'only another change makes the swap fail')

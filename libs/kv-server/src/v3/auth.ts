@@ -47,10 +47,11 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
     return enqueue(async () => {
       await linearize()
       call.signal.throwIfAborted()
-      await changeV3Auth(replica, (draft) => {
+      const modifyAsRoot = (draft: V3AuthDraft): void => {
         context.authorize(call, { kind: 'method', name: 'authEnable' })
         modify(draft)
-      }).catch((error: unknown) => {
+      }
+      await changeV3Auth(replica, modifyAsRoot, call.signal).catch((error: unknown) => {
         throw error instanceof NotCommittedError ? toGrpcError({ kind: 'failed', failure: error.failure }) : error
       })
       return { header: header() }

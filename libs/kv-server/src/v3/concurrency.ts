@@ -13,7 +13,7 @@ import {
   type ResponseHeader,
   type WatchEvent,
 } from '@cluster/etcd-api'
-import { createLocalChannel, GrpcError, type MethodHandler, type ServerCall } from '@cluster/grpc'
+import { type CallOptions, createLocalChannel, GrpcError, type MethodHandler, type ServerCall } from '@cluster/grpc'
 import type { Service, V3Context } from './context.ts'
 
 /** The lease of a candidate that brings none. Nothing renews it. */
@@ -50,7 +50,7 @@ export function createConcurrencyService(
         const { candidate } = await enqueue(session, name, lease, Buffer.alloc(0))
         return { header: await waitForTurn(session, name, candidate), key: candidate.key }
       }),
-    unlock: ({ key }, call) => run(call, ({ api }) => api.deleteRange({ key })),
+    unlock: ({ key }, call) => run(call, ({ api, signal }) => api.deleteRange({ key }, { signal })),
     campaign: ({ name, lease, value }, call) =>
       run(call, async (session) => {
         const { candidate, header, previous } = await enqueue(session, name, lease, value)
@@ -60,7 +60,7 @@ export function createConcurrencyService(
         return { header, leader: { name, ...candidate } }
       }),
     proclaim: ({ leader, value }, call) => run(call, (session) => proclaim(session, required(leader), value)),
-    resign: ({ leader }, call) => run(call, (session) => resign(session, required(leader))),
+    resign: ({ leader }, call) => run(call, ({ api, signal }) => resign(api, required(leader), { signal })),
     leader: ({ name }, call) =>
       run(call, async (session) => {
         const { header, kv } = await readLeader(session, name)
@@ -89,7 +89,7 @@ function candidatesOf(name: Uint8Array): { readonly key: Buffer; readonly rangeE
 const isCreatedAt = (key: Uint8Array, createRevision: number) => [{ key, target: 'CREATE', createRevision }] as const
 
 /** Puts the caller's key, unless it is there already. */
-async function enqueue({ api }: Session, name: Uint8Array, givenLease: bigint, value: Uint8Array) {
+async function enqueue({ api, signal }: Session, name: Uint8Array, givenLease: bigint, value: Uint8Array) {
   const lease = givenLease === 0n ? (await api.leaseGrant({ ttl: defaultTtlSeconds })).id : givenLease
   const key = Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)])
   // Without the signal: the outcome must be known, so that the key of a caller that has left can be deleted.
@@ -99,6 +99,8 @@ async function enqueue({ api }: Session, name: Uint8Array, givenLease: bigint, v
     failure: [{ requestRange: { key } }],
   })
   const previous = responses[0]?.responseRange?.kvs[0]
+  // The client may have repeated its call at another member, and hold the lock with this key.
+  if (previous !== undefined) signal.throwIfAborted()
   const candidate: Candidate = { key, rev: previous?.createRevision ?? header?.revision ?? 0, lease }
   return { candidate, header, previous }
 }
@@ -131,24 +133,24 @@ async function waitForTurn(
     }
   } catch (error) {
     // If this fails too, the key ends with its lease.
-    await resign(session, candidate).catch(() => undefined)
+    await resign(api, candidate).catch(() => undefined)
     throw error
   }
 }
 
-async function proclaim({ api }: Session, { key, rev, lease }: Omit<LeaderKey, 'name'>, value: Uint8Array) {
+async function proclaim({ api, signal }: Session, { key, rev, lease }: Omit<LeaderKey, 'name'>, value: Uint8Array) {
   // Revision 0 would match a key that does not exist.
   if (rev <= 0) throw etcdError('electionNotLeader')
-  const { header, succeeded } = await api.txn({
-    compare: isCreatedAt(key, rev),
-    success: [{ requestPut: { key, value, lease } }],
-  })
+  const { header, succeeded } = await api.txn(
+    { compare: isCreatedAt(key, rev), success: [{ requestPut: { key, value, lease } }] },
+    { signal },
+  )
   if (!succeeded) throw etcdError('electionNotLeader')
   return { header }
 }
 
-const resign = ({ api }: Session, { key, rev }: Omit<LeaderKey, 'name'>) =>
-  api.txn({ compare: isCreatedAt(key, rev), success: [{ requestDeleteRange: { key } }] })
+const resign = (api: EtcdApi, { key, rev }: Omit<LeaderKey, 'name'>, options?: CallOptions) =>
+  api.txn({ compare: isCreatedAt(key, rev), success: [{ requestDeleteRange: { key } }] }, options)
 
 type Leader = { readonly header: ResponseHeader | undefined; readonly kv: KeyValue | undefined }
 

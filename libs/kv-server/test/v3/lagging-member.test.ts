@@ -136,6 +136,46 @@ it.each<[string, string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>
   expect(replica.appliedIndex).toBeGreaterThan(before)
 })
 
+type Candidacy = { readonly name: Uint8Array; readonly key: Uint8Array; readonly rev: number; readonly lease: bigint }
+
+it.each<[string, (api: EtcdApi, leader: Candidacy, signal: AbortSignal) => Promise<unknown>]>([
+  ['Unlock', (api, leader, signal) => api.unlock(leader, { signal })],
+  ['Resign', (api, leader, signal) => api.resign({ leader }, { signal })],
+  ['Proclaim', (api, leader, signal) => api.proclaim({ leader, value: bytes('late') }, { signal })],
+  ['Lock with the same lease', (api, leader, signal) => api.lock(leader, { signal })],
+  [
+    'Campaign with the same lease',
+    (api, leader, signal) => api.campaign({ ...leader, value: bytes('late') }, { signal }),
+  ],
+])("%s leaves the holder's key alone if its call ends while the member waits for a read index", async (_, write) => {
+  const { api, apiOf, replica } = open()
+  await api.leaseGrant({ id: 1n, ttl: 60 })
+  const { leader } = await api.campaign({ name: bytes('e'), lease: 1n, value: bytes('current') })
+  const [caller, before] = [new AbortController(), await api.range(all)]
+  const held: (() => void)[] = []
+  replica.held = held
+  const ended = write(apiOf(peerNamed('admin')), leader as Candidacy, caller.signal)
+  await expect.poll(() => held).toHaveLength(1)
+  caller.abort()
+  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
+  replica.held = undefined
+  held[0]?.()
+  await settle()
+  expect(await api.range(all)).toMatchObject({ count: 1, kvs: before.kvs })
+})
+
+it('a change of the users is withdrawn when its call ends', async () => {
+  const { api, replica } = open()
+  const caller = new AbortController()
+  const cancellations: unknown[] = []
+  replica.propose = (_command, _settle, cancellation) => void cancellations.push(cancellation)
+  const ended = api.roleAdd({ name: 'r' }, { signal: caller.signal })
+  await expect.poll(() => cancellations).toHaveLength(1)
+  caller.abort()
+  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
+  expect(cancellations).toMatchObject([{ aborted: true }])
+})
+
 it('authentication is enabled only when no other member can rely on an earlier read index', async () => {
   const { api, replica, delaysMs, fireTimers } = open()
   createMembershipStore(replica.store).change({ kind: 'add', id: 'b2', peerUrls: ['u'], isPromotedManually: true }, 9)
