@@ -1,7 +1,7 @@
 /**
  * The allowed differences from etcd, with reasons. Unused entries are reported, so that the lists stay short.
  */
-import type { AnswerDifference } from './compare.ts'
+import { compareAnswers } from './compare.ts'
 import type { Answer, DifferentialRequest } from './request.ts'
 import type { V3Request } from './v3/generate.ts'
 import { renderMessage, type V3Answer } from './v3/request.ts'
@@ -11,7 +11,8 @@ type V2Exchange = {
   readonly request: DifferentialRequest
   readonly ours: Answer
   readonly theirs: Answer
-  readonly differences: readonly AnswerDifference[]
+  /** The tolerance for TTLs. */
+  readonly slackSeconds: number
   /** Whether the episode has given a role an empty pattern. */
   readonly hasEmptyPattern: boolean
 }
@@ -34,6 +35,14 @@ export const allowedDifferences: readonly AllowedDifference[] = [
       (ours.status === 401 ||
         ours.status === 404 ||
         (hasEmptyPattern && request.path.startsWith('/v2/keys') && ours.status >= 200 && ours.status < 500)),
+  },
+  {
+    name: 'the node of an expired directory',
+    reason: 'etcd 3.4 gives it `dir`; etcd 2.3 and we give that only to `prevNode`',
+    applies: ({ ours, theirs, slackSeconds }) => {
+      const body = theirs.body.replace(/^(\{"action":"expire","node":\{"key":"(?:[^"\\]|\\.)*"),"dir":true/gm, '$1')
+      return compareAnswers(ours, { ...theirs, body }, slackSeconds).length === 0
+    },
   },
 ]
 

@@ -207,9 +207,12 @@ class Stage {
    */
   async #compareShortLived(): Promise<void> {
     const request = shortLivedRequest(this.#generator)
-    const [, expiration = ''] = /"expiration":"([^"]*)"/.exec((await this.#compare(request)).body) ?? []
+    const { body } = await this.#compare(request)
+    const [, expiration = ''] = /"expiration":"([^"]*)"/.exec(body) ?? []
+    // A POST creates a key below its path, and the directory stays.
+    const [, child = ''] = (request.method === 'POST' && /(\/\d{20})"/.exec(body)) || []
     await pause(2200)
-    const read = { method: 'GET', path: request.path.replace(/\?.*/s, ''), headers: {} }
+    const read = { method: 'GET', path: request.path.replace(/\?.*/s, '') + child, headers: {} }
     for (const server of Date.parse(expiration) < Date.now() ? [this.#ours, this.#theirs] : []) {
       await giveTime(async () => (await fetchAnswer(server, read)).status === 404)
     }
@@ -230,16 +233,19 @@ class Stage {
     if (headers['x-etcd-index'] !== undefined) this.#generator.indexes.push(Number(headers['x-etcd-index']))
   }
 
-  /** The TTL tolerance allows for the slowest request twice: once when the TTL was set, and once when it was read. */
-  #differences(ours: Answer, theirs: Answer): readonly AnswerDifference[] {
-    return compareAnswers(ours, theirs, 1 + Math.floor((2 * this.#slowestMs) / 1000))
+  /** `entry` is the allowed difference that explains the differences, if there is one. */
+  #judge(request: DifferentialRequest, ours: Answer, theirs: Answer) {
+    // The tolerance allows for the slowest request twice: once when the TTL was set, and once when it was read.
+    const slackSeconds = 1 + Math.floor((2 * this.#slowestMs) / 1000)
+    const exchange = { request, ours, theirs, slackSeconds, hasEmptyPattern: this.#hasEmptyPattern }
+    const differences = compareAnswers(ours, theirs, slackSeconds)
+    const entry = differences.length === 0 ? undefined : this.#allowed.find(({ applies }) => applies(exchange))
+    return { differences, entry }
   }
 
   #checkAnswers(request: DifferentialRequest, ours: Answer, theirs: Answer): void {
-    const differences = this.#differences(ours, theirs)
+    const { differences, entry } = this.#judge(request, ours, theirs)
     if (differences.length === 0) return
-    const exchange = { request, ours, theirs, differences, hasEmptyPattern: this.#hasEmptyPattern }
-    const entry = this.#allowed.find(({ applies }) => applies(exchange))
     this.#hasDiverged ||= ours.status < 300
     if (entry === undefined) this.found.push(this.#tell(request, differences))
     else this.#used.set(entry.name, (this.#used.get(entry.name) ?? 0) + 1)
@@ -288,7 +294,10 @@ class Stage {
     await Promise.race([Promise.all(watching.map(({ ended }) => ended)), pause(10_000)])
     for (const { request, pair } of this.#watches) {
       const [ours, theirs] = pair
-      await giveTime(() => this.#differences(seenOf(ours), seenOf(theirs)).length === 0)
+      await giveTime(() => {
+        const { differences, entry } = this.#judge(request, seenOf(ours), seenOf(theirs))
+        return differences.length === 0 || entry !== undefined
+      })
       this.#checkAnswers(request, seenOf(ours), seenOf(theirs))
     }
   }
