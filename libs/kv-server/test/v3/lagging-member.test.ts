@@ -3,7 +3,7 @@ import type { EtcdApi } from '@cluster/etcd-api'
 import { expect, it } from 'vitest'
 import { manualLearnerCommand, publishMemberCommand } from '../../src/membership.ts'
 import { createMembershipStore } from '../../src/replica/membership-store.ts'
-import { createMemoryReplica } from '../memory-replica.ts'
+import { createMemoryReplica, type MemoryReplica } from '../memory-replica.ts'
 import { all, bytes, open, peerNamed, settle, watch } from './open-api.ts'
 
 type Ask = (api: EtcdApi) => Promise<unknown>
@@ -109,6 +109,20 @@ it('a member that knows no user relies on a read index for 200 ms, and then refu
   await expect(stranger.put({ key })).rejects.toThrow('user name is empty')
 })
 
+/** Cancels a call while its read index is held, and then lets the member go on. */
+async function cancelDuringReadIndex(replica: MemoryReplica, call: (signal: AbortSignal) => Promise<unknown>) {
+  const caller = new AbortController()
+  const held: (() => void)[] = []
+  replica.held = held
+  const ended = call(caller.signal)
+  await expect.poll(() => held).toHaveLength(1)
+  caller.abort()
+  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
+  replica.held = undefined
+  held[0]?.()
+  await settle()
+}
+
 it.each<[string, string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>]>([
   ['a put', 'admin', (api, signal) => api.put({ key }, { signal })],
   ['a transaction', 'admin', (api, signal) => api.txn({ success: [{ requestPut: { key } }] }, { signal })],
@@ -119,18 +133,10 @@ it.each<[string, string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>
 ])('%s is not proposed if its call ends while the member waits for a read index', async (_, name, write) => {
   const gate = () => (name === 'agent' ? () => undefined : undefined)
   const { apiOf, replica } = open({ gate })
-  const [api, caller, before] = [apiOf(peerNamed(name)), new AbortController(), replica.appliedIndex]
+  const [api, before] = [apiOf(peerNamed(name)), replica.appliedIndex]
   // The replica in memory has no peers, and would refuse a new member.
   replica.changeMembers = async () => replica.sync()
-  const held: (() => void)[] = []
-  replica.held = held
-  const ended = write(api, caller.signal)
-  await expect.poll(() => held).toHaveLength(1)
-  caller.abort()
-  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
-  replica.held = undefined
-  held[0]?.()
-  await settle()
+  await cancelDuringReadIndex(replica, (signal) => write(api, signal))
   expect(replica.appliedIndex).toBe(before)
   await write(api, new AbortController().signal)
   expect(replica.appliedIndex).toBeGreaterThan(before)
@@ -151,16 +157,8 @@ it.each<[string, (api: EtcdApi, leader: Candidacy, signal: AbortSignal) => Promi
   const { api, apiOf, replica } = open()
   await api.leaseGrant({ id: 1n, ttl: 60 })
   const { leader } = await api.campaign({ name: bytes('e'), lease: 1n, value: bytes('current') })
-  const [caller, before] = [new AbortController(), await api.range(all)]
-  const held: (() => void)[] = []
-  replica.held = held
-  const ended = write(apiOf(peerNamed('admin')), leader as Candidacy, caller.signal)
-  await expect.poll(() => held).toHaveLength(1)
-  caller.abort()
-  await expect(ended).rejects.toMatchObject({ code: 'grpc/cancelled' })
-  replica.held = undefined
-  held[0]?.()
-  await settle()
+  const before = await api.range(all)
+  await cancelDuringReadIndex(replica, (signal) => write(apiOf(peerNamed('admin')), leader as Candidacy, signal))
   expect(await api.range(all)).toMatchObject({ count: 1, kvs: before.kvs })
 })
 
