@@ -51,7 +51,6 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     await expect.poll(() => distanceFromEnd(page)).toBeLessThan(2)
     await tabTo(linesOf(page))
     await page.keyboard.press('Home')
-    await expect.poll(() => linesOf(page).evaluate(({ scrollTop }) => scrollTop)).toBe(0)
     await page.locator('.log-row[data-index="0"]').waitFor()
     const first = await page.locator('.log-row').first().innerText()
     await page.getByRole('button', { name: /^[2-9]\d new lines/ }).waitFor()
@@ -62,6 +61,20 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     await expect.poll(() => page.locator('.log-row').allInnerTexts()).toContain(first)
     await press(page, 'Go to the latest')
     await page.locator('.log-state', { hasText: 'Live' }).waitFor()
+  })
+
+  it('goes to the first line with Home and follows again with End, at once, while lines arrive', async () => {
+    const page = await openPlayground({ scene: 'shop', controls: Array(2).fill({ kind: 'wait', ms: 60_000 }) })
+    await visit(page, '/logs?name=shop/')
+    await tabTo(linesOf(page))
+    for (let round = 0; round < 5; round++) {
+      await expect.poll(() => distanceFromEnd(page)).toBeLessThan(2)
+      await page.keyboard.press('Home')
+      expect(await linesOf(page).evaluate(({ scrollTop }) => scrollTop)).toBe(0)
+      await page.getByRole('button', { name: /new line/ }).waitFor()
+      await page.keyboard.press('End')
+      expect(await page.locator('.log-follow').count()).toBe(0)
+    }
   })
 
   it('wraps a long line, or scrolls it', async () => {

@@ -1,10 +1,22 @@
 /** The lines of a log. Only those in sight are drawn, and new ones are followed only while the reader is at the end. */
 import { formatCount, type LogBuffer, type LogRow } from '@cluster/cluster-view'
 import { useVirtualizer } from '@tanstack/react-virtual'
-import { type CSSProperties, memo, useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'react'
+import {
+  type CSSProperties,
+  type KeyboardEvent,
+  memo,
+  type SyntheticEvent,
+  useCallback,
+  useEffect,
+  useLayoutEffect,
+  useMemo,
+  useRef,
+  useState,
+} from 'react'
 import { timeFormat } from '../../ui/format-time.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { LongName } from '../../ui/long-name.tsx'
+import { isShortcut } from '../../ui/use-key.ts'
 import { Spans } from './log-spans.tsx'
 
 type LogRowsProps = {
@@ -48,6 +60,22 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
   }, [virtualizer, dropped])
   const { widths, hasSeveralMachines, hasSeveralDays } = useMemo(() => measure(rows), [rows])
   const unseen = log.dropped + log.rows.length - dropped - rows.length
+  const onScroll = ({ currentTarget: { scrollHeight, scrollTop, clientHeight } }: SyntheticEvent): void => {
+    const isAtEnd = scrollHeight - scrollTop - clientHeight < rowHeight / 2
+    if (isAtEnd) setHeld(undefined)
+    else if (held === undefined && scrollTop < pinnedTop.current - 2) setHeld(log)
+  }
+  // The browser animates Home and End over a distance, so it misses the edge if the rows change on the way.
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (!isShortcut(event.nativeEvent)) return
+    if (event.key === 'Home') {
+      virtualizer.scrollToOffset(0)
+      // A render before the scroll event would go back to the end.
+      onScroll(event)
+    } else if (event.key === 'End') setHeld(undefined)
+    else return
+    event.preventDefault()
+  }
   return (
     <div className="log-rows" data-wrap={isWrapped} style={widths}>
       <section
@@ -55,11 +83,8 @@ export function LogRows({ log, grep, isWrapped, onEarlier }: LogRowsProps) {
         // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard scrolls it
         tabIndex={0}
         aria-label="Log lines"
-        onScroll={({ currentTarget: { scrollHeight, scrollTop, clientHeight } }) => {
-          const isAtEnd = scrollHeight - scrollTop - clientHeight < rowHeight / 2
-          if (isAtEnd) setHeld(undefined)
-          else if (held === undefined && scrollTop < pinnedTop.current - 2) setHeld(log)
-        }}
+        onScroll={onScroll}
+        onKeyDown={onKeyDown}
       >
         <div style={{ height }}>
           {hasEarlier && (
