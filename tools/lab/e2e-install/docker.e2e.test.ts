@@ -19,7 +19,7 @@ it('a member and an agent each serve the page of their container, in which comma
   }
   expect(await sh('m1', 'echo input | fleetctl exec web@1 -- sh -c "cat; ls /.dockerenv"')).toBe('input\n/.dockerenv\n')
   expect(await sh('m1', 'fleetctl run web@2 -- ls /.dockerenv </dev/null')).toBe('/.dockerenv\n')
-  expect(await sh('m1', 'fleetctl logs web@')).toMatch(/web@1.*web@2|web@2.*web@1/s)
+  expect(await sh('m1', 'fleetctl logs -n all web@')).toMatch(/web@1.*web@2|web@2.*web@1/s)
   expect(await sh('m1', 'fleetctl top web@')).toMatch(/web@1.service\s+node.*web@2.service\s+node/s)
   await sh(
     'm1',
