@@ -107,6 +107,12 @@ describe('a machine', () => {
     expect(stdout).toContain('HOME=/root')
   })
 
+  it('finishes a command that is stopped on the way, as all are in a shutdown', async () => {
+    // With its output closed, a command that stays stopped ends in the timeout.
+    const command = ['sh', '-c', 'exec >&- 2>&-; kill -STOP $$; exit 7']
+    expect(await theLab().exec('m1', command, { timeoutMs: 20_000 })).toMatchObject({ code: 7 })
+  })
+
   it('that does not exist is refused with the names of those that do', async () => {
     await expect(theLab().exec('m9', ['true'])).rejects.toMatchObject({
       code: 'lab/unknown-machine',

@@ -1,7 +1,7 @@
 /**
  * Runs host programs to completion. The captured output is limited in size, to bound memory use.
  */
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { LabError } from './errors.ts'
 
 const outputBytesMax = 16 * 1024 * 1024
@@ -23,6 +23,7 @@ export type CommandOptions = {
   readonly cwd?: string | undefined
   /** Called with each complete line of stdout and stderr as it comes. */
   readonly onLine?: ((line: string) => void) | undefined
+  readonly onSpawn?: ((child: ChildProcess) => void) | undefined
 }
 
 const signalNumbers: Readonly<Record<string, number>> = { SIGHUP: 1, SIGINT: 2, SIGKILL: 9, SIGTERM: 15 }
@@ -35,12 +36,13 @@ const signalNumbers: Readonly<Record<string, number>> = { SIGHUP: 1, SIGINT: 2, 
 export function runCommand(
   file: string,
   args: readonly string[],
-  { input, timeoutMs, signal: abort, env, cwd, onLine }: CommandOptions = {},
+  { input, timeoutMs, signal: abort, env, cwd, onLine, onSpawn }: CommandOptions = {},
 ): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     // An abortable command gets its own process group, because a signal to a shell alone would not stop its child.
     const detached = abort !== undefined
     const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'pipe'], env: env ?? process.env, cwd, detached })
+    onSpawn?.(child)
     const stdout = collect(child.stdout, onLine)
     const stderr = collect(child.stderr, onLine)
     const timer = timeoutMs === undefined ? undefined : setTimeout(() => child.kill('SIGKILL'), timeoutMs)

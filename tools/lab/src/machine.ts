@@ -2,7 +2,7 @@
  * One machine: a systemd-nspawn container that boots its own systemd, in a cgroup and behind a link of its own.
  */
 
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync, readlinkSync, rmdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
@@ -175,6 +175,15 @@ export const nsenterArguments = (
   ...Object.entries(environment).map(([key, value]) => `${key}=${value}`),
 ]
 
+/**
+ * nsenter stops itself when its command is stopped, and systemd stops all processes for a moment at the end of a
+ * shutdown. A stopped nsenter does not reap its command, and the machine's PID 1 cannot exit until it has.
+ */
+function keepRunning(nsenter: ChildProcess): void {
+  const timer = setInterval(() => nsenter.kill('SIGCONT'), 1000)
+  nsenter.once('close', () => clearInterval(timer))
+}
+
 export type ExecOptions = Pick<CommandOptions, 'input' | 'timeoutMs' | 'onLine'> & {
   readonly environment?: Readonly<Record<string, string>>
 }
@@ -192,7 +201,11 @@ export function execInMachine(
   { environment = {}, ...options }: ExecOptions = {},
 ): Promise<CommandResult> {
   const pid = requireInitPid(host, names, machine)
-  return runCommand('nsenter', [...nsenterArguments(pid, environment), ...command], { timeoutMs: 180_000, ...options })
+  return runCommand('nsenter', [...nsenterArguments(pid, environment), ...command], {
+    timeoutMs: 180_000,
+    onSpawn: keepRunning,
+    ...options,
+  })
 }
 
 /** Runs a command in the machine, attached to this terminal, and returns its exit code. */
@@ -205,6 +218,7 @@ export function attachToMachine(
   const pid = requireInitPid(host, names, machine)
   const environment = { TERM: process.env['TERM'] || 'xterm' }
   const child = spawn('nsenter', [...nsenterArguments(pid, environment), ...command], { stdio: 'inherit' })
+  keepRunning(child)
   return new Promise((resolve, reject) => {
     child.on('error', reject)
     child.on('close', (code, signal) => resolve(code ?? (signal === 'SIGINT' ? 130 : 137)))
