@@ -86,10 +86,8 @@ async function play(player: Player, step: RecordedCase): Promise<readonly Differ
   if (has('http')) return judged(await playHttp(player, step))
   if (has('sleepMs')) await pause(Number(step['sleepMs']))
   else if (has('open')) calls.set(step['open'], openCall(session, scope, step))
-  else if (has('background')) {
-    calls.set(step['background'], openCall(session, scope, step))
-    await pause(Number(step['settleMs'] ?? 150))
-  } else if (has('repeat')) return judged(await repeat(player, step))
+  else if (has('background')) await startWaiter(player, step)
+  else if (has('repeat')) return judged(await repeat(player, step))
   else {
     for (const untilMs = performance.now() + (has('retryMs') ? stepLimitMs : 0); ; await pause(100)) {
       const differences = judged(await unary(player, step))
@@ -98,6 +96,17 @@ async function play(player: Player, step: RecordedCase): Promise<readonly Differ
     }
   }
   return []
+}
+
+/** Starts a `Lock` or `Campaign` that will block, and waits until it has written its key, as the next steps assume. */
+async function startWaiter(player: Player, step: RecordedCase): Promise<void> {
+  const readRevision = async () =>
+    pick(await unary(player, { call: 'KV.Range', request: { key: 'x' } }), 'response.header.revision')
+  const before = await readRevision()
+  player.calls.set(step['background'], openCall(player.session, player.scope, step))
+  const untilMs = performance.now() + stepLimitMs
+  do await pause(Number(step['settleMs'] ?? 150))
+  while ((await readRevision()) === before && performance.now() < untilMs)
 }
 
 /** Resolves with the outcome to compare, or with undefined if there is nothing to compare. */
