@@ -1,6 +1,7 @@
 /** Plays one script of gRPC calls and gateway requests against a new member. Format: tools/vectors/README.md. */
 import { Agent } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
+import { until } from '@cluster/lab/machines'
 import { isJsonObject, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 import { type Exchange, send } from './exchange.ts'
@@ -104,9 +105,9 @@ async function startWaiter(player: Player, step: RecordedCase): Promise<void> {
     pick(await unary(player, { call: 'KV.Range', request: { key: 'x' } }), 'response.header.revision')
   const before = await readRevision()
   player.calls.set(step['background'], openCall(player.session, player.scope, step))
-  const untilMs = performance.now() + stepLimitMs
-  do await pause(Number(step['settleMs'] ?? 150))
-  while ((await readRevision()) === before && performance.now() < untilMs)
+  await pause(Number(step['settleMs'] ?? 150))
+  const what = `the key of the call ${step['background']}`
+  await until(readRevision, { what, timeoutMs: stepLimitMs, is: (revision) => revision !== before })
 }
 
 /** Resolves with the outcome to compare, or with undefined if there is nothing to compare. */
