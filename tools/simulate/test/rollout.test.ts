@@ -33,6 +33,10 @@ it('a rollback that waits for a sick machine has a reason again after each recov
   expect((await simulateRollout(882_592_739)).violation).toBeUndefined()
 })
 
+it('a companion is rolled back while StartAfter= holds the unit that it has moved with', async () => {
+  expect((await simulateRollout(249_785_412)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

@@ -16,13 +16,15 @@ type Facts = {
   /** web@3 is a spare. */
   readonly hasSpare?: boolean
   readonly holdWait?: StepWait
+  /** The kind of step that is asked for. Default `restart`. */
+  readonly kind?: Step['kind']
   /** The steps of db.service: in the store, and planned earlier in this round. */
   readonly stored?: readonly Step[]
   readonly planned?: readonly Step[]
   readonly dependentsOf?: Observation['dependentsOf']
 }
 
-/** Three instances run on m1, m2 and m3, and db.service on m1. Asks for restarts of web@1 and web@2. */
+/** Three instances run on m1, m2 and m3, and db.service on m1. Asks for steps of web@1 and web@2. */
 function admit({ budget = '1', isForced, hasSpare, holdWait, stored = [], planned, ...facts }: Facts) {
   const { observation, put, pass, steps } = createFakeCluster()
   for (const number of [1, 2, 3])
@@ -45,7 +47,7 @@ function admit({ budget = '1', isForced, hasSpare, holdWait, stored = [], planne
   const spares = hasSpare ? instances.splice(2) : []
   const candidates = instances.slice(0, 2).map((instance) => {
     const step: Step = {
-      kind: 'restart',
+      kind: facts.kind ?? 'restart',
       unit: instance.unit.name,
       machine: instance.machine,
       cause: { kind: 'restart' },
@@ -102,10 +104,25 @@ describe('a spare', () => {
     expect(admit({ holdWait: { kind: 'spare-starting' } })).toEqual([]))
 })
 
-it('an instance that moves with another unit takes no step of its own', () =>
-  expect(admit({ budget: '3', stored: interrupting('web@1.service', 'move') })).toMatchObject([
-    { unit: 'web@2.service' },
-  ]))
+describe('an instance that moves with another unit', () => {
+  /** web@1 is on m1, so a move from another machine has taken it there. */
+  const admitted = (kind: Step['kind'], from: string, budget = '3') => {
+    const stored = interrupting('web@1.service', 'move').map((step) => ({ ...step, machine: from }))
+    return admit({ budget, kind, stored }).map(({ unit }) => unit)
+  }
+
+  it.each(['update', 'restart', 'move', 'transfer'] as const)('takes no %s step before it has left', (kind) =>
+    expect(admitted(kind, 'm1')).toEqual(['web@2.service']),
+  )
+
+  it.each(['update', 'restart'] as const)('takes its %s step on the new machine, within the budget', (kind) =>
+    expect(admitted(kind, 'm3', '1')).toEqual(['web@1.service']),
+  )
+
+  it.each(['move', 'transfer'] as const)('takes no %s step until the move has ended', (kind) =>
+    expect(admitted(kind, 'm3')).toEqual(['web@2.service']),
+  )
+})
 
 it('a step records the dependents on its machine, and no others', () => {
   const steps = admit({ budget: '2', dependentsOf: () => ['db.service'] })

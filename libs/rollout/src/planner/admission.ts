@@ -65,7 +65,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     for (const key of keysOf(step)) soleSteps.set(key, soleSteps.has(key) ? undefined : step)
   }
   for (const step of [...input.steps, ...others]) recordStep(step)
-  const moving = new Set(others.flatMap((step) => (step.kind === 'move' ? keysOf(step) : [])))
+  const moves = new Map(others.flatMap((step) => (step.kind === 'move' ? keysOf(step).map((key) => [key, step]) : [])))
   const passedSpares = input.spares.filter(
     ({ hasPassed, isRebooting, key }) => hasPassed && !isRebooting && !interrupted.has(key),
   ).length
@@ -101,7 +101,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   const tryToAdmit = (candidate: Candidate): StepWait | undefined => {
     const { instance, step } = candidate
     if (input.steps.length + admitted.length >= stepsMax) return { kind: 'step-limit', count: stepsMax }
-    if (moving.has(instance.key)) return { kind: 'companion', unit: instance.unit.name }
+    if (waitsForMove(candidate, moves.get(instance.key))) return { kind: 'companion', unit: instance.unit.name }
     const own = isDown(instance) ? undefined : (holdWait ?? objection(group, [instance], candidate))
     if (own !== undefined) return own
     const interrupts = interruptedUnits(round, instance, step)
@@ -133,6 +133,13 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   }
   return { admitted, waitsFor, wakeAtMs }
 }
+
+/**
+ * Whether a candidate waits for the move that takes its instance along. An update or a restart waits only until the
+ * instance has left: the move has no deadline while `StartAfter=` holds its unit, and may depend on that very step.
+ */
+const waitsForMove = ({ instance, step }: Candidate, move: Step | undefined): boolean =>
+  move !== undefined && (instance.machine === move.machine || step.kind === 'move' || step.kind === 'transfer')
 
 /** Why an instance of a ledger is away; `undefined` if the ledger has no such instance. */
 export function blockerIn(round: Round, { instances, inStep }: Ledger, key: string): Blocker | undefined {
