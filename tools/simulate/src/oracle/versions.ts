@@ -19,7 +19,7 @@ export async function checkVersions(observation: Observation, command: Command):
   const own = observation.processes.filter(({ unit }) => observation.foldersOf(unit).includes(folder))
   const application = await queryApplication(observation, folder)
   if (application === undefined || application.newest.atMs < startMs || !ranAlone(observation, command)) return
-  if (application.state === 'done') await checkAccepted(observation, application, own)
+  if (application.state === 'done') await checkAccepted(observation, command, application, own)
   else if (!failsForItsCondition(command, application)) checkRejected(observation, application, own)
 }
 
@@ -39,6 +39,7 @@ async function queryDoneMs(observation: Observation, application: string, revisi
 
 async function checkAccepted(
   observation: Observation,
+  { files }: Command,
   { name, newest, good }: ApplicationReport,
   processes: readonly Process[],
 ): Promise<void> {
@@ -47,9 +48,14 @@ async function checkAccepted(
     commandsSince(observation, startMs, 'apply', 'start').some((update) => update.startMs < startMs),
   )
   if (wasCutShort && good !== newest.number) return
+  // The version of an interrupted update may also start for the first time after this commit.
+  const isApplied = ({ unit, flags }: Process): boolean =>
+    [...files].some(([path, file]) => stemOf(path) === stemOf(unit) && file['version'] === flags.version?.toString())
   const isNew = ({ flags }: Process): boolean =>
     processes.every((each) => each.flags.version !== flags.version || each.startMs >= newest.atMs)
-  const all = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))
+  const all = processes.filter(
+    (each) => each.flags.crash !== undefined && each.status === 4 && isApplied(each) && isNew(each),
+  )
   if (all.length === 0) return
   // `apply` outlasts the update while its spare drains. A crash in that time belongs to the revision's probation.
   const doneMs = await queryDoneMs(observation, name, newest.number)
