@@ -37,6 +37,10 @@ it('a companion is rolled back while StartAfter= holds the unit that it has move
   expect((await simulateRollout(249_785_412)).violation).toBeUndefined()
 })
 
+it('a leader that takes over without a gap plans everything', async () => {
+  expect((await simulateRollout(369_493_367)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

@@ -84,6 +84,8 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
   function stepDown(gapMs: number): void {
     current = undefined
     takeoverAtMs = timeline.nowMs + gapMs
+    // Without a gap, the next leadership begins before the timer fires.
+    wakeAll()
     timeline.after(gapMs, wakeAll)
   }
 
