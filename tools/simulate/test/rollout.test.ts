@@ -41,6 +41,12 @@ it('a leader that takes over without a gap plans everything', async () => {
   expect((await simulateRollout(369_493_367)).violation).toBeUndefined()
 })
 
+it('a rollback waits for a spare that a broken database holds', async () => {
+  const { violation, reached } = await simulateRollout(510_005_291)
+  expect(violation).toBeUndefined()
+  expect(reached).toContain('waiting')
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

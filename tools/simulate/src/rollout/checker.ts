@@ -244,9 +244,16 @@ export function createChecker(world: World, shape: Shape) {
       const view = world.view()
       const state = applicationOf(view)?.state
       if (!this.hasEnded()) {
-        const reason = [...view.records.steps.values()].find(({ waitsFor }) => waitsFor !== undefined)?.waitsFor
-        if (reason === undefined) violated('every run ends, or waits with a reason', `${state} without one`)
-        if (!mayWait) violated('without faults, every update ends', `${state}: ${JSON.stringify(reason)}`)
+        const reasons = [...view.records.steps.values()].flatMap(({ waitsFor }) => waitsFor ?? [])
+        if (reasons.length === 0) violated('every run ends, or waits with a reason', `${state} without one`)
+        // A bad version of the database is not rolled back, and `StartAfter=` holds new instances until it is replaced.
+        const database = view.units.get('db.service')
+        const isDatabaseBroken = database !== undefined && !isGood(versionOf(database.text))
+        const reason = reasons.find(
+          (each) => !(isDatabaseBroken && 'blocker' in each && each.blocker?.state === 'held'),
+        )
+        if (!mayWait && reason !== undefined)
+          violated('without faults, every update ends', `${state}: ${JSON.stringify(reason)}`)
         world.reached.add('waiting')
       }
       // The delayed write of a deposed leader can leave an object without a target state, which no machine loads.
