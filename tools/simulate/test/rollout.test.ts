@@ -47,6 +47,10 @@ it('a rollback waits for a spare that a broken database holds', async () => {
   expect(reached).toContain('waiting')
 })
 
+it('the spares of an application that is being destroyed count as instances', async () => {
+  expect((await simulateRollout(510_013_399)).violation).toBeUndefined()
+})
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

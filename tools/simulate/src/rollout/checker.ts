@@ -72,7 +72,8 @@ export function createChecker(world: World, shape: Shape) {
         (step.interrupts ?? []).includes(unit)
 
   function checkBudget(view: ClusterView, group: string, { steps, begun }: WrittenSteps, step: Step): void {
-    const count = countOf(view)
+    // An application that is being destroyed has no count any more, so its spares are ordinary instances.
+    const count = applicationOf(view)?.state === 'destroying' ? Infinity : countOf(view)
     const all = [...view.units.values()]
       .filter(({ name, targetState }) => templateOf(name) === group && targetState === 'launched')
       .flatMap(({ name: unit, machine, requirements }): readonly Instance[] =>
