@@ -22,8 +22,8 @@ export function createPortAllocator(seed: string) {
   /** Returns false if another unit or another process has reserved the port. */
   async function reserve(unit: string, port: number): Promise<boolean> {
     const lock = createServer((socket) => socket.destroy()).unref()
-    // Padded to the full length of an address, which only some versions of Node.js do by themselves.
-    lock.listen(`\0fleet-port-${port}`.padEnd(107, '_'))
+    // Fills all of `sun_path`: Node 20 pads a shorter name with NUL, which is another address than that of later versions.
+    lock.listen(`\0fleet-port-${port}`.padEnd(108, '_'))
     if (await isAddressInUse(lock)) return false
     reserved.set(port, { unit, lock })
     return true

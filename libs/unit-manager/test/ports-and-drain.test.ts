@@ -1,5 +1,6 @@
 /** What the unit directory adds to a service for `Port=` and `DrainSec=`. */
 import { spawnSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
@@ -76,6 +77,14 @@ it('an automatic port is not one that another manager has reserved, or that a pr
   onTestFinished(() => void server.close())
   await once(server, 'listening')
   expect(await assign(one)).not.toBe(first)
+})
+
+it('reserves a port at an address that is the same under every version of Node', async () => {
+  const allocator = createPortAllocator(randomUUID())
+  onTestFinished(() => allocator.keep('web.service', {}))
+  const { main } = await allocator.assign('web.service', [{ name: 'main', port: 'auto', protocol: 'tcp' }], {})
+  // The kernel shows each NUL of an abstract name as "@". A name that fills `sun_path` leaves nothing to pad.
+  expect(await readFile('/proc/net/unix', 'utf8')).toContain(` ${`@fleet-port-${main}`.padEnd(108, '_')}\n`)
 })
 
 it("the drain comes before the unit's own stop commands and those of its container", async () => {
