@@ -1,8 +1,11 @@
 /** Finds free TCP ports for test programs that need their port number before they start. */
 import { createServer, type ListenOptions, type Server } from 'node:net'
 
-/** A range below the kernel's ephemeral ports, so that no outgoing connection takes a port between check and use. */
-const [first, count] = [10_000, 22_000]
+/**
+ * Below the ports of `Port=auto` and the kernel's ephemeral ports. A unit or an outgoing connection would otherwise take
+ * a port before its program listens, or while that program is down.
+ */
+const [first, count] = [10_000, 10_000]
 /** Parallel test processes have neighbouring PIDs; each starts its search at a different port. */
 let next = process.pid * 64
 
@@ -19,7 +22,7 @@ export async function freePort(address = '127.0.0.1'): Promise<number> {
 /** The first of three consecutive free ports, as `fleetctl cluster init` needs them. */
 export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
   for (let tries = 0; tries < count; tries += 1) {
-    const port = first + ((next + 1) % count)
+    const port = first + ((next + 1) % (count - 2))
     // Reserve all three before awaiting, because other callers may search for ports meanwhile.
     next += 3
     const areFree = await Promise.all([port, port + 1, port + 2].map((one) => isFree(one, address)))
@@ -29,13 +32,12 @@ export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
 }
 
 async function isFree(port: number, host: string): Promise<boolean> {
-  // Skip these ports: recorded test scripts expect connections to them to be refused.
-  if (port >= 21_990 && port <= 21_999) return false
   // `fetch` and browsers refuse to connect to this one (Fetch standard, "Port blocking"). The list has no higher port.
   if (port === 10_080) return false
   // A program may take seconds to listen. An abstract Unix socket reserves the port against other tests until this
-  // process exits.
-  if (process.platform === 'linux' && !(await listen({ path: `\0cluster-test-port-${port}` }))?.unref()) return false
+  // process exits. Its name fills `sun_path`, because Node 20 and later versions pad a shorter one differently.
+  const path = `\0cluster-test-port-${port}`.padEnd(108, '_')
+  if (process.platform === 'linux' && !(await listen({ path }))?.unref()) return false
   const server = await listen({ port, host })
   return server !== undefined && new Promise((resolve) => server.close(() => resolve(true)))
 }
