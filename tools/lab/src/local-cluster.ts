@@ -388,8 +388,12 @@ function start(
   }
 }
 
-/** Polls `look` until it returns true. Throws at once if the daemon exits. */
-async function untilUp(
+/**
+ * Polls `look` until it returns true.
+ *
+ * @throws LabError `lab/command-failed` as soon as the daemon exits, or `lab/timeout`; both quote the daemon's log
+ */
+export async function untilUp(
   look: () => Promise<boolean>,
   what: string,
   started: StartedDaemon,
@@ -400,10 +404,11 @@ async function untilUp(
     timeoutMs: 60_000,
     everyMs: 25,
     is: (state) => state !== 'not yet',
+    hint: () => readLogTail(started.logPath),
     signal,
   })
   if (seen === 'up') return
-  throw new LabError('lab/command-failed', `${started.what} ended at once`, { hint: readLogTail(started.logPath) })
+  throw new LabError('lab/command-failed', `${started.what} has exited`, { hint: readLogTail(started.logPath) })
 }
 
 /** The last lines of a log, to quote in an error, because the log file is deleted with the cluster's folder. */

@@ -19,9 +19,9 @@ import {
   readLogTail,
   restartMachine,
   startedAtMs,
+  untilUp,
 } from './local-cluster.ts'
 import { streamProgress } from './progress.ts'
-import { until } from './until.ts'
 
 export type LocalDemoOptions = DemoOptions & {
   /** The cluster's folder. The caller takes the cluster down. */
@@ -81,13 +81,10 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     },
     bringBack: async (machine) => {
       returned = machine
-      restartMachine(cluster, machine, programs)
+      const started = restartMachine(cluster, machine, programs)
       const witness = machines.find(isUp) ?? machine
-      await until(() => listedMachines(witness), {
-        what: `${machine.name} among the machines`,
-        is: ({ length }) => length === machines.length,
-        signal,
-      })
+      const isListed = async () => (await listedMachines(witness)).length === machines.length
+      await untilUp(isListed, `${machine.name} among the machines`, started, signal)
       gone.delete(machine)
     },
     words: {

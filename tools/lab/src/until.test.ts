@@ -17,10 +17,12 @@ it('tells at the end what was seen last', async () => {
     timeoutMs: 0,
     everyMs: 0,
     is: (s) => s === 'active',
+    hint: () => 'the end of its log',
   })
   await expect(waiting).rejects.toMatchObject({
     code: 'lab/timeout',
     message: expect.stringMatching(/a\.service active.*last seen: inactive/),
+    hint: 'the end of its log',
   })
 })
 

@@ -13,6 +13,8 @@ export type UntilOptions<T> = {
   readonly everyMs?: number | undefined
   /** Whether the value is the one waited for. If it throws, `until` rejects with that error. */
   readonly is: (value: T) => boolean
+  /** The hint of the timeout error, such as the end of a log. */
+  readonly hint?: (() => string) | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -23,7 +25,7 @@ export type UntilOptions<T> = {
  * @throws LabError `lab/timeout` that shows the last thing seen
  */
 export async function until<T>(look: () => Promise<T> | T, options: UntilOptions<T>): Promise<T> {
-  const { what, timeoutMs = 180_000, everyMs, is, signal } = options
+  const { what, timeoutMs = 180_000, everyMs, is, hint, signal } = options
   const startMs = performance.now()
   let last: Seen<T>
   for (;;) {
@@ -36,6 +38,7 @@ export async function until<T>(look: () => Promise<T> | T, options: UntilOptions
     await delay(pauseMs, undefined, signal === undefined ? {} : { signal })
   }
   throw new LabError('lab/timeout', `${what}: not within ${timeoutMs / 1000} s; last seen: ${render(last)}`, {
+    hint: hint?.(),
     cause: last.kind === 'failure' ? last.error : undefined,
   })
 }
