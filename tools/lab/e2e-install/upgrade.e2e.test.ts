@@ -140,7 +140,9 @@ afterAll(() => cluster?.[Symbol.asyncDispose]())
 
 beforeEach(({ onTestFailed }) => {
   onTestFailed(async () => {
-    const script = 'fleetctl status; fleetctl list-units; fleetctl names; journalctl -q -u fleetd -t cluster -n 30'
+    // Two calls, because journalctl prints only the entries that match both a unit and an identifier.
+    const script = `fleetctl status; fleetctl list-units; fleetctl names
+      journalctl -q -o short-precise -u fleetd -n 150; journalctl -q -o short-precise -t cluster`
     for (const machine of machines) console.error(machine, await sh(machine, `set +e; ${script}; :`).catch(String))
   })
 })
