@@ -12,6 +12,7 @@ export {
   lockDirectory,
   lockSubdirectory,
   readLockHolder,
+  withDirectoryLock,
 } from './lock-directory.ts'
 export { createSecretSetDirectory } from './secret-set-directory.ts'
 export { ensureVolatileDirectory } from './volatile-directory.ts'

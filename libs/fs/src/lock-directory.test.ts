@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assert } from '@cluster/prelude/internal'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { lockDirectory, readLockHolder } from './lock-directory.ts'
+import { lockDirectory, readLockHolder, withDirectoryLock } from './lock-directory.ts'
 
 let directory = ''
 beforeEach(() => {
@@ -27,4 +27,19 @@ it('can be released after the directory was deleted', () => {
   assert(lock.ok, 'a new directory is not locked')
   rmSync(directory, { recursive: true })
   expect(lock.value.release).not.toThrow()
+})
+
+it('waits for the holder before it runs a function, and releases the lock if that fails', async () => {
+  const lock = lockDirectory(directory)
+  assert(lock.ok, 'a new directory is not locked')
+  const events: string[] = []
+  const waiting = withDirectoryLock(directory, async () => {
+    events.push(readLockHolder(directory) === undefined ? 'ran without the lock' : 'ran')
+    throw new Error('no space')
+  })
+  events.push('released')
+  lock.value.release()
+  await expect(waiting).rejects.toThrow('no space')
+  expect(events).toEqual(['released', 'ran'])
+  expect(await withDirectoryLock(directory, async () => 7)).toEqual({ ok: true, value: 7 })
 })

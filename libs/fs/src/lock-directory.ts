@@ -32,6 +32,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { err, ok, type Result } from '@cluster/prelude'
 import { errnoOf, tryOrUndefined } from '@cluster/prelude/internal'
 
@@ -69,6 +70,8 @@ type Holder = {
 }
 
 const attemptsMax = 100
+const retryIntervalMs = 50
+const waitMaxMs = 10_000
 
 /** The subdirectory that holds the lock files of a directory. */
 export const lockSubdirectory = (directory: string): string => join(directory, 'lock')
@@ -103,6 +106,30 @@ export function lockDirectory(directory: string, label?: string): Result<Directo
     throw error
   } finally {
     remove(draft)
+  }
+}
+
+/**
+ * Runs `work` with the lock of `directory`, for which it waits up to 10 seconds. The lock is not reentrant.
+ *
+ * @returns the result of `work`, or the last conflict if `work` has not run
+ * @throws the system's error, or that of `work`
+ */
+export async function withDirectoryLock<Value>(
+  directory: string,
+  work: () => Promise<Value>,
+): Promise<Result<Value, LockConflict>> {
+  const deadlineMs = performance.now() + waitMaxMs
+  let lock = lockDirectory(directory)
+  while (!lock.ok) {
+    if (performance.now() >= deadlineMs) return lock
+    await setTimeout(retryIntervalMs)
+    lock = lockDirectory(directory)
+  }
+  try {
+    return ok(await work())
+  } finally {
+    lock.value.release()
   }
 }
 

@@ -2,9 +2,8 @@
 
 import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
 import type { FleetSession } from '@cluster/fleet-api/remote'
-import { ensureDirectory, lockDirectory, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectory, withDirectoryLock, writeFileAtomic } from '@cluster/fs'
 import { systemErrorCode } from '@cluster/http/internal'
 import * as v from 'valibot'
 import { FleetctlError, settingsError } from '../print/messages.ts'
@@ -55,9 +54,6 @@ export function readContexts(path: string): Contexts {
 export const isExposed = (path: string): boolean =>
   ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0
 
-const lockRetryMs = 50
-const lockAttemptsMax = 200
-
 /**
  * Replaces the file atomically. A lock keeps concurrent commands from undoing each other's changes.
  *
@@ -66,20 +62,12 @@ const lockAttemptsMax = 200
 export async function updateContexts(path: string, change: (before: Contexts) => Contexts): Promise<void> {
   try {
     ensureDirectory(dirname(path), 0o700)
-    let lock = lockDirectory(dirname(path))
-    for (let attempt = 1; !lock.ok; attempt++) {
-      if (attempt === lockAttemptsMax)
-        throw settingsError(`${path} is locked by another fleetctl`, 'let that one finish, or end it')
-      await setTimeout(lockRetryMs)
-      lock = lockDirectory(dirname(path))
-    }
-    try {
+    const written = await withDirectoryLock(dirname(path), async () => {
       const { current, contexts } = change(readContexts(path))
       const text = `${JSON.stringify({ version: 1, current, contexts }, undefined, 2)}\n`
       await writeFileAtomic(path, text, { mode: 0o600, fsync: true })
-    } finally {
-      lock.value.release()
-    }
+    })
+    if (!written.ok) throw settingsError(`${path} is locked by another fleetctl`, 'let that one finish, or end it')
   } catch (cause) {
     if (!/^E[A-Z]+$/.test(systemErrorCode(cause) ?? '')) throw cause
     const hint = 'check the owner of the directory and the free space, or set XDG_CONFIG_HOME to another directory'
