@@ -6,6 +6,8 @@ export type TrustErrorCode =
   | 'trust/not-joined'
   /** A file of the trust directory cannot be used, and the machine cannot repair it. */
   | 'trust/damaged-file'
+  /** Another process holds the lock of the trust directory, and has not released it in time. */
+  | 'trust/locked'
   /** The join endpoint is not the one that the token names, has failed, or cannot be reached in both directions. */
   | 'trust/join-failed'
   /** The host of the join endpoint is up, and nothing listens on the port. */

@@ -31,6 +31,8 @@ export type MachineCredentialStorage = {
   readonly pathOf?: ((part: keyof MachineCredentials | 'key') => string) | undefined
   /** Replaces one part of the credentials. */
   readonly write: (part: keyof MachineCredentials, pem: string) => Promise<void>
+  /** Runs `work` while nobody else writes the credentials. A storage with a single writer does not need it. */
+  readonly withLock?: (<Value>(work: () => Promise<Value>) => Promise<Value>) | undefined
   /** The fingerprints of every CA that has been written here, and of their predecessors, oldest first. */
   readonly readCaHistory?: (() => Promise<readonly string[]>) | undefined
   /** This member's copy of the CA; `undefined` if it has none. */

@@ -19,6 +19,7 @@ import { parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentialStorage, type MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
+import { withTrustLock } from './trust-lock.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 import { resolveTrustDirectoryPaths, type TrustDirectoryPaths } from './trust-paths.ts'
 import { copyPathOf, repairTrustDirectory, writeWithCopy } from './trust-repair.ts'
@@ -60,6 +61,7 @@ export function createFileCredentialStorage(files: TrustDirectoryPaths): Machine
       if (part === 'authorities' && existsSync(files.caFile)) await writeCaHistory(files, await readCaHistory())
       await writeWithCopy(paths[part], pem)
     },
+    withLock: (work) => withTrustLock(files, work),
     readCaHistory,
     readAuthority: async () =>
       existsSync(authorityFile) ? parseRecord(localAuthoritySchema, await readFile(authorityFile, 'utf8')) : undefined,
@@ -104,24 +106,30 @@ export const peekMachineCsr = (machine: string, files: TrustDirectoryPaths): Pro
 export const peekNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
   peekKeyFile(machine, `${keyFile}.next`)
 
-/** Stores the credentials that a machine received for a key, and the fingerprints of the cluster's former CAs. */
+/**
+ * Stores the credentials that a machine received for a key, and the fingerprints of the cluster's former CAs.
+ *
+ * @throws `trust/locked`
+ */
 export async function writeMachineCredentials(
   files: TrustDirectoryPaths,
   { certificate, authorities, revoked, caHistory = [] }: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
   { keyFile }: Pick<MachineKey, 'keyFile'> = files,
 ): Promise<void> {
   const storage = createFileCredentialStorage(files)
-  const own = (await readCaFingerprints(files)).history
-  const given = [...caHistory, ...fingerprintsIn(authorities)]
-  await storage.write('authorities', authorities)
-  // A machine that moves to another cluster forgets the CAs of the one that it leaves.
-  await writeCaHistory(files, mergeCaHistories(given.some((one) => own.includes(one)) ? own : [], given))
-  await storage.write('revoked', revoked)
-  // The CAs are appended, because joining machines compare their fingerprints with the token.
-  await storage.write('certificate', certificate + authorities)
-  if (keyFile === files.keyFile) return
-  await rm(files.authorityFile, { force: true })
-  await rename(keyFile, files.keyFile)
+  await withTrustLock(files, async () => {
+    const own = (await readCaFingerprints(files)).history
+    const given = [...caHistory, ...fingerprintsIn(authorities)]
+    await storage.write('authorities', authorities)
+    // A machine that moves to another cluster forgets the CAs of the one that it leaves.
+    await writeCaHistory(files, mergeCaHistories(given.some((one) => own.includes(one)) ? own : [], given))
+    await storage.write('revoked', revoked)
+    // The CAs are appended, because joining machines compare their fingerprints with the token.
+    await storage.write('certificate', certificate + authorities)
+    if (keyFile === files.keyFile) return
+    await rm(files.authorityFile, { force: true })
+    await rename(keyFile, files.keyFile)
+  })
 }
 
 /**
@@ -151,17 +159,20 @@ export async function readLocalKeyring(files: TrustDirectoryPaths): Promise<Keyr
   return local && (await openKeyring(local.ca, await readMachineKey(storage)))
 }
 
-/** Gives a member a certificate for a new address, without the store. @throws `trust/no-key` */
+/** Gives a member a certificate for a new address, without the store. @throws `trust/no-key`, `trust/locked` */
 export async function readdressMember(files: TrustDirectoryPaths, address: string, nowMs: number): Promise<void> {
   const storage = createFileCredentialStorage(files)
-  const [keyring, { certificate, authorities }] = [await readLocalKeyring(files), await readMachineCredentials(storage)]
-  const lifetimeMs = Math.max(+certificate.notAfter - nowMs, 24 * 3_600_000)
-  const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }, address))
-  if (interim === undefined) {
-    const hint = 'run "fleetctl token create --store" on another member, and paste its line here'
-    throw new TrustError('trust/no-key', `${files.authorityFile} does not have the key of the cluster's CA`, { hint })
-  }
-  await storage.write('certificate', joinPem([interim, ...authorities]))
+  await withTrustLock(files, async () => {
+    const keyring = await readLocalKeyring(files)
+    const { certificate, authorities } = await readMachineCredentials(storage)
+    const lifetimeMs = Math.max(+certificate.notAfter - nowMs, 24 * 3_600_000)
+    const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }, address))
+    if (interim === undefined) {
+      const hint = 'run "fleetctl token create --store" on another member, and paste its line here'
+      throw new TrustError('trust/no-key', `${files.authorityFile} does not have the key of the cluster's CA`, { hint })
+    }
+    await storage.write('certificate', joinPem([interim, ...authorities]))
+  })
 }
 
 /**
@@ -188,7 +199,7 @@ export async function isTokenForOtherCluster(
  * Checks a trust directory, mends what it can, and returns its trust manager. With `address`, a member whose certificate
  * and its copy are damaged issues itself one for that address.
  *
- * @throws `trust/not-joined`, `trust/damaged-file`
+ * @throws `trust/not-joined`, `trust/damaged-file`, `trust/locked`
  */
 export async function openTrustManager(
   directory: string,

@@ -21,7 +21,7 @@ import {
 } from './machine-trust.ts'
 import type { TrustStore } from './records.ts'
 import { renderReport } from './report.ts'
-import type { MachineCredentialStorage } from './storage.ts'
+import type { LocalAuthority, MachineCredentialStorage } from './storage.ts'
 
 const retryIntervalMs = 1000
 /** The loop interval only drives the checks for expiry and of the address: updates in the store wake the loop at once. */
@@ -110,32 +110,51 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
 
 type Apply = (update: TrustUpdate) => Promise<ParsedMachineCredentials>
 
-/** Applies updates one at a time. Each rereads the files, because "fleetctl cluster join" also writes them. */
+/** The effect of an update. `authority` is the member's copy of the CA, if it has issued an interim certificate. */
+type Change = {
+  readonly held: ParsedMachineCredentials
+  readonly next: ParsedMachineCredentials
+  readonly authority?: LocalAuthority
+}
+
+const pemOf = ({ certificate, authorities, revocationLists }: ParsedMachineCredentials): string =>
+  joinPem([certificate, ...authorities, ...revocationLists])
+
+/**
+ * Applies updates one at a time. Each rereads the files, because fleetctl also writes them. One that changes something
+ * reads them again under the lock, so that the renewal of a former certificate cannot replace the one from fleetctl.
+ */
 function createUpdater(options: TrustManagerOptions): Apply {
   const { storage, lifetimeMs, clock, log } = options
+  const { withLock = (work) => work() } = storage
   const warnOfExpiry = createExpiryWarning(options)
-  const interimFor = async ({ certificate }: ParsedMachineCredentials): Promise<TrustUpdate> => {
+  const planChange = async (held: ParsedMachineCredentials, update: TrustUpdate): Promise<Change> => {
     const nowMs = clock.nowMs()
+    const updated = applyTrustUpdate(held, update, new Date(nowMs))
+    const { certificate } = updated
     const local =
       +certificate.notBefore <= nowMs && nowMs < +certificate.notAfter ? undefined : await storage.readAuthority()
     const keyring = local && (await openKeyring(local.ca, await readMachineKey(storage)))
     const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }))
-    if (local === undefined || interim === undefined) return {}
-    await storage.writeAuthority({ ...local, isInterim: true })
-    return { certificate: interim.pem }
+    if (local === undefined || interim === undefined) return { held, next: updated }
+    const next = applyTrustUpdate(updated, { certificate: interim.pem }, new Date(nowMs))
+    return { held, next, authority: { ...local, isInterim: true } }
+  }
+  const write: Apply = async (update) => {
+    const change = await planChange(await readMachineCredentials(storage), update)
+    await writeChange(storage, change, log)
+    return change.next
   }
   const apply: Apply = async (update) => {
-    const now = new Date(clock.nowMs())
     const held = await readMachineCredentials(storage).catch(async (error: unknown) => {
       if (options.repair === undefined) throw error
       await options.repair()
       return await readMachineCredentials(storage)
     })
-    const updated = applyTrustUpdate(held, update, now)
-    const next = applyTrustUpdate(updated, await interimFor(updated), now)
-    await writeChanges(storage, held, next, log)
-    warnOfExpiry(next)
-    return next
+    const { next } = await planChange(held, update)
+    const current = pemOf(next) === pemOf(held) ? held : await withLock(() => write(update))
+    warnOfExpiry(current)
+    return current
   }
   const oneAtATime = createSerialQueue()
   return (update) => oneAtATime(() => apply(update))
@@ -187,13 +206,9 @@ async function followUpdates(
 }
 
 /** Writes certificate, CAs and CRLs in an order that keeps them consistent if listeners reload or power fails. */
-async function writeChanges(
-  storage: MachineCredentialStorage,
-  held: ParsedMachineCredentials,
-  next: ParsedMachineCredentials,
-  log: Logger,
-) {
+async function writeChange(storage: MachineCredentialStorage, { held, next, authority }: Change, log: Logger) {
   const { certificate, authorities, revocationLists } = next
+  if (authority !== undefined) await storage.writeAuthority(authority)
   if (certificate !== held.certificate) {
     // The CA is appended, because joining machines compare its fingerprint with their token.
     const issuers = authorities.filter((one) => isIssuedBy(certificate, one))

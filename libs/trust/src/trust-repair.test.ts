@@ -1,11 +1,19 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lockDirectory, lockSubdirectory } from '@cluster/fs'
 import { seededRandom, silentLogger } from '@cluster/prelude'
+import { assert } from '@cluster/prelude/internal'
 import { createManualClock } from '@cluster/testing'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { readMachineCredentials } from './machine-trust.ts'
-import { createFileCredentialStorage, createMachineCsr, foundCluster, openTrustManager } from './trust-directory.ts'
+import {
+  createFileCredentialStorage,
+  createMachineCsr,
+  foundCluster,
+  openTrustManager,
+  readdressMember,
+} from './trust-directory.ts'
 import { resolveTrustDirectoryPaths } from './trust-paths.ts'
 import { checkTrustDirectory } from './trust-repair.ts'
 
@@ -20,9 +28,14 @@ async function damage(...names: readonly string[]) {
   const texts = () => [files.certFile, files.caFile, files.crlFile].map((path) => readFileSync(path, 'utf8'))
   const before = texts()
   for (const name of names) writeFileSync(join(directory, name), '')
-  const clock = { ...createManualClock(), nowMs: () => nowMs }
-  const options = { machine: 'm1', hostName: 'm1', address: '10.0.0.1', lifetimeMs: 1e9, clock }
-  const open = () => openTrustManager(directory, { ...options, random: seededRandom(1), log: silentLogger })
+  const options = { machine: 'm1', hostName: 'm1', address: '10.0.0.1', lifetimeMs: 1e9 }
+  const open = (atMs = nowMs) =>
+    openTrustManager(directory, {
+      ...options,
+      clock: { ...createManualClock(), nowMs: () => atMs },
+      random: seededRandom(1),
+      log: silentLogger,
+    })
   const check = (atMs = nowMs) => checkTrustDirectory(files, { isMember: true, nowMs: atMs })
   return { directory, files, before, texts, open, check }
 }
@@ -74,4 +87,44 @@ it("the check finds a member's damaged copy of the CA, and a clock that is far o
     { path: files.certFile, hint: expect.stringContaining('compare the clocks') },
     { path: files.authorityFile },
   ])
+})
+
+/** Holds the lock of a directory until the test ends. Those who wait for it reach their timeout at the second attempt. */
+function holdLock(directory: string): void {
+  const lock = lockDirectory(directory)
+  assert(lock.ok, 'nobody else has the lock')
+  let elapsedMs = 0
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => (elapsedMs += 6000))
+  onTestFinished(() => {
+    now.mockRestore()
+    lock.value.release()
+  })
+}
+
+it('while another process has the lock, no writer changes the credentials, and the error names that process', async () => {
+  const { directory, files, before, texts, open } = await damage()
+  holdLock(directory)
+  const locked = { code: 'trust/locked', message: `${directory} is locked by process ${process.pid}` }
+  await expect(readdressMember(files, '10.9.0.1', nowMs)).rejects.toMatchObject(locked)
+  await expect(foundCluster(files, { machine: 'm1', address: '10.9.0.1', nowMs })).rejects.toMatchObject(locked)
+  // The certificate has expired by then, so the member tries to store an interim one.
+  await open(nowMs + 400 * 86_400_000)
+  expect(texts()).toEqual(before)
+  writeFileSync(files.certFile, '')
+  await expect(open()).rejects.toMatchObject(locked)
+  expect(texts()[0]).toBe('')
+})
+
+it('a machine whose credentials are current starts without the lock, even if a copy is out of date', async () => {
+  const { directory, open } = await damage('ca.crl.copy')
+  holdLock(directory)
+  await expect(open()).resolves.toBeDefined()
+})
+
+it('a machine with nothing to write does not take the lock', async () => {
+  const { directory, open } = await damage()
+  const lockFiles = () => readdirSync(lockSubdirectory(directory))
+  const before = lockFiles()
+  await open()
+  expect(lockFiles()).toEqual(before)
 })

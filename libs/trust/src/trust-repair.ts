@@ -4,6 +4,7 @@
  */
 import { createPublicKey, type KeyObject } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { writeFileAtomic } from '@cluster/fs'
 import { createCsr, isIssuedBy, readCertificate, readCertificates, readKey, readRevocationLists } from '@cluster/pki'
 import { isCrlIssuedBy, joinPem } from '@cluster/pki/internal'
@@ -14,6 +15,7 @@ import { type IssueTime, issueForRequest } from './issue.ts'
 import { type Keyring, openKeyring } from './keyring.ts'
 import { parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentials } from './storage.ts'
+import { withTrustLock } from './trust-lock.ts'
 import type { TrustDirectoryPaths } from './trust-paths.ts'
 
 /** A file of a trust directory that cannot be used. `message` names it. */
@@ -139,8 +141,18 @@ export type TrustRepairOptions = IssueTime & {
   readonly log: Logger
 }
 
-/** Mends the public files, and brings their copies up to date. @throws `trust/damaged-file` */
+/** Mends the public files, and brings their copies up to date. @throws `trust/damaged-file`, `trust/locked` */
 export async function repairTrustDirectory(files: TrustDirectoryPaths, options: TrustRepairOptions): Promise<void> {
+  const found = await examine(files)
+  if (found.kind === 'good' && isDeepStrictEqual(found.texts, await readParts(files, copyPathOf))) return
+  // Files that another process is replacing do not fit each other, so they are examined again under the lock.
+  await withTrustLock(files, () => mend(files, options)).catch((error: unknown) => {
+    // Only copies were out of date. A full disk must not keep fleetd from starting.
+    if (found.kind !== 'good') throw error
+  })
+}
+
+async function mend(files: TrustDirectoryPaths, options: TrustRepairOptions): Promise<void> {
   const { machine, address, log } = options
   const found = await examine(files)
   if (found.kind === 'lost') throw new TrustError('trust/damaged-file', found.problem.message, found.problem)
@@ -162,5 +174,5 @@ export async function repairTrustDirectory(files: TrustDirectoryPaths, options: 
   if (found.kind === 'good') return
   log.warn('a damaged file was mended', { problem: found.problem.message })
   // The new certificate may have hidden a second damaged file.
-  if (found.issuer !== undefined) await repairTrustDirectory(files, { ...options, address: undefined })
+  if (found.issuer !== undefined) await mend(files, { ...options, address: undefined })
 }

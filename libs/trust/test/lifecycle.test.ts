@@ -2,9 +2,11 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 
 import { join } from 'node:path'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
-import { applyTrustUpdate, type TrustUpdate } from '@cluster/trust'
+import { createModelKv } from '@cluster/testing'
+import { applyTrustUpdate, createTrustManager, type TrustUpdate } from '@cluster/trust'
 import { isTokenForOtherCluster, readdressMember } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
+import { withTrustLock } from '../src/trust-lock.ts'
 import { createTestCluster, dayMs, prefix, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'
 
 const serialsOf = (machines: readonly TestMachine[]) => Promise.all(machines.map(({ serial }) => serial()))
@@ -168,6 +170,36 @@ it('an agent is still renewed after a clone of it got a certificate for another 
   await renewed([original], () => clone.join(first.member, undefined, '10.9.0.1'))
   await cluster.settle(first)
   expect((await cluster.status(first)).certificates[0]?.address).toBe('10.0.0.2')
+})
+
+it('an agent keeps the certificate for a new address that arrives while it installs a renewal', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const agent = await cluster.add('a', 'agent', first.member)
+  // The test offers the first certificate again, in a store of its own, as a renewal for the former address.
+  const kv = createModelKv()
+  await kv.put(`${prefix}/news/certificate-a`, (await agent.held()).certificate.pem)
+  await renewed([agent], first.authority.renewAll)
+  await agent.stop()
+  const stopping = new AbortController()
+  const { storage } = agent
+  const readdress = async () => {
+    if (stopping.signal.aborted) return
+    stopping.abort()
+    await agent.join(first.member, undefined, '10.9.0.1')
+  }
+  const manager = await createTrustManager({
+    ...agent.managerOptions(),
+    storage: {
+      ...storage,
+      withLock: (work) => readdress().then(() => withTrustLock(agent.files, work)),
+      write: (part, pem) => readdress().then(() => storage.write(part, pem)),
+    },
+  })
+  await manager.run({ kv, prefix }, stopping.signal)
+  expect((await agent.held()).certificate.extensions.subjectAltName[0]?.value).toBe('10.9.0.1')
+  await agent.start({ isMember: false })
+  await until(async () => (await cluster.status(first)).certificates[0]?.address === '10.9.0.1')
 })
 
 it('a member with an interim certificate takes a token of a CA that it has missed', async () => {

@@ -75,10 +75,9 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
       authorities: readCertificates(await storage.read('authorities')),
       revocationLists: readRevocationLists(await storage.read('revoked')),
     })
-    const openManager = (skewMs = 0) => {
+    const managerOptions = (skewMs = 0) => {
       const services = { clock: hurriedClock(() => time.nowMs + skewMs), random: seededRandom(1), log: silentLogger }
-      const common = { machine: id, hostName: `host-${id}`, lifetimeMs, ...services }
-      return { common, opened: openTrustManager(directory, common) }
+      return { machine: id, hostName: `host-${id}`, lifetimeMs, ...services }
     }
     return {
       id,
@@ -86,7 +85,8 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
       files,
       storage,
       held,
-      openManager: (skewMs = 0) => openManager(skewMs).opened,
+      managerOptions,
+      openManager: (skewMs = 0) => openTrustManager(directory, managerOptions(skewMs)),
       serial: async () => (await held()).certificate.serial,
       /** The errors that this machine finds in the certificate of another. */
       async refusalsOf(other: { readonly held: typeof held }): Promise<readonly string[]> {
@@ -114,8 +114,8 @@ export function createTestCluster(kv: Kv = createModelKv(), root = mkdtempSync(j
       /** Runs what fleetd runs. The CA's loop runs on members only, but the result lets a test try it on any machine. */
       async start({ skewMs = 0, isMember = true } = {}): Promise<TrustMember> {
         const stopping = new AbortController()
-        const { common, opened } = openManager(skewMs)
-        const manager = await opened
+        const common = managerOptions(skewMs)
+        const manager = await openTrustManager(directory, common)
         const member = await openTrustMember(
           {
             ...common,
