@@ -149,7 +149,7 @@ module.exports = {
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
-          '^libs/trust/src/(trust-directory|trust-repair|history-files|joined-address)\\.ts$',
+          '^libs/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // `@cluster/fleet-ops/node`: the file reader on disk.

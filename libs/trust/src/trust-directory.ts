@@ -135,6 +135,8 @@ export async function writeMachineCredentials(
 /**
  * Makes a machine the first member of a cluster: of a new one, or of the one in a backup. It gets a new key, its
  * certificate, and a copy of the CA, which its fleetd puts into the store.
+ *
+ * @throws `trust/locked`
  */
 export async function foundCluster(
   files: TrustDirectoryPaths,
