@@ -2,13 +2,15 @@
  * The life of certificates of half a minute, on packaged machines, with the blocks `cluster:` of docs/operating.md.
  * m1, m2 and m3 are members, and m4 begins as a stranger.
  */
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { type GuideLab, openPackagedCluster } from '../e2e-install/guide.ts'
 import { typeRemedy, untilProblems } from '../e2e-install/remedy.ts'
-import type { Lab } from '../src/lab.ts'
+import { runOrThrow } from '../src/command.ts'
+import { type Lab, takeDown } from '../src/lab.ts'
+import { labNames } from '../src/names.ts'
 import { streamProgress } from '../src/progress.ts'
 import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
@@ -21,9 +23,25 @@ const all = [...members, 'm4']
 const trust = '/var/lib/fleet/trust'
 const fleetSocket = '/run/fleet.sock'
 
+const hostNames = labNames(process.env, 'install')
+
+/**
+ * Puts the machines' disks on a tmpfs, as they are on a host whose /run is one. Otherwise the writes of another suite
+ * can stall the logs of all members at once, and requests time out. The tmpfs is mounted inside the lab's usual folder,
+ * so that `lab down` removes it after an interrupted run.
+ */
+async function mountDisks(): Promise<void> {
+  await takeDown(hostNames, progress)
+  const folder = `${hostNames.runtimeFolder}/tmpfs`
+  mkdirSync(folder, { recursive: true })
+  await runOrThrow('mount', ['-t', 'tmpfs', '-o', 'mode=0755', 'cluster-lab', folder])
+  vi.stubEnv('CLUSTER_LAB_RUNTIME', folder)
+}
+
 let cluster: GuideLab
 let lab: Lab
 beforeAll(async () => {
+  await mountDisks()
   cluster = await openPackagedCluster({ members: 3, spare: 1 })
   lab = cluster.lab
   for (const machine of members)
@@ -34,7 +52,10 @@ beforeAll(async () => {
   await untilWell()
   await type('m1', procedure('renew'))
 })
-afterAll(() => cluster?.[Symbol.asyncDispose]())
+afterAll(async () => {
+  await cluster?.[Symbol.asyncDispose]()
+  await takeDown(hostNames, progress)
+})
 beforeEach(({ onTestFailed }) =>
   onTestFailed(async () => {
     for (const machine of all) console.error(`${machine}:\n${(await journalOf(machine).catch(String)).slice(-3000)}`)
