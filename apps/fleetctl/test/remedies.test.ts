@@ -434,6 +434,13 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /the certificate of m2 has expired/,
       typedIn: 'e2e-trust/trust.e2e.test.ts',
     },
+    {
+      when: 'the certificate of an agent has expired, and the store still lists the machine',
+      cause: async (faulty) =>
+        certify(faulty, { isOverdue: true, notAfter: '1960-01-01T00:00:00Z', hasCurrentCrl: false }),
+      says: /the certificate of m2 has expired/,
+      typedIn: 'e2e-trust/trust.e2e.test.ts',
+    },
   ],
   authority: [
     {

@@ -6,14 +6,16 @@ import { certificateProblem } from './problem-text.ts'
 /** Certificates that were not renewed. That of a machine that is down is not renewed, and cannot be once it has expired. */
 export const certificateProblems = ({ certificates, machines, nowMs }: ClusterFacts): readonly ClusterProblem[] =>
   certificates.flatMap(({ machineId: about, notAfter, isOverdue, role, hasCurrentCrl }) => {
+    // A member renews its own certificate when it starts.
+    const needsToken = role !== 'member'
+    // Checked first: after a power cut of the whole cluster, the store lists an agent until its TTL ends.
+    if (needsToken && isOverdue && Date.parse(notAfter) < nowMs)
+      return certificateProblem({ code: 'certificate-expired', about, notAfter })
     const isUp = machines.has(about)
     if (isUp && hasCurrentCrl === false) return certificateProblem({ code: 'revocations-unconfirmed', about })
     if (!isOverdue) return []
     if (isUp) return certificateProblem({ code: 'certificate-not-renewed', about, notAfter })
-    // A member renews its own certificate when it starts.
-    if (role === 'member') return []
-    const code = Date.parse(notAfter) < nowMs ? 'certificate-expired' : 'certificate-expiring'
-    return certificateProblem({ code, about, notAfter })
+    return needsToken ? certificateProblem({ code: 'certificate-expiring', about, notAfter }) : []
   })
 
 /** A rotation is advised this long before the CA expires. */
