@@ -8,7 +8,9 @@ import { runCases } from '../src/run-set.ts'
 import { etcdV3 } from '../src/sets/etcd-v3.ts'
 import { etcdV3Deviations } from '../src/sets/etcd-v3-deviations.ts'
 
-const etcd = [process.env['CLUSTER_ETCD'] ?? 'etcd', '--enable-v2']
+// etcd compares its quota with the size at the last backend commit. By default it commits every 100 ms, and a fast host
+// can finish all puts of flag-quota.json before that.
+const etcd = [process.env['CLUSTER_ETCD'] ?? 'etcd', '--enable-v2', '--backend-batch-limit=1']
 const folder = openFolder(fileURLToPath(new URL('../sets/etcd-v3', import.meta.url)))
 const cases = etcdV3
   .cases(folder, { kvd: etcd, kvctl: [], flanneld: [] })
