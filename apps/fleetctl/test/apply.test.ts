@@ -633,3 +633,15 @@ it('names lists the instances of a name, and apply refuses a second group with t
   world.files.set('blog/blog@.service', web())
   expect(await type(world, 'apply --yes blog/')).toMatchObject({ exit: 0 })
 })
+
+it.each(['apply --yes shop/', 'start shop/mail.service'])(
+  '%s runs a command whose last continuation line is commented out',
+  async (line) => {
+    const world = await worldWith({
+      'shop/mail.service': '[Service]\nExecStart=/bin/mail \\\n#  --verbose\n\nRestart=always\n',
+    })
+    expect(await type(world, line)).toMatchObject({ exit: 0 })
+    const texts = world.cluster.machines.flatMap(({ systemd }) => systemd.startedTextOf('mail.service') ?? [])
+    expect(texts).toEqual([expect.stringContaining('ExecStart=/bin/mail \\\n\nRestart=always\n')])
+  },
+)

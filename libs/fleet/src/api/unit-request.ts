@@ -96,7 +96,7 @@ export function validateUnitContent(
     return err(errorReply(400, `option ${goQuote(nul.name)} in [${nul.section}] contains a NUL, which systemd refuses`))
   }
   const text = renderOptions(
-    options.map((option) => ({ ...option, name: option.name.trim(), value: option.value.trim() })),
+    options.map((option) => ({ ...option, name: option.name.trim(), value: trimValue(option.value) })),
   )
   const [tooLarge] = checkUnitSize(name, text)
   if (tooLarge !== undefined) return err(errorReply(413, tooLarge.message))
@@ -111,7 +111,12 @@ export function validateUnitContent(
   }
   if (!checked.ok) return err(errorReply(400, renderUnitProblem(checked.error)))
   const { options: read, hash, warnings } = checked.value
-  return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings })
+  return ok({ name, hash, text: renderOptions(read), warnings })
+}
+
+/** Keeps the line end after a final backslash, as `readOptions` does: without it, the next option continues the value. */
+function trimValue(value: string): string {
+  return value.endsWith('\\\n') ? value.trimStart() : value.trim()
 }
 
 const [linesMax, fleetSectionLengthMax] = [10_000, 32 * 1024]
