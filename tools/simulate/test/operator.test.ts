@@ -31,6 +31,27 @@ it.each(readdirSync(regressionFolder))('the script %s keeps every promise', asyn
   await expectNoFailure(readFileSync(`${regressionFolder}/${file}`, 'utf8'))
 })
 
+it.each([
+  ['a move', [2, 3, 4, 5, 6, 7, 8, 9], 'fleetctl move sync.service m3'],
+  ['an update', [12, 13, 14, 15], 'edit notes/db.service version=2\nfleetctl apply --yes notes/'],
+])('a job outlives a crash of the leader in %s', async (_, writes, change) => {
+  // The first application fills the leader's machine. The change begins at 30 s, and the next leader takes over at 35 s.
+  for (const write of writes) {
+    await expectNoFailure(`
+      write shop/app@.service Port=8081 Replicas=1
+      fleetctl apply --yes shop/
+      write notes/db.service Port=5432
+      write notes/sync.service work=10 BindsTo=db.service MachineOf=db.service
+      write notes/sync.timer OnCalendar=*:*:34
+      fleetctl apply --yes notes/
+      sleep 17
+      crash-leader ${write} lost 15
+      ${change}
+      sleep 15
+    `)
+  }
+})
+
 it('a seed gives the same run in a new worker as in one that has run others', async () => {
   await using fresh = openScriptRunner(bundle)
   const outcome = await fresh.run(drawScript(5))

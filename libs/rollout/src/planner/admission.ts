@@ -116,7 +116,8 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     // This check comes last, because the timers of an awaited job are paused. `restart` names what it ends.
     const mayEndJobs = candidate.isForced || step.cause.kind === 'restart' || instance.machine === undefined
     const moved = candidate.movesCompanions ? round.cluster.companionsOf(step.unit) : []
-    const job = mayEndJobs ? undefined : findRunningJob(round, [step.unit, ...interrupts, ...moved], instance.machine)
+    const stopped = [step.unit, ...interrupts, ...moved]
+    const job = mayEndJobs ? undefined : findRunningJob(round, stopped, instance.machine, step.kind === 'move')
     if (job !== undefined) return job
     const starting = mayEndJobs || step.kind !== 'update' ? undefined : findStartingJob(instance)
     if (starting !== undefined) return starting

@@ -98,8 +98,9 @@ export type Observation = {
   /**
    * When the current run of a oneshot has begun, in milliseconds since the Unix epoch; `undefined` if stopping the unit
    * would cut no run off. A run counts from the moment its timer is due until its result is stored.
+   * @param isMove a timer that is due within a minute counts too, until its pause is stored
    */
-  readonly jobRunSinceMs: (unit: string, machine: string) => number | undefined
+  readonly jobRunSinceMs: (unit: string, machine: string, isMove?: boolean) => number | undefined
   /** Whether a registered machine reports a state of the unit. */
   readonly isLoaded: (unit: string) => boolean
   /** The stored steps of a group. */

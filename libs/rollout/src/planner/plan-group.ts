@@ -13,7 +13,7 @@ import { planRecovery } from './recovery.ts'
 import { cannotMove, leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
-import { deferForJobs, type JobWait } from './running-jobs.ts'
+import { deferForJobs, findRunningJob, type JobWait } from './running-jobs.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 
 /** What an application adds to the planning of its group. */
@@ -184,6 +184,7 @@ function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | u
   if (step.kind === 'transfer' && round.cluster.transfer(unit.name)?.id === step.order) return false
   if (isStepHalted(round, instance)) return true
   if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
+  if (wouldEndJob(round, instance, step, goal)) return true
   if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
   if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
   // A restart on a lost machine is pointless, and its order would be written again for ever.
@@ -191,6 +192,17 @@ function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | u
   // An update waits for an overdue instance without a step, so that it can be moved. A request has only its step.
   if (instance.isOverdue) return step.cause.kind !== 'restart' && step.cause.kind !== 'replace'
   return instance.hasPassed || instance.failing !== undefined || instance.isStuck
+}
+
+/**
+ * Whether a job has begun between the admission of a step and its action, as it may during a change of leader. The step
+ * must then be admitted again. `restart` names what it ends, and the timers of a move are paused before it.
+ */
+function wouldEndJob(round: Round, instance: Instance, step: Step, goal: UnitText | undefined): boolean {
+  const { kind, cause, unit, interrupts = [], machine } = step
+  if (kind === 'move' || cause.kind === 'restart' || machine === undefined) return false
+  const isPending = actionOf(round, instance, step, goal).length > 0
+  return isPending && findRunningJob(round, [unit, ...interrupts], machine) !== undefined
 }
 
 /** The first candidate of each instance. An instance in a step takes only an update, or a move instead of a restart. */

@@ -11,14 +11,20 @@ export type JobWait = Extract<StepWait, { readonly kind: 'job' }>
  * The wait for the oldest run among these units. The oldest comes first because the timers of an awaited job are paused,
  * and a frequent job should not be paused for the whole run of a long one.
  * @param on the machine to look at. Default: all machines of each unit.
+ * @param isMove see `Observation.jobRunSinceMs`
  */
-export function findRunningJob({ cluster }: Round, units: Iterable<string>, on?: string): JobWait | undefined {
+export function findRunningJob(
+  { cluster }: Round,
+  units: Iterable<string>,
+  on?: string,
+  isMove?: boolean,
+): JobWait | undefined {
   const runs = [...units].flatMap((name) => {
     const unit = cluster.unit(name)
     if (unit?.settings?.isOneshot !== true) return []
     const machines = on ?? (unit.requirements.global ? cluster.machinesOf(unit) : (unit.machine ?? []))
     return [machines].flat().flatMap((machine) => {
-      const sinceMs = cluster.jobRunSinceMs(name, machine)
+      const sinceMs = cluster.jobRunSinceMs(name, machine, isMove)
       return sinceMs === undefined ? [] : { unit: name, machine, sinceMs }
     })
   })

@@ -71,3 +71,18 @@ it.each([
   })
   expect(jobRunSinceMs('job.service', 'm1') !== undefined).toBe(isRunning)
 })
+
+it.each([
+  [59_000, [], true],
+  [59_000, ['m1'], false],
+  [2000, ['m1'], true],
+  [60_000, [], false],
+])('a move waits for a timer that is due in %i ms and is paused on %j: %j', (nextElapseMs, pausedOn, waits) => {
+  const { jobRunSinceMs } = observe({
+    ...unitKeys('job.timer', '[Timer]\nOnCalendar=daily\n'),
+    ...stateKeys('job.timer', { subState: 'waiting', report: { timer: { nextElapseMs } } }),
+    ...stateKeys('job.service', { activeState: 'inactive', subState: 'dead' }),
+    'job/job.service/runs': JSON.stringify({ active: [], last: [], pausedOn }),
+  })
+  expect(jobRunSinceMs('job.service', 'm1', true) !== undefined).toBe(waits)
+})

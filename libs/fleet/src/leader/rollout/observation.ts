@@ -146,9 +146,9 @@ export function createObservation(input: ObservationInput): Observation {
     // The failure on a machine that is passed over says nothing about the text.
     run: (unit, machine) =>
       isPassedOver(view, policy, unit, machine) ? of('placement', undefined) : runOnMachine(view, unit, machine),
-    jobRunSinceMs(unit, machine) {
+    jobRunSinceMs(unit, machine, isMove) {
       const timers = Array.from(index.timersOf(unit), (timer) => ofUnit(timer, timer))
-      return of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, timers, wallMs)))
+      return of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, timers, wallMs, isMove)))
     },
     isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
     steps: (group) => of(`group ${group}`, records.steps.get(group)),

@@ -20,6 +20,11 @@ export function runOnMachine({ states, machines }: ClusterView, unit: string, ma
 
 /** A timer that elapses within this time may start its job before a stop has reached the agent. */
 const dueWithinMs = 3000
+/**
+ * A move takes several writes, and the next leader must finish it whatever has started since. So a timer that elapses
+ * within this time, which covers a change of leader, is paused before the move begins.
+ */
+const pauseBeforeMoveMs = 60_000
 
 /**
  * See `Observation.jobRunSinceMs`.
@@ -31,18 +36,21 @@ export function jobRunSinceMs(
   machine: string,
   timers: Iterable<string>,
   wallMs: number,
+  isMove = false,
 ) {
   const run = view.machines.has(machine) ? runOnMachine(view, unit, machine) : undefined
   if (run === undefined) return undefined
   const record = view.records.jobRuns.get(unit)
   const active = record?.active.find(({ machineId }) => machineId === machine)
+  const isPaused = record?.pausedOn.includes(machine) === true
+  const dueBeforeMs = wallMs + (isMove && !isPaused ? pauseBeforeMoveMs : dueWithinMs)
   // A timer stays `running` while a oneshot with `RemainAfterExit=` is active.
   const isDue = (timer: string): boolean => {
     const { subState, report } = view.states.get(timer)?.get(machine) ?? {}
     const hasElapsed = subState === 'running' && view.states.get(unit)?.get(machine)?.activeState !== 'active'
     // A timer whose pause has just ended is about to start, and may then catch up on a missed run at once.
-    const isResuming = report?.reason?.kind === 'job-runs' && !record?.pausedOn.includes(machine)
-    return hasElapsed || isResuming || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < wallMs + dueWithinMs
+    const isResuming = report?.reason?.kind === 'job-runs' && !isPaused
+    return hasElapsed || isResuming || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < dueBeforeMs
   }
   return active?.sinceMs ?? (run.isExecuting || [...timers].some(isDue) ? wallMs : undefined)
 }
