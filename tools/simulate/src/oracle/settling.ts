@@ -15,18 +15,21 @@ const troubledMsMax = 30_000
 /** A step rightly waits for the longest `DrainSec=` and systemd's default `TimeoutStopSec=`, or for two jobs in a row. */
 const endMsMax = 120_000
 
+/** Whether a server starts or stops, or has just done so. */
+const isChanging = ({ nowMs, processes }: Operator): boolean =>
+  processes.some(
+    (each) =>
+      !each.isJob &&
+      (nowMs() - lastChangeMs(each) < pollMs ||
+        (each.endMs === undefined && (each.stopMs !== undefined || (each.readyMs === undefined && !each.isFaulty)))),
+  )
+
 /** Waits until no command runs, no server starts or stops, and no update, step, transfer or reboot is under way. */
 export async function waitForRest(operator: Operator, timeoutMs: number): Promise<boolean> {
-  const { nowMs, processes, machines, commands, wait } = operator
+  const { nowMs, machines, commands, wait } = operator
   for (const endMs = nowMs() + timeoutMs; ; await operator.sleep(pollMs)) {
-    const isChanging = processes.some(
-      (each) =>
-        !each.isJob &&
-        (nowMs() - lastChangeMs(each) < pollMs ||
-          (each.endMs === undefined && (each.stopMs !== undefined || (each.readyMs === undefined && !each.isFaulty)))),
-    )
     if (
-      !isChanging &&
+      !isChanging(operator) &&
       commands.every(({ endMs = Infinity }) => endMs < nowMs()) &&
       machines.every((each) => each.outage === 'lose-disk' || isConnected(operator, each))
     ) {
@@ -62,7 +65,9 @@ export async function checkSettles(operator: Operator): Promise<void> {
   await operator.wait(checkTransfersEnd(operator, repairedMs))
   await checkAgreement(operator)
   const treated = await typeRemedies(operator)
-  if (treated.length > 0 ? !(await settle(operator)) : !isAtRest) return
+  // A command may end before its effect on other units begins, and the cluster then only seems to be at rest.
+  const isDisturbed = treated.length > 0 || (isAtRest && isChanging(operator))
+  if (isDisturbed ? !(await settle(operator)) : !isAtRest) return
   if (treated.length > 0) await checkAgreement(operator)
   for (const { kind, about = '', message, next } of await readTroubles(operator)) {
     // No remedy repairs a defect of the workload.
