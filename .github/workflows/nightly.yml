@@ -27,6 +27,7 @@ jobs:
             echo 'npm test'
             npm test --silent -- system --list | awk '{ print "npm test -- system " $1 }'
             echo 'npm test -- soak --minutes 60'
+            echo 'npm run plant -- --check'
             echo 'npm run plant'
           } | jq --raw-input --null-input --raw-output '"commands=\([inputs])"' >> "$GITHUB_OUTPUT"
 

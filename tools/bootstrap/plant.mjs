@@ -3,8 +3,9 @@ import { requireNeed } from './needs.mjs'
 import { build, ensurePackages, handOver, runMain } from './prepare.mjs'
 
 await runMain(async () => {
-  await requireNeed('tools')
+  const isCheck = process.argv.includes('--check')
+  if (!isCheck) await requireNeed('tools')
   await ensurePackages()
-  await build()
+  await build(isCheck ? ['@cluster/mutation'] : [])
   return handOver('tools/mutation/dist/plant.js', process.argv.slice(2))
 })

@@ -161,9 +161,10 @@ async function runSoakTier(words, { minutes = soakMinutes, seed = String(randomI
 }
 
 async function runAll(_words, flags) {
-  const results = [...(await runDefault()).results, ...(await runSystem([], flags)).results]
+  const { results } = await runDefault()
+  results.push(...(await nx(['planted-bugs'])), ...(await runSystem([], flags)).results)
   if ((await prepare(soakParts)).length === soakParts.length) results.push(...(await nx(['soak'])))
-  const targets = [...defaultTargets, ...[packagedCluster, ...systemSuites].map(targetOf), 'soak']
+  const targets = [...defaultTargets, 'planted-bugs', ...[packagedCluster, ...systemSuites].map(targetOf), 'soak']
   const expected = targets.map((target) => `cluster:${target}`)
   print(['', ...renderTable(expected, results), ''].join('\n'))
   const green = expected.filter((id) => results.some((result) => result.id === id && result.state === 'green'))

@@ -63,6 +63,15 @@ const rootTargets = () =>
     }),
     ...[packagedCluster, ...systemSuites].map((suite) => [`suite-${suite.name}`, suiteTarget(suite)]),
     [
+      'planted-bugs',
+      {
+        command: 'node tools/mutation/dist/plant.js --check',
+        dependsOn: [buildOf('@cluster/mutation')],
+        cache: true,
+        inputs: ['workspace'],
+      },
+    ],
+    [
       'soak',
       {
         command: 'node tools/bootstrap/test.mjs soak',

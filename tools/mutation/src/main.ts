@@ -1,15 +1,19 @@
 /** `npm run plant`: shows that the tests of `npm test` catch each planted bug. */
+import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { copyWorkspace } from '@cluster/testing/support/workspace-copy'
+import { copyWorkspace, projectRoot } from '@cluster/testing/support/workspace-copy'
+import { misfitsOf } from './misfits.ts'
 import { plantedBugs } from './table.ts'
 import { openTrialRunner } from './trial.ts'
 
 const topics = [...new Set(plantedBugs.map(({ topic }) => topic))]
-const usage = `usage: npm run plant -- [TOPIC | BUG]… [--workers N] [--list]
+const usage = `usage: npm run plant -- [TOPIC | BUG]… [--workers N] [--list | --check]
 
 Plants each bug in a copy of the workspace, and runs its test. The test must fail with the bug and pass without it.
-Topics: ${topics.join(', ')}. --list prints the bugs and their promises.`
+Topics: ${topics.join(', ')}. --list prints the bugs and their promises.
+--check runs no test: it checks that each bug still fits its source, quotes its promise, and names a test file.`
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
@@ -17,9 +21,14 @@ async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     strict: false,
-    options: { workers: { type: 'string' }, list: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      workers: { type: 'string' },
+      list: { type: 'boolean' },
+      check: { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+    },
   })
-  const { workers = availableParallelism(), list, help, ...unknownFlags } = values
+  const { workers = availableParallelism(), list, check, help, ...unknownFlags } = values
   const [unknownFlag] = Object.keys(unknownFlags)
   const unknown = positionals.find((word) => !plantedBugs.some(({ name, topic }) => word === name || word === topic))
   if (unknownFlag !== undefined) return refuse(`there is no flag --${unknownFlag}`)
@@ -31,6 +40,7 @@ async function main(): Promise<number> {
   )
   if (help) print(usage)
   else if (list) for (const { name, about, promise } of bugs) print(`${name}: ${about}\n  ${promise.join(': ')}`)
+  else if (check) return checkAll(bugs)
   else return await tryAll(bugs, Math.min(Number(workers), bugs.length))
   return 0
 }
@@ -38,6 +48,19 @@ async function main(): Promise<number> {
 function refuse(why: string): number {
   process.stderr.write(`${why}\n\n${usage}\n`)
   return 2
+}
+
+function checkAll(bugs: typeof plantedBugs): number {
+  const read = (path: string): string | undefined =>
+    existsSync(join(projectRoot, path)) ? readFileSync(join(projectRoot, path), 'utf8') : undefined
+  let fitting = 0
+  for (const bug of bugs) {
+    const misfits = misfitsOf(bug, read)
+    if (misfits.length === 0) fitting += 1
+    for (const misfit of misfits) print(`${bug.name}: ${misfit}`)
+  }
+  print(`${fitting} of ${bugs.length} planted bugs fit`)
+  return fitting === bugs.length ? 0 : 1
 }
 
 async function tryAll(bugs: typeof plantedBugs, workerCount: number): Promise<number> {
