@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { commandsOfPage, saveReports } from './bench-all.mjs'
 import { needs, pathWith, provide, requireNeed } from './needs.mjs'
 import {
-  asksForEtcd,
   build,
   ensurePackages,
   handOver,
@@ -20,16 +19,14 @@ await runMain(async () => {
   const args = process.argv.slice(2)
   await ensurePackages()
   if (args.join(' ') === 'all') return benchAll()
-  if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
+  if (args.includes('kv') && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
   }
   if (args.includes('dns') && !hasProgram('dnsmasq')) {
     throw new Refusal('dnsmasq is missing: apt-get install -y --no-install-recommends dnsmasq-base')
   }
-  if (args.includes('console')) await requireNeed('chromium')
   if (args.includes('data')) await requireNeed('restic')
-  // The benchmark "overlay" has a part of the same name.
-  const isPeers = args.some((word, at) => word === 'peers' && args[at - 1] !== '--only')
+  const isPeers = args.includes('peers')
   if (isPeers) {
     await requireNeed('ext4')
     const isSystemChosen = args.some((word) => word.startsWith('--system'))
@@ -40,7 +37,6 @@ await runMain(async () => {
     await prepareLab()
     await build(['@cluster/package', 'tag:layer:app'])
   }
-  if (args.includes('reaction')) await prepareLab({ withEtcd: asksForEtcd(args) })
   await build([
     '@cluster/bench',
     '@cluster/kvd',

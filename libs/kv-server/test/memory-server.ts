@@ -1,4 +1,4 @@
-/** The whole API with auth and members over a replica in memory, on a free port: for recorded scripts and benches. */
+/** The whole API with auth and members over a replica in memory, on a free port: for recorded scripts. */
 import { type HttpListener, serveExchanges } from '@cluster/http'
 import { createAuthorizer } from '../src/auth/authorizer.ts'
 import { createBlockingHasher } from '../src/auth/bcrypt-hasher.ts'

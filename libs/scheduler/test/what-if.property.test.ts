@@ -8,10 +8,11 @@ import {
   type Unit,
   whatIf,
 } from '@cluster/scheduler'
-import { enumerateLossScenarios, simulateMachineLosses } from '@cluster/scheduler/internal'
+import { enumerateLossScenarios } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { simulateMachineLosses } from '../src/explain/what-if.ts'
 import { applyChange } from './apply-change.ts'
 import { clusters, events, policies } from './random-clusters.ts'
 

@@ -3,28 +3,17 @@ import { execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { agentBenchCases, benchAgents } from './agents/agents.ts'
 import { benchArtifacts } from './artifacts/artifacts.ts'
 import { type BenchContext, type Report, reportHeading } from './bench.ts'
-import { benchConsole, consoleBenchCases } from './console/console.ts'
 import { benchData, dataBenchCases } from './data/data.ts'
 import { benchDns } from './dns/dns.ts'
-import { attackNames } from './hostile/attacks.ts'
-import { benchHostile } from './hostile/hostile.ts'
 import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
-import { benchSteady } from './kv/steady.ts'
 import { benchKv3, kv3BenchCases } from './kv3/kv3.ts'
 import { benchLogs } from './logs/logs.ts'
 import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
 import { peersBenchCases } from './peers/measure.ts'
 import { benchPeers, isSystemName } from './peers/peers.ts'
-import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
-import { benchRollout, rolloutBenchCases } from './rollout/rollout.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
-import { benchScheduler, compareSchedulers, importBaselinePlanner, schedulerBenchCases } from './scheduler/scheduler.ts'
-import { reportSizes } from './sizes/sizes.ts'
-import { benchStart } from './start/start.ts'
-import { benchUnits } from './units/units.ts'
 
 const usage = `usage: bench NAME [options]
 
@@ -52,29 +41,12 @@ kv3        kvd and etcd 3.5 in turns, through the v3 API
   --only PART     ${kv3BenchCases.join(', ')}; "kubernetes" needs its programs, or micromamba
   --rounds N, --seconds N, --keys N, --watchers N   as above
   --objects N     config maps in the part "kubernetes" (2000)
-steady     three kvd with many keys at 80 % of their highest load: is there an election?
-  --minutes N     (10)
-  --keys N, --connections N   as above
-hostile    kvd while thousands of clients send without end, do not read, or leave TLS handshakes open
-  --only PART     ${attackNames.join(', ')}
-  --clients N     clients of each kind (5000)
-  --seconds N     how long they stay (5)
-agents     what idle machines of a large cluster ask of the store and of systemd; also on etcd by both of its APIs
-  --only PART     ${agentBenchCases.join(', ')}
-  --machines N    machines in the cluster (1000)
-  --units N       units in the cluster (10000)
-  --seconds N     how long to count (5; use 60 for exact figures)
 scale      a large cluster as the package sets it up: start, idle, a lost machine, a power cut of all
-  --only PART     cost (of an instance), virtual (time), real (time), whole (virtual, a tenth of the size, without slices)
+  --only PART     cost (of an instance), virtual (time), real (time)
   --agents N      the size of the larger cluster in cost; the smaller one has a tenth (200)
-  --machines N, --units N   as above
+  --machines N    machines in the parts virtual and real (1000)
+  --units N       instances in those parts (10000)
   --ttl N         agent_ttl in seconds; raise it on a slow or busy computer (5)
-reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
-  --only PART     ${reactionBenchCases.join(', ')}; CLUSTER_LAB_STORE chooses the store
-  --rounds N      as above
-rollout    the time that a step of an update adds, the writes for a global unit, and the cost of health checks
-  --only PART     ${rolloutBenchCases.join(', ')}
-  --rounds N, --machines N, --seconds N   as above; "checks" takes at least 10 s
 data       how long move --with-data stops a unit with 1 GiB, beside restic alone; needs root and 6 GiB of disk
   --only PART     ${dataBenchCases.join(', ')}
   --rounds N      as above
@@ -82,23 +54,10 @@ artifacts  1 GiB to three members by fleetctl apply, beside curl; needs 6 GiB of
   --rounds N      as above, but at most 3
 logs       how soon fleetctl logs -f shows a line, and its rate beside journalctl; needs root
   --rounds N      as above
-scheduler  placing units, reacting to changes, explaining and predicting
-  --only PART     ${schedulerBenchCases.join(', ')}
-  --baseline DIR  in place of the parts: compare with the planner of another built checkout
-  --rounds N      as above
-console    the console in headless Chromium, through fleetctl console, on a large cluster
-  --only PART     ${consoleBenchCases.join(', ')}
-  --rounds N, --machines N, --units N, --seconds N   as above
-  --changes N     changes in the part "memory" (1800000: an hour at 500 a second)
-overlay    flanneld in network namespaces: throughput, start, routes to new machines; needs root
+overlay    flanneld in network namespaces: throughput, beside devices made by hand and the bare link; needs root
   --only PART     ${overlayBenchCases.join(', ')}
   --rounds N, --seconds N   as above
 dns        the name server and dnsmasq in turns, each on one core
-  --rounds N, --seconds N   as above
-start      how soon the command lines answer, compared with Node alone
-  --rounds N      as above
-sizes      the bytes of the browser libraries, and of the code that fleetctl loads
-units      reading and writing unit files, compared with npm's ini
   --rounds N, --seconds N   as above
 
 --folder DIR      where data directories are made (the system's temporary folder)
@@ -112,14 +71,11 @@ type Numbers = Readonly<
     | 'keys'
     | 'watchers'
     | 'objects'
-    | 'clients'
     | 'machines'
     | 'units'
     | 'members'
     | 'ttl'
     | 'agents'
-    | 'minutes'
-    | 'changes'
     | 'instances',
     number
   >
@@ -162,23 +118,6 @@ const benches: Readonly<Record<string, Bench>> = {
     parts: kv3BenchCases,
     run: (only, numbers, context) => benchKv3({ ...numbers, parts: chosen(kv3BenchCases, only) }, context),
   },
-  steady: {
-    title: 'steady: three kvd under load',
-    parts: [],
-    run: (_, numbers, context) => benchSteady(numbers, context),
-  },
-  hostile: {
-    title: 'hostile: kvd under attack by its clients',
-    parts: attackNames,
-    run: (only, { clients, seconds }, context) =>
-      benchHostile({ parts: chosen(attackNames, only), clients, seconds }, context),
-  },
-  agents: {
-    title: 'agents: idle machines among many',
-    parts: agentBenchCases,
-    run: (only, { machines, units, seconds }, context) =>
-      benchAgents({ parts: chosen(agentBenchCases, only), machines, units, seconds }, context),
-  },
   scale: {
     title: 'scale: a large cluster',
     parts: scaleBenchCases,
@@ -187,16 +126,6 @@ const benches: Readonly<Record<string, Bench>> = {
         { parts: chosen(scaleBenchCases, only), machines, units, ttl: ttl === 5 ? undefined : ttl, agents },
         context,
       ),
-  },
-  reaction: {
-    title: 'reaction: starts and failovers on systemd machines',
-    parts: reactionBenchCases,
-    run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionBenchCases, only), rounds }, context),
-  },
-  rollout: {
-    title: 'rollout: steps of updates, and health checks',
-    parts: rolloutBenchCases,
-    run: (only, numbers, context) => benchRollout({ ...numbers, parts: chosen(rolloutBenchCases, only) }, context),
   },
   data: {
     title: 'data: the pause of a move, and restic alone',
@@ -213,19 +142,6 @@ const benches: Readonly<Record<string, Bench>> = {
     parts: [],
     run: (_, { rounds }, context) => benchLogs({ rounds }, context),
   },
-  scheduler: {
-    title: 'scheduler: placing units, reacting to changes, explaining and predicting',
-    parts: schedulerBenchCases,
-    run: async (only, { rounds, baseline }, context) =>
-      baseline === undefined
-        ? benchScheduler({ parts: chosen(schedulerBenchCases, only), rounds, shrink: 1 }, context)
-        : compareSchedulers(await importBaselinePlanner(baseline), { rounds, shrink: 1 }, context),
-  },
-  console: {
-    title: 'console: a large cluster in a browser',
-    parts: consoleBenchCases,
-    run: (only, numbers, context) => benchConsole({ ...numbers, parts: chosen(consoleBenchCases, only) }, context),
-  },
   overlay: {
     title: 'overlay: flanneld in network namespaces',
     parts: overlayBenchCases,
@@ -236,21 +152,6 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'dns: the name server and dnsmasq',
     parts: [],
     run: (_, numbers, context) => benchDns(numbers, context),
-  },
-  start: {
-    title: 'start: how soon command lines answer',
-    parts: [],
-    run: (_, { rounds }, context) => benchStart({ rounds, starts: 3 }, context),
-  },
-  sizes: {
-    title: 'sizes: browser libraries and fleetctl',
-    parts: [],
-    run: (_only, _numbers, context) => reportSizes(context),
-  },
-  units: {
-    title: 'units: reading and writing unit files',
-    parts: [],
-    run: (_, numbers, context) => benchUnits(numbers, context),
   },
 }
 
@@ -265,14 +166,11 @@ async function main(): Promise<number> {
       keys: { type: 'string', default: '1000000' },
       watchers: { type: 'string', default: '10000' },
       objects: { type: 'string', default: '2000' },
-      clients: { type: 'string', default: '5000' },
       machines: { type: 'string', default: '1000' },
       units: { type: 'string', default: '10000' },
       ttl: { type: 'string', default: '5' },
       agents: { type: 'string', default: '200' },
       members: { type: 'string', default: '1' },
-      minutes: { type: 'string', default: '10' },
-      changes: { type: 'string', default: '1800000' },
       instances: { type: 'string', default: '100' },
       baseline: { type: 'string' },
       system: { type: 'string', multiple: true, default: ['ours', 'nomad', 'swarm'] },
@@ -297,14 +195,11 @@ async function main(): Promise<number> {
     keys: Number(values.keys),
     watchers: Number(values.watchers),
     objects: Number(values.objects),
-    clients: Number(values.clients),
     machines: Number(values.machines),
     units: Number(values.units),
     ttl: Number(values.ttl),
     agents: Number(values.agents),
     members: Number(values.members),
-    minutes: Number(values.minutes),
-    changes: Number(values.changes),
     instances: Number(values.instances),
   }
   const unknown = values.only.find((part) => !bench?.parts.includes(part))
@@ -313,7 +208,6 @@ async function main(): Promise<number> {
     more.length > 0 ||
     unknown !== undefined ||
     (name === 'kv' && chosen(kvBenchCasesFor(numbers.members), values.only).length < new Set(values.only).size) ||
-    (name === 'console' && numbers.machines < 3) ||
     !values.system.every(isSystemName) ||
     (values.tls && numbers.members > 1) ||
     Object.values(numbers).some((one) => !(one >= 1))

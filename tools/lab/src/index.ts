@@ -1,13 +1,8 @@
 /** A lab of systemd machines, for other tools of this repository. */
-export { bringUpCluster, fleetSocket, waitForFleet } from './cluster.ts'
 export type { CommandResult } from './command.ts'
 export { type Lab, takeDown } from './lab.ts'
-export { bringUpLocal, fleetctlEnvironment, makeLocalFolder, takeDownLocal } from './local-cluster.ts'
 export { monotonicMs } from './machine.ts'
 export { bringUpMetered, type MachineCounters, machinePids, readCounters } from './metered-machines.ts'
 export { labNames } from './names.ts'
 export { ensurePackage } from './package-cache.ts'
 export { bringUpPlain } from './plain-machines.ts'
-export { programs } from './repository.ts'
-export { activeAfterMs, waitForUnitMachine } from './unit-on-machine.ts'
-export { unixRequest } from './unix-http.ts'

@@ -22,7 +22,7 @@ function takeScene(): string {
 const client = connectWorker(workerUrl)
 client.post({ kind: 'open', key: takeScene() })
 const playground = connectPlayground(client.worker)
-// For tests, benches and the browser's developer tools.
+// For tests and the browser's developer tools.
 Object.assign(globalThis, { playground })
 addEventListener('hashchange', () => isSceneLink() && location.reload())
 renderApp({ client, toolbar: <Toolbar playground={playground} /> })

@@ -6,7 +6,6 @@ import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { measureFailoverMs } from './failover.ts'
 import { measureMillionKeys } from './million.ts'
-import { benchPasswordAuth } from './password.ts'
 import { type BenchServer, serverCommands, startBenchServer } from './peer.ts'
 import type { KeySpace } from './requests.ts'
 import { measureThroughput, medianRound, operations, type RoundResult } from './throughput.ts'
@@ -27,14 +26,12 @@ export type KvBenchOptions = {
   readonly baseline?: string | undefined
 }
 
-export const kvBenchCases = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
+export const kvBenchCases = ['throughput', 'latency', 'million', 'watchers', 'failover'] as const
 export type KvBenchCase = (typeof kvBenchCases)[number]
 
 /** The parts of the benchmark that support this cluster size. */
 export const kvBenchCasesFor = (members: number): readonly KvBenchCase[] =>
-  kvBenchCases.filter((part) =>
-    part === 'failover' ? members >= 3 : members === 1 || !['million', 'password'].includes(part),
-  )
+  kvBenchCases.filter((part) => (part === 'failover' ? members >= 3 : members === 1 || part !== 'million'))
 
 const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
 
@@ -69,9 +66,6 @@ export async function benchKv(options: KvBenchOptions, { root, folder, say }: Be
     )
     sections.push(throughputSection(found, `1 connection, ${rounds} rounds of 2 s`))
   }
-  const kvd = commands.find(({ name }) => name === 'kvd')
-  if (options.parts.includes('password') && kvd !== undefined)
-    sections.push(await benchPasswordAuth(kvd, { ...options, space: small }, { folder, say }))
   if (options.parts.includes('million')) sections.push(await millionSection(options, commands, folder, say))
   if (options.parts.includes('watchers')) {
     const rows: (readonly string[])[] = []

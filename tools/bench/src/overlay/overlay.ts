@@ -1,13 +1,11 @@
-/** Benchmarks the overlay in network namespaces: throughput of each backend, start time, and routes to new peers. */
+/** Benchmarks the overlay in network namespaces: the throughput of each backend. */
 import { fileURLToPath } from 'node:url'
 import type { BenchContext } from '../bench.ts'
 import { openTwoMachines } from './namespaces.ts'
-import { benchLeaseToRoute, benchPeers } from './peers.ts'
-import { benchStart } from './start.ts'
 import { benchThroughput } from './throughput.ts'
 import { benchUdp } from './udp.ts'
 
-export const overlayBenchCases = ['throughput', 'udp', 'start', 'lease', 'peers'] as const
+export const overlayBenchCases = ['throughput', 'udp'] as const
 
 export type OverlayOptions = {
   readonly parts: readonly (typeof overlayBenchCases)[number][]
@@ -25,9 +23,6 @@ export async function benchOverlay({ parts, rounds, seconds }: OverlayOptions, c
       await using machines = openTwoMachines(machineFile)
       return await benchUdp({ rounds, seconds }, machines, context)
     },
-    start: () => benchStart(rounds, context),
-    lease: () => benchLeaseToRoute(rounds, context),
-    peers: () => benchPeers(rounds, context),
   }
   const reports: string[] = []
   for (const part of parts) reports.push(await run[part]())

@@ -17,8 +17,6 @@ export type ClusterOptions = {
   readonly agents: number
   /** `agent_ttl` in seconds, to be raised on a host too slow for all heartbeats. Absent: fleetd's default. */
   readonly ttl?: number | undefined
-  /** Absent: fleetd's default. */
-  readonly agentView?: 'cluster' | undefined
   /** Called with progress messages during a long phase. */
   readonly say?: ((line: string) => void) | undefined
 }
@@ -37,7 +35,7 @@ type Wanted = { readonly agents: number; readonly units: number }
 
 export const giveUpMs = 600_000
 
-export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: ClusterOptions) {
+export function driveCluster(site: Testbed, { agents, ttl, say }: ClusterOptions) {
   const { client } = site
   let groups: readonly MachineGroup[] = []
   let placed = new Map<string, number>()
@@ -68,7 +66,7 @@ export function driveCluster(site: Testbed, { agents, ttl, agentView, say }: Clu
       await site.startMembers(bootId, ttl)
       for (let index = 0; index < memberCount; index++)
         await client.cordon({ machineId: machineIdOf(index), drain: false })
-      const config = { isAgent: true, agentView, agentTtlSeconds: ttl }
+      const config = { isAgent: true, agentTtlSeconds: ttl }
       groups = await site.bootAgents({ first: memberCount, count: agents, config, bootId, withinMs })
     },
     /** Commits an application with one template, as `fleetctl apply` does. `hasName` adds a port and a health check. */

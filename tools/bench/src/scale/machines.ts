@@ -16,7 +16,7 @@ export type MachineGroupOptions = {
   /** The index of the group's first machine; the others follow consecutively. */
   readonly first: number
   readonly count: number
-  readonly config: Pick<FleetConfig, 'isAgent' | 'agentView' | 'agentTtlSeconds'>
+  readonly config: Pick<FleetConfig, 'isAgent' | 'agentTtlSeconds'>
   readonly bootId: string
   /** The machines' boots are spread evenly over this time. `in-turn`: each boots when the one before it serves. */
   readonly withinMs: number | 'in-turn'

@@ -6,8 +6,10 @@ import { join } from 'node:path'
 import { connectFleet } from '@cluster/fleet-api'
 import { systemClock } from '@cluster/prelude/system'
 import { endProcessSupervisor } from '@cluster/supervisor'
-import { fleetdSocket } from '../fleetd-process.ts'
 import { machineIdOf, memberCount } from './machines.ts'
+
+/** The socket of the API of the fleetd in this folder. */
+export const fleetdSocket = (folder: string): string => join(folder, 'fleet.sock')
 
 export type MembersOptions = {
   readonly root: string

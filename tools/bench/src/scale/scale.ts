@@ -9,7 +9,7 @@ import { type InstanceCost, instancesPerAgent, measureInstanceCost } from './ins
 import { memberCount } from './machines.ts'
 import { openRealTestbed, openVirtualTestbed, type Testbed } from './sites.ts'
 
-export const scaleBenchCases = ['cost', 'virtual', 'real', 'whole'] as const
+export const scaleBenchCases = ['cost', 'virtual', 'real'] as const
 
 export type ScaleOptions = Pick<ClusterOptions, 'ttl'> & {
   readonly parts: readonly (typeof scaleBenchCases)[number][]
@@ -84,28 +84,25 @@ async function reportCost({ agents: most, ttl }: ScaleOptions, context: BenchCon
   ].join('\n\n')
 }
 
-async function reportPhases(part: string, { ttl, ...size }: ScaleOptions, context: BenchContext): Promise<string> {
+async function reportPhases(
+  part: string,
+  { ttl, machines, units }: ScaleOptions,
+  context: BenchContext,
+): Promise<string> {
   await using site = part === 'real' ? openRealTestbed(context) : openVirtualTestbed()
-  // A thousand copies of the whole registry do not fit into one process.
-  const share = part === 'whole' ? 0.1 : 1
-  const agents = Math.max(2, Math.ceil(size.machines * share) - memberCount)
-  const units = Math.ceil(size.units * share)
-  const agentView = part === 'whole' ? 'cluster' : undefined
+  const agents = Math.max(2, machines - memberCount)
   const rows: (readonly string[])[] = []
-  for await (const phase of runScalePhases(site, { agents, units, ttl, agentView, say: context.say })) {
+  for await (const phase of runScalePhases(site, { agents, units, ttl, say: context.say })) {
     const time = phase.seconds === undefined ? `NOT DONE after ${giveUpMs / 1000} s` : `${phase.seconds.toFixed(1)} s`
     const row = [phase.name, time, ...counts.map((count) => `${phase[count]}`), ...phase.costs.values()]
     context.say(`${part}: ${row.join(' | ')}`)
     rows.push(row)
   }
-  const more = [
-    `the instances have no Port=, and come in applications of ${instancesPerApplication}, each when the one before it runs`,
-    ...(agentView === undefined ? [] : [`agent_view is ${agentView}`]),
-  ]
+  const applications = `the instances have no Port=, and come in applications of ${instancesPerApplication}, each when the one before it runs`
   return [
     `**${part}: ${memberCount} members, ${agents} agents, ${units} instances; requests and events of the agents; for processes: processor time, memory**`,
     table(['', 'time', ...counts, ...site.processes().keys()], rows),
-    listDifferences(site.differences, ttl, ...more),
+    listDifferences(site.differences, ttl, applications),
   ].join('\n\n')
 }
 

@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import type { Kv } from '@cluster/kv'
 import { assert } from '@cluster/prelude/internal'
 import { systemClock, waitForPendingYields } from '@cluster/prelude/system'
 import { createManualClock, createModelKv } from '@cluster/testing'
@@ -43,7 +42,7 @@ const commonDifferences = [
   'the instances have no files and no secrets',
 ]
 
-export function openVirtualTestbed(): Testbed & { readonly kv: Kv } {
+export function openVirtualTestbed(): Testbed {
   const clock = createManualClock(undefined, waitForPendingYields)
   const kv = createModelKv({ clock })
   const groups: ReturnType<typeof bootGroup>[] = []
@@ -72,7 +71,6 @@ export function openVirtualTestbed(): Testbed & { readonly kv: Kv } {
     return fleet.api(request)
   })
   return {
-    kv,
     client: createFleetClient('the first member', transport, { clock }),
     differences: [
       'time is virtual, and all machines share one process',
