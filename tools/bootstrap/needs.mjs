@@ -70,7 +70,7 @@ export const needs = {
   lab,
   ...Object.fromEntries(rootFileSystems),
   package: { seconds: 30, obstacles: needsDebian, command: `${prepare} package` },
-  'previous-package': { seconds: 120, obstacles: needsDebian, command: `${prepare} previous-package` },
+  'next-package': { seconds: 30, obstacles: needsDebian, command: `${prepare} next-package` },
   'package-node': {
     seconds: 30,
     obstacles: needsDebian,

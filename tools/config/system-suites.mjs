@@ -111,7 +111,7 @@ export const systemSuites = [
     'timers',
     'unhealthy-store',
   ].map((name) => installed(name, 'plain')),
-  { ...installed('upgrade'), needs: ['package', 'previous-package', 'rootfs-plain'] },
+  { ...installed('upgrade'), needs: ['package', 'next-package', 'rootfs-plain'] },
   { ...installed('trust', 'plain'), files: labFiles('e2e-trust', 'trust') },
 
   ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-exposure', 'secret-key', 'traffic'].map((name) =>

@@ -72,7 +72,6 @@ describe('apply', () => {
                         sticky: stays on the machine that gets it (StateDirectory=shop)
         + mail.service  add
         + web@.service  2 instances: add
-      This raises the cluster version to 3, for Recover=on-failure. No machine can go back to an older release afterwards.
 
       db.service on m1: ready with revision 1
       mail.service on m2: ready with revision 1
@@ -645,3 +644,16 @@ it.each(['apply --yes shop/', 'start shop/mail.service'])(
     expect(texts).toEqual([expect.stringContaining('ExecStart=/bin/mail \\\n\nRestart=always\n')])
   },
 )
+
+it('a new cluster does not speak of other releases, whatever its first application uses', async () => {
+  const keys = 'Recover=on-failure\nMaxPer=machine=1\nPlacementPriority=1\n'
+  const world = await worldWith({
+    'shop/db@.service': `[Service]\nExecStart=/bin/db\nStateDirectory=db%i\n[X-Fleet]\nReplicas=1\nMinReadySec=1\n${keys}`,
+  })
+  const lines = ['diff shop/', 'diff --output json shop/', 'apply --yes shop/', 'status', 'list-machines', 'events']
+  const results = []
+  for (const line of lines) results.push(await type(world, line))
+  expect(results[2]).toMatchObject({ exit: 0 })
+  expect(JSON.stringify(results)).not.toMatch(/cluster version|versionRaise|release|too old|upgrade/i)
+  expect(world.cluster.machine(0).versionText()).toBe('1\n')
+})

@@ -43,7 +43,6 @@ it('apply makes the first backup, and data list shows all data, with or without 
       + db.service     add
                        sticky: stays on the machine that gets it (StateDirectory=shop media)
                        backed up (daily), with its companions; they pause for a moment each time
-    This raises the cluster version to 3, for Recover=on-failure, Backup=. No machine can go back to an older release afterwards.
 
     cache.service on m2: ready with revision 1
     db.service on m2: ready with revision 1
@@ -255,7 +254,6 @@ it('apply --restore ends with the failure of its restore, and its remedy brings 
       + db.service  add
                     sticky: stays on the machine that gets it (StateDirectory=shop)
                     backed up (daily), with its companions; they pause for a moment each time
-    This raises the cluster version to 3, for Backup=, Recover=on-failure. No machine can go back to an older release afterwards.
 
     db.service on m1: waits until its data is restored
     db.service: restore on m1: fetching the snapshot

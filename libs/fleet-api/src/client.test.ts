@@ -30,14 +30,6 @@ const failureOf = async (work: Promise<unknown>): Promise<Error & { readonly cod
 }
 
 describe('the client', () => {
-  it('does not let a fleetd that knows no dry run make the change', async () => {
-    const { client } = clientOf({ 'DELETE /fleet/v1/inventory/m1?dryRun=true': [204, ''] })
-    expect(await failureOf(client.forgetMachine('m1', { isDryRun: true }))).toMatchObject({
-      code: 'fleet-api/unsupported',
-      hint: expect.stringContaining('nothing was changed'),
-    })
-  })
-
   it.each(Object.keys(routes) as RouteName[])(
     'has a method for the route %s, which sends its request',
     async (name) => {

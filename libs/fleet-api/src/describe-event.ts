@@ -21,7 +21,7 @@ export function describeEvent(fact: EventFact): string {
 
 const sentences: { readonly [Kind in EventFact['kind']]: (fact: EventFact & { readonly kind: Kind }) => Sentence } = {
   requested: ({ action, user }) => [': ', `${action} requested by ${user}`],
-  unknown: ({ text }) => [': ', text ?? 'an event that this version does not know'],
+  unknown: () => [': ', 'an event that this version does not know'],
 
   placed: () => [' was ', 'placed'],
   unloaded: () => [' was ', 'unloaded'],

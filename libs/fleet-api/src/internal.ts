@@ -32,7 +32,6 @@ export { createRepeatFilter } from './repeat-filter.ts'
 export { metadataChangesMax } from './request-limits.ts'
 export { withRequestLog } from './request-log.ts'
 export {
-  currentApiPrefix,
   defaultBodyBytesMax,
   type Route,
   type RouteInput,

@@ -9,7 +9,7 @@ import {
   storeEndpointHint,
   wrongServerHint,
 } from './errors.ts'
-import { currentApiPrefix, type Route } from './route.ts'
+import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
 import { type DecodedValue, decode, encode, type Schema } from './wire.ts'
@@ -55,9 +55,8 @@ export function createRouteCaller(
     const isUnknownPath = status === 405 || (status === 404 && messageOf(answer.body) === '')
     if (isFromStore(answer)) throw failure(place, endpoint, answer)
     if (route.isOriginal !== true && isUnknownPath) {
-      const hint = request.path.startsWith(currentApiPrefix)
-        ? `nothing was changed; ${otherVersionHint}`
-        : 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes'
+      const hint =
+        'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes'
       throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, { hint })
     }
     const isSuccess = status === 200 || (status === 204 && route.reply === undefined)
@@ -106,9 +105,7 @@ function requestOf(
   for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {
     if (value !== undefined) query.set(key, String(value))
   }
-  // An older fleetd would ignore the field of a dry run, and make the change.
-  const template = Object(input).isDryRun === true ? route.path.replace('/fleet/v1', currentApiPrefix) : route.path
-  const path = template.replace('{name}', () => encodeURIComponent(name))
+  const path = route.path.replace('{name}', () => encodeURIComponent(name))
   return {
     method: route.method === 'ANY' ? 'GET' : route.method,
     path: query.size === 0 ? path : `${path}?${query}`,

@@ -20,9 +20,6 @@ export type RoutePermission =
 /** The size limit of a request body, unless its route has another. */
 export const defaultBodyBytesMax = 128 * 1024
 
-/** Another name of `/fleet/v1`, which a fleetd before cluster version 3 answers with 404. */
-export const currentApiPrefix = '/fleet/v1/since-3'
-
 export type Route = {
   /** `ANY` is served for every method; the client sends `GET`. */
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH' | 'ANY'

@@ -16,7 +16,7 @@ export {
   switchStore,
 } from './migration/migrate-store.ts'
 export { awaitAgents } from './registry/awaited-agents.ts'
-export { engineVersion } from './registry/codec.ts'
+export { engineVersion } from './registry/cluster-version.ts'
 export { defaultPrefix } from './registry/default-prefix.ts'
 export { swapDataRecord } from './registry/key-client.ts'
 export { defaultLargeFileQuotaBytes } from './registry/large-files.ts'

@@ -4,7 +4,6 @@ import { createModelKv } from '@cluster/testing'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
-import { encodeMachine } from '../src/registry/codec.ts'
 
 const keyspace = createKeyspace()
 const onMachine1 = sleepServiceText(`MachineID=${machineIdAt(1)}`)
@@ -43,16 +42,6 @@ it("the leader's renewals are heard only in a store that logs every refresh anyw
     await cluster.clock.advance(5000)
     expect(await keysHeardWithin(cluster, 12_000)).toEqual(logsRefreshes ? [keyspace.engineLease] : [])
   }
-})
-
-it("a fleetd of the previous release hears the leader's renewals while it is registered", async () => {
-  await using cluster = await startCluster({ size: 1 })
-  const previous = { id: 'old', publicIp: '', metadata: {}, version: '0.1.0', hostName: 'old', engineDisabled: false }
-  await cluster.store.put(keyspace.machine('old'), encodeMachine(previous), { ttlSeconds: 10 })
-  await cluster.clock.advance(3000)
-  expect(await keysHeardWithin(cluster, 4000)).toEqual([keyspace.engineLease])
-  await cluster.clock.advance(8000)
-  expect(await keysHeardWithin(cluster, 4000)).toEqual([])
 })
 
 it("a follower takes over at the leader's loss, although a refresh has changed the lease's revision", async () => {

@@ -121,21 +121,6 @@ describe('a unit whose name is taken', () => {
 })
 
 describe('older daemons', () => {
-  it('may lead until a unit has a new key, and never after that', async () => {
-    const cluster = await start(1, { 'db.service': '[Service]\nStateDirectory=db\nExecStart=/bin/sleep infinity' })
-    expect(await cluster.value('engine/version')).toBe('1')
-    await cluster.put('a.service', sleepServiceText('MinReadySec=1'), 'inactive')
-    await cluster.clock.advance(100)
-    expect(await cluster.value('engine/version')).toBe('2')
-    await cluster.client.deleteUnit('a.service')
-    await cluster.machine(0).stop()
-    await cluster.machine(0).start()
-    await cluster.clock.advance(1000)
-    await cluster.put('b.service', sleepServiceText())
-    await cluster.clock.advance(5000)
-    expect([await cluster.value('engine/version'), cluster.runsOn('b.service')]).toEqual(['2', [0]])
-  })
-
   it('get no unit that needs their help, and why says so', async () => {
     const cluster = await start(1)
     await cluster.store.put(`${prefix}/machines/old/object`, JSON.stringify({ ID: 'old', Metadata: { disk: 'ssd' } }))

@@ -6,9 +6,9 @@ import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { runOrThrow } from '../src/command.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
+import { ensureNextPackage } from '../src/next-package.ts'
 import { ensurePackage } from '../src/package-cache.ts'
 import { bringUpPlain, type EngineChoice } from '../src/plain-machines.ts'
-import { ensurePreviousPackage } from '../src/previous-package.ts'
 import { streamProgress } from '../src/progress.ts'
 import type { RootfsKind } from '../src/root.ts'
 import { describeNetwork, type Network, type NetworkShape } from '../src/shapes.ts'
@@ -81,7 +81,7 @@ export async function openGuideLab(
   try {
     for (const version of versions) {
       const files =
-        version === 'previous' ? [await ensurePreviousPackage(process.env)] : await ensurePackage(process.env, version)
+        version === 'next' ? await ensureNextPackage(process.env) : await ensurePackage(process.env, version)
       for (const file of files) copyFileSync(file, join(downloads, basename(file)))
     }
     const lab = await bringUpPlain(
@@ -117,7 +117,7 @@ export type ClusterShape = {
   readonly engine?: EngineChoice
   readonly rootfs?: RootfsKind
   readonly shape?: NetworkShape
-  /** The packages at hand, of which 0.1.0 is installed. `previous` is the previous release, under that number. */
+  /** The packages at hand, of which 0.1.0 is installed. `next` is 0.2.0, with a feature of cluster version 2. */
   readonly versions?: readonly string[]
 }
 
@@ -137,26 +137,20 @@ export async function openPackagedCluster({
   const guideLab = await openGuideLab(members + agents + spare, versions, engine, rootfs, shape)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
-  const untilListed = (count: number) =>
-    until(() => sh('m1', 'fleetctl list-machines --no-legend'), {
-      what: `${count} machines in the cluster`,
-      timeoutMs: 60_000,
-      everyMs: 1000,
-      is: (list) => list.trim().split('\n').length === count,
-    })
   try {
     await Promise.all(machines.map((machine) => type(machine, 'each:install')))
     if (members === 0) return guideLab
     const memberLine = lastLine(await type('m1', 'first:init'))
-    for (const [at, machine] of machines.slice(1, members).entries()) {
-      await sh(machine, memberLine)
-      // A store of two depends on a member that has only just started. The previous release then fails a join on a busy host.
-      if (versions.includes('previous')) await untilListed(at + 2)
-    }
+    for (const machine of machines.slice(1, members)) await sh(machine, memberLine)
     for (const machine of machines.slice(members, members + agents)) {
       await sh(machine, lastLine(await sh('m1', 'fleetctl token create')))
     }
-    await untilListed(members + agents)
+    await until(() => sh('m1', 'fleetctl list-machines --no-legend'), {
+      what: `${members + agents} machines in the cluster`,
+      timeoutMs: 60_000,
+      everyMs: 1000,
+      is: (list) => list.trim().split('\n').length === members + agents,
+    })
     return guideLab
   } catch (error) {
     await guideLab[Symbol.asyncDispose]()

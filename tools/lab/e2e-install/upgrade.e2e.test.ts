@@ -1,4 +1,7 @@
-/** docs/upgrading.md on three members and an agent that begin with the previous release. Each test builds on the last. */
+/**
+ * docs/upgrading.md on three members and an agent. They begin with this tree's package, and get the same programs as 0.2.0,
+ * with one feature of cluster version 2 (src/next-package.ts). Each test builds on the last.
+ */
 import { copyFileSync } from 'node:fs'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
@@ -47,7 +50,8 @@ END
 printf '[Service]\\nExecStart=/bin/sleep infinity\\nStateDirectory=shop\\n[X-Fleet]\\nMinReadySec=1\\n' > shop/db.service`
 const plainUnit = (name: string, lines = '') =>
   `printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\n${lines}' > ${name}.service`
-const startLabelled = `${plainUnit('labelled', 'MachineLabel=role=edge')}; fleetctl start labelled.service`
+const withFeature = (name: string) => plainUnit(name, 'MinReadySec=1\\n[X-Next]\\nUse=yes\\n')
+const startWithFeature = `${withFeature('next')}; fleetctl start next.service`
 
 /** Each unit that runs, as `UNIT MACHINE INVOCATION-ID`. */
 async function readRuns(on: readonly string[] = machines): Promise<readonly string[]> {
@@ -114,7 +118,7 @@ async function lose(machine: string, meanwhile?: () => Promise<void>): Promise<v
 }
 
 beforeAll(async () => {
-  cluster = await openPackagedCluster({ members: 3, agents: 1, versions: ['previous', '0.2.0'] })
+  cluster = await openPackagedCluster({ members: 3, agents: 1, versions: ['0.1.0', 'next'] })
   copyFileSync(new URL('name-load.mjs', import.meta.url), `${cluster.downloads}/name-load.mjs`)
   // The sticky unit gets its home on the agent, which is never lost. m1 and m3, which are, each get an instance of the site.
   await Promise.all([
@@ -149,7 +153,12 @@ beforeEach(({ onTestFailed }) => {
 
 let firstBackup = ''
 
-it('the first member is upgraded after a backup, reads what the previous release has stored, and refuses new features', async () => {
+it('a new cluster does not speak of other releases', async () => {
+  const script = 'fleetctl status; fleetctl diff shop/; fleetctl events; journalctl -q -o cat -u fleetd'
+  expect(await sh('m1', script)).not.toMatch(/cluster version|(older|earlier|previous) release|too old|upgrade/i)
+})
+
+it('the first member is upgraded after a backup, and refuses new features', async () => {
   firstBackup = /the backup before this upgrade is (\S+)/.exec(await install('m1'))?.[1] ?? ''
   await sh('m1', `test -s ${firstBackup}`)
   const programs = ['fleetd', 'fleetctl', 'kvd', 'kvctl', 'flanneld', 'cactl', 'cloudinit', 'fleet-data']
@@ -157,8 +166,7 @@ it('the first member is upgraded after a backup, reads what the previous release
   expect(versions).toBe('1\n'.repeat(programs.length))
   expect(await type('m1', 'upgrade:look')).toMatch(/node1\s+member\s+0\.2\.0\nnode2\s+member\s+0\.1\.0\n/)
   expect(await sh('m1', 'fleetctl status')).toMatch(/New features wait for the upgrade of .*node2.*node3.*node4/)
-  expect(await sh('m1', 'fleetctl events')).toMatch(/site@1.*ready/)
-  expect(await refused('m1', startLabelled)).toContain('MachineLabel= needs a newer fleetd on node2, node3, node4')
+  expect(await refused('m1', startWithFeature)).toContain('[X-Next] needs a newer fleetd on node2, node3, node4')
   await expectSameRuns()
 })
 
@@ -178,7 +186,7 @@ it('a new leader updates an application for old machines, and replaces an old me
     /placed/,
   )
   await lose('m3', async () => {
-    expect(await refused('m1', startLabelled)).toContain('needs a newer fleetd on node3 (down), node4')
+    expect(await refused('m1', startWithFeature)).toContain('needs a newer fleetd on node3 (down), node4')
   })
 })
 
@@ -220,10 +228,13 @@ it('no request was lost, except those to a machine without power', async () => {
 })
 
 it('the first use of a new feature ends the way back, also on a machine whose fleetd is down', async () => {
-  await sh('m1', `fleetctl machine label --yes node2 role=edge; ${startLabelled}`)
-  await eventually('m4', 'cat /var/lib/fleet/cluster-version', (version) => version === '3\n')
-  await expectSameRuns(['labelled.service'])
-  const refusal = 'this cluster uses features of cluster version 3'
+  expect(await sh('m4', 'cat /var/lib/fleet/cluster-version')).toBe('1\n')
+  expect(await sh('m1', `${withFeature('shop/next')}; fleetctl apply --yes shop/`)).toContain(
+    'This raises the cluster version to 2, for [X-Next]',
+  )
+  await eventually('m4', 'cat /var/lib/fleet/cluster-version', (version) => version === '2\n')
+  await expectSameRuns(['next.service'])
+  const refusal = 'this cluster uses features of cluster version 2'
   expect(await refusedBlock('m3', 'back:install')).toContain(refusal)
   const whileDown =
     'systemctl stop fleetd.socket fleetd; ! dpkg -i /root/download/cluster_0.1.0_*.deb; systemctl start fleetd'
@@ -269,13 +280,13 @@ it('status reports a member that was forced back; without a quorum, the package 
   expect(await installed('m1')).toBe(intact('0.2.0'))
 })
 
-it('the previous release restores the backup that the package has made', async () => {
+it('the older version restores the backup that the package has made', async () => {
   await type('m1', 'back:force')
   const restored = await type('m1', 'back:restore', `cp /home/backup.key .; BACKUP=${firstBackup}`)
   await sh('m3', /echo .*cluster join.*/.exec(restored)?.[0] ?? 'false')
   const units = await sh('m3', 'fleetctl list-unit-files --fields unit')
   expect(units).toContain('site@1.service')
-  expect(units).not.toContain('labelled.service')
+  expect(units).not.toContain('next.service')
 })
 
 it('the page has no block that is not typed here', () => {

@@ -41,13 +41,12 @@ function createMachine(files: Readonly<Record<string, string>>) {
 
 describe('a downgrade', () => {
   it.each([
-    ['prerm upgrade', '3', '', {}, 1],
-    ['prerm upgrade', '4', 'Cluster-Version: 3', {}, 1],
-    ['preinst install', '4', 'Cluster-Version: 3', {}, 1],
-    ['prerm upgrade', '3', 'Cluster-Version: 3', {}, 0],
-    ['prerm upgrade', '2', '', {}, 0],
-    ['prerm upgrade', '3', '', { CLUSTER_FORCE_DOWNGRADE: '1' }, 0],
-    ['postrm upgrade', '3', '', {}, 0],
+    ['prerm upgrade', '2', 'Cluster-Version: 1', {}, 1],
+    ['preinst install', '2', 'Cluster-Version: 1', {}, 1],
+    ['prerm upgrade', '2', 'Cluster-Version: 2', {}, 0],
+    ['prerm upgrade', '1', 'Cluster-Version: 2', {}, 0],
+    ['prerm upgrade', '2', 'Cluster-Version: 1', { CLUSTER_FORCE_DOWNGRADE: '1' }, 0],
+    ['postrm upgrade', '2', 'Cluster-Version: 1', {}, 0],
   ])('%s at cluster version %s, to a package with "%s" and %j, exits with %i', (call, version, field, env, status) => {
     const [name = '', action = ''] = call.split(' ')
     const { run, has } = createMachine({
@@ -61,21 +60,6 @@ describe('a downgrade', () => {
 })
 
 describe('an upgrade', () => {
-  it.each([
-    ['deletes the histories that the installed version has not maintained', '#!/bin/sh', false],
-    ['keeps the histories of a version that maintains them', script, true],
-  ])('%s', (_, installed, isKept) => {
-    const histories = ['var/lib/fleet/trust/store-history', 'store/.history', 'store/.fenced']
-    const { run, has } = createMachine({
-      ...member,
-      'etc/fleet/fleet.conf': 'store_dir = "ROOT/store"\n',
-      'usr/lib/cluster/setup': installed,
-      ...Object.fromEntries(histories.map((path) => [path, ''])),
-    })
-    expect(run('preinst', 'upgrade').status).toBe(0)
-    expect(histories.map(has)).toEqual([isKept, isKept, isKept])
-  })
-
   it('makes a backup on a member, and keeps the two before it and the nightly ones', () => {
     const earlier = ['cluster-1.backup', 'upgrade-1.backup', 'upgrade-91.backup', 'upgrade-92.backup']
     const { run, backups } = createMachine({

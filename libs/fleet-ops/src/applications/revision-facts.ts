@@ -1,5 +1,4 @@
 import type { RevisionSource } from '@cluster/rollout'
-import { isMachineUp, machineLabel } from '../cluster/machine-label.ts'
 import { readKnownMachines } from '../cluster/read-snapshot.ts'
 import { ifSupported, type OpsContext, undefinedOnAgent } from '../context.ts'
 
@@ -16,7 +15,6 @@ export async function readRevisionFacts(context: OpsContext, newSecrets: object 
     readKnownMachines(context),
     ifSupported(fleet.listSecrets(signal)).catch(undefinedOnAgent),
   ])
-  const outdated = [...machines.values()].find((machine) => isMachineUp(machine) && machine.capacity === undefined)
   return {
     cluster: new Map(units.map((unit) => [unit.name, unit.options])),
     machines: [...machines.values()],
@@ -26,8 +24,5 @@ export async function readRevisionFacts(context: OpsContext, newSecrets: object 
         ...stored.secrets.flatMap((secret) => (secret.application === application ? secret.name : [])),
         ...Object.keys(newSecrets),
       ]),
-    outdatedMachine: outdated && machineLabel(outdated.id, machines),
-    // A machine that is too old holds nothing back. Other defaults would rewrite, and so restart, the units with data.
-    isMixed: [...machines.values()].some(({ versionSkew }) => versionSkew === 'behind'),
   } satisfies Partial<RevisionSource>
 }

@@ -1,6 +1,5 @@
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
-import { readRevisionFacts } from '../applications/revision-facts.ts'
 import { machinesById } from '../cluster/machine-label.ts'
 import { versionNotes, versionProblems } from './version-checks.ts'
 
@@ -21,16 +20,4 @@ it('a machine that awaits its upgrade is a note, and one that lacks features in 
     { code: 'too-old', about: 'member', isAgent: false },
     { code: 'too-old', about: 'agent', isAgent: true },
   ])
-})
-
-it.each([
-  ['behind', true],
-  ['too-old', false],
-] as const)('with a machine that is %s, apply keeps the previous defaults: %s', async (versionSkew, isMixed) => {
-  const fleet = {
-    listUnits: async () => [],
-    listSecrets: async () => ({ secrets: [] }),
-    listKnownMachines: async () => [machine('old', { versionSkew })],
-  }
-  expect(await readRevisionFacts(Object({ fleet }))).toMatchObject({ isMixed })
 })

@@ -56,12 +56,10 @@ export function findDataInUse(
 }
 
 function mayShare(view: ClusterView, name: string, other: string, data: string): boolean {
-  const [one, two] = [name, other].map((each) => ({ ...view.units.get(each), ...view.records.unitData.get(each) }))
+  const [one, two] = [name, other].map((each) => view.units.get(each))
   const pair = [one, two].flatMap((each) => each ?? [])
-  // A sticky unit has no record while the leader is an older version.
-  if (!pair.some(({ settings, current }) => settings?.sticky && current !== undefined)) return true
-  if (pair.some(({ settings, requirements }) => settings?.sticky === false || requirements?.global)) return true
-  if (one?.sharesWith?.includes(other) || two?.sharesWith?.includes(name)) return true
+  if (!pair.some(({ settings }) => settings?.sticky)) return true
+  if (pair.some(({ settings, requirements }) => settings?.sticky === false || requirements.global)) return true
   // A predecessor is a companion too. The leader does not see it run while this machine is silent.
   return (
     two?.targetState !== 'inactive' &&

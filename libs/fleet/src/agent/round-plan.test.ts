@@ -92,7 +92,6 @@ it.each([
   ['a companion', keeping(app, `MachineOf=${db}`), undefined],
   ['a unit with Sticky=no', keeping(app, 'Sticky=no'), undefined],
   ['a global unit', keeping(app, 'Global=true'), undefined],
-  ['a unit that shared it under an older version', keeping(app, '', { sharesWith: [db] }), undefined],
 ])('a start on data that %s uses is held only if it would be a second writer', (_, keys, kind) => {
   const dataWriters = new Map([[app, ['state:db']]])
   expect(plan({ ...keeping(db), ...keys }, { ...start(db), dataWriters }).held.get(db)?.kind).toBe(kind)

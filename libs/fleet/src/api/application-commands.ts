@@ -26,7 +26,6 @@ import {
   encodeRevision,
   foreignUnitRefusals,
   isGoodDataTakenOver,
-  isLargeFile,
   mayNeedSecrets,
   missingSecretRefusals,
   newestNumber,
@@ -43,7 +42,8 @@ import { isLoginSecret, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'
-import { type ClusterFeature, featuresOfUnit } from '../registry/cluster-version.ts'
+import type { ClusterFeature } from '../registry/cluster-features.ts'
+import { featuresOfUnits } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { IndexedSecret } from '../registry/secret-codecs.ts'
 import { effectiveVersions, findVersion, nextVersion, versionsForRollback } from '../secrets/versions.ts'
@@ -315,7 +315,7 @@ const ofExisting =
 async function planCommand(
   context: ApiContext,
   call: RouteRequest,
-  { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group, hasSecrets: givesSecrets }: Command,
+  { propose, versionsOf = effectiveVersions, content, isRestore, isForced, group }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
   const { name, signal } = call
   const stored = await context.registry.applications.read(name, signal)
@@ -339,7 +339,7 @@ async function planCommand(
     [...view.records.backup.values()].some(({ set, transfer }) => set.application === name && transfer?.isInitial)
   const unrestored = isRestore && restores.length + missing.length === 0 && !isRepeated ? [nothingToRestore] : []
   const unsafe = isForced ? [] : transferRefusals(name, proposal, view)
-  const features = featuresOf(content, plan, givesSecrets)
+  const features = featuresOf(content)
   const tooEarly = [featureRefusal(view, features) ?? []].flat()
   const files = content && planUploads(context, view, content)
   const lost = files?.refusals ?? (proposal.cause?.kind === 'rollback' ? lostFileRefusals(view, proposal.revision) : [])
@@ -359,16 +359,12 @@ async function planCommand(
 }
 
 /** The features of a command. Those of stored revisions were enabled with their commit. */
-function featuresOf(content: Revision | undefined, plan: Plan, givesSecrets = false): readonly ClusterFeature[] {
-  const features = new Set<ClusterFeature>(givesSecrets ? ['secretBatches'] : [])
-  for (const { name, text, instances = [] } of content?.groups ?? []) {
-    for (const each of [text, ...instances.flatMap((instance) => instance.text ?? [])])
-      for (const feature of featuresOfUnit(name, readOptionsOrEmpty(each))) features.add(feature)
-  }
-  if (plan.groups.some(({ instances }) => instances.some(({ dataOf }) => dataOf !== undefined)))
-    features.add('dataSuccessors')
-  if (content?.sources.some(isLargeFile)) features.add('largeFiles')
-  return [...features]
+function featuresOf(content: Revision | undefined): readonly ClusterFeature[] {
+  const texts = (content?.groups ?? []).flatMap(({ text, instances = [] }) => [
+    text,
+    ...instances.flatMap((instance) => instance.text ?? []),
+  ])
+  return featuresOfUnits(texts.map((text) => readOptionsOrEmpty(text)))
 }
 
 /** Plans, checks and commits. It plans again if the leader has written the key meanwhile, but not after a new revision. */
@@ -393,7 +389,7 @@ async function commitCommand(
       authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
     if (objection !== undefined) return err(objection)
     if (command.isDryRun) return planned
-    const tooEarly = await enableFeatures(context, planned.value.features, call)
+    const tooEarly = await enableFeatures(context, planned.value.features, call.signal)
     if (tooEarly !== undefined) return err(tooEarly)
     call.noteChange(
       proposal.cause === undefined

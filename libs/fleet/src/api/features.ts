@@ -1,13 +1,8 @@
 /** Refuses a feature until every machine has it, and raises the cluster version before its first use. */
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { Refusal } from '@cluster/rollout'
-import {
-  type ClusterFeature,
-  clusterFeatures,
-  clusterVersionOf,
-  findFeatureObstacle,
-  versionFor,
-} from '../registry/cluster-version.ts'
+import type { ClusterFeature } from '../registry/cluster-features.ts'
+import { clusterVersionOf, findFeatureObstacle, versionFor } from '../registry/cluster-version.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { baseEngineVersion } from '../registry/codec.ts'
 import type { ApiContext } from './context.ts'
@@ -16,10 +11,8 @@ import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 const machinesNamedMax = 10
 /** A conflict means that another writer has raised the version, which happens only once for each version. */
 const attemptsMax = 4
-/** An older leader leaves the cluster version out of a machine's record. */
 const downHint =
-  'A machine that is down may be upgraded already, and counts as old until it is back: start it. ' +
-  'If it is permanently gone: "fleetctl machine revoke MACHINE", or without a CA "fleetctl machine forget MACHINE"'
+  'If a machine is permanently gone: "fleetctl machine revoke MACHINE", or without a CA "fleetctl machine forget MACHINE"'
 
 /** The refusal of the first feature that some machine lacks. */
 export function featureRefusal(view: ClusterView, features: readonly ClusterFeature[]): Refusal | undefined {
@@ -34,26 +27,26 @@ export function featureRefusal(view: ClusterView, features: readonly ClusterFeat
   const upgrade = `upgrade ${machines.length === 1 ? 'that machine' : 'those machines'} first; "fleetctl list-machines" shows the versions`
   return {
     kind: 'not-possible',
-    text: `${clusterFeatures[feature].title} needs a newer fleetd on ${names.join(', ')}${more}`,
+    text: `${feature.title} needs a newer fleetd on ${names.join(', ')}${more}`,
     hint: machines.every((id) => view.machines.has(id)) ? upgrade : `${upgrade}. ${downHint}`,
   }
 }
 
 /** The raise of the cluster version that the use of these features would cause, if any. */
 export function planVersionRaise(view: ClusterView, used: readonly ClusterFeature[]): ApplicationPlan['versionRaise'] {
-  const raising = used.filter((feature) => clusterFeatures[feature].version > clusterVersionOf(view))
+  const raising = used.filter(({ version }) => version > clusterVersionOf(view))
   if (raising.length === 0) return undefined
-  return { to: versionFor(raising), features: raising.map((name) => ({ name, title: clusterFeatures[name].title })) }
+  return { to: versionFor(raising), features: raising.map(({ name, title }) => ({ name, title })) }
 }
 
 /**
  * Returns the refusal of these features, or else raises the cluster version to theirs. Call it before the first write
- * that depends on them. A dry run raises nothing.
+ * that depends on them.
  */
 export async function enableFeatures(
   { registry, readView, events }: ApiContext,
   features: readonly ClusterFeature[],
-  { signal, isDryRun }: { readonly signal: AbortSignal; readonly isDryRun?: boolean | undefined },
+  signal: AbortSignal,
 ): Promise<ErrorReply | undefined> {
   if (features.length === 0) return undefined
   const [key, version] = [registry.api.keys.neededEngineVersion(), versionFor(features)]
@@ -62,9 +55,8 @@ export async function enableFeatures(
     if ((stored ?? baseEngineVersion) >= version) return undefined
     const refusal = featureRefusal(await readView(1, signal), features)
     if (refusal !== undefined) return refusalReply(409, refusal)
-    if (isDryRun) return undefined
     if ((await key.swap(stored, version, signal)) === undefined) continue
-    events.clusterVersionRaised({ version, features: features.join() })
+    events.clusterVersionRaised({ version, features: features.map(({ name }) => name).join() })
     return undefined
   }
   return errorReply(409, 'the cluster version could not be raised; try again')

@@ -2,9 +2,8 @@
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { isAwaitedAgent } from '../registry/awaited-agents.ts'
-import { clusterVersionOf, lacksVersion } from '../registry/cluster-version.ts'
+import { clusterVersionOf, engineVersion, lacksVersion } from '../registry/cluster-version.ts'
 import { type ClusterView, unsupportedAgentKeys } from '../registry/cluster-view.ts'
-import { engineVersion } from '../registry/codec.ts'
 import { mergeMetadata } from '../registry/machine-metadata.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
@@ -65,7 +64,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       bootId: live?.bootId,
       state: stateOf(),
       version,
-      versionSkew: versionSkewOf(live ?? record ?? {}, view),
+      versionSkew: versionSkewOf(live ?? record, view),
       unsupportedKeys: live && unsupportedAgentKeys(live),
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
       capacity: live?.capacity,
@@ -86,7 +85,8 @@ function hasUnitToStop({ units, states }: ClusterView, machineId: string): boole
   return false
 }
 
-function versionSkewOf(machine: Parameters<typeof lacksVersion>[0], view: ClusterView) {
+function versionSkewOf(machine: Parameters<typeof lacksVersion>[0] | undefined, view: ClusterView) {
+  if (machine === undefined) return undefined
   if (lacksVersion(machine, clusterVersionOf(view))) return 'too-old'
   return lacksVersion(machine, engineVersion) ? 'behind' : undefined
 }

@@ -12,7 +12,6 @@ import { renderBytes } from '../large-files/partial-copy.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { chargedBytes, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { enableFeatures } from './features.ts'
 import { customReply, type ErrorReply, errorReply, type Reason, refusalReply } from './reply.ts'
 
 const noMembers: Reason = {
@@ -44,7 +43,7 @@ export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name
     return errorReply(413, `a large file has 1 to ${revisionLimits.largeFileBytesMax} bytes`)
   const admit = async (): Promise<ErrorReply | undefined> => {
     const excess = checkQuota(await readView(1, signal), [input], largeFileQuotaBytes)
-    return excess === undefined ? await enableFeatures(context, ['largeFiles'], { signal }) : refusalReply(409, excess)
+    return excess === undefined ? undefined : refusalReply(409, excess)
   }
   const part = { sha256: name, sizeBytes, offset, user, body: request.body, admit }
   try {

@@ -9,7 +9,7 @@ import { findMachineOfCycles } from '@cluster/scheduler/internal'
 import { checkUnit, type UnitOption } from '@cluster/unit-file'
 import { findApplyOnlySettings, renderUnitProblem } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
-import { featuresOfUnit } from '../registry/cluster-version.ts'
+import { featuresOfUnits } from '../registry/cluster-version.ts'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { enableFeatures } from './features.ts'
@@ -141,8 +141,7 @@ async function writeUnit(
   const staysLaunched = stored !== undefined && unit?.targetState === 'launched' && targetState.value === 'launched'
   const isStepped = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
   const isRequested = isStepped && !(await isLedByOriginal(registry, signal))
-  const features = [...featuresOfUnit(name, options), ...(isRequested ? (['rollingReplacements'] as const) : [])]
-  const tooEarly = await enableFeatures(context, features, { signal })
+  const tooEarly = await enableFeatures(context, featuresOfUnits([options]), signal)
   if (tooEarly !== undefined) return err(tooEarly)
   if (isRequested) {
     await registry.api.keepText(content)

@@ -5,7 +5,6 @@
 
 import { decideAccess, type FleetAccess, fleetAccessRules, rateLimitKeyForAddress } from '@cluster/auth'
 import {
-  currentApiPrefix,
   decodeWire,
   defaultBodyBytesMax,
   encodeWarningHeader,
@@ -96,13 +95,13 @@ export function createApi(context: ApiContext, workers?: WorkerPool): Handler {
 }
 
 /** `/v1-alpha` is the former prefix of the same API. */
-const otherPrefixes = new RegExp(`^(?:/v1-alpha|${currentApiPrefix})(?=/|$)`)
+const alphaPrefix = /^\/v1-alpha(?=\/|$)/
 
 async function dispatch(options: RouterContext, request: HttpRequest): Promise<HttpResponse> {
   const sentPath = decodePath(request.path)
   const clean = cleanGoPath(sentPath)
   if (clean !== sentPath) return redirect(request, clean)
-  const path = clean.replace(otherPrefixes, '/fleet/v1')
+  const path = clean.replace(alphaPrefix, '/fleet/v1')
   if (path === '/' || path === '/fleet/v1') return errorResponse(errorReply(405, ''))
   const matches = table.filter(({ pattern }) => pattern.test(path))
   const entry = matches.find(({ route }) => route.method === request.method || route.method === 'ANY')

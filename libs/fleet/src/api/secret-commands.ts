@@ -16,7 +16,6 @@ import {
   commitSecretChange,
 } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
-import { enableFeatures } from './features.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { openClusterKey, secretRefusal } from './secret-key.ts'
 
@@ -56,15 +55,6 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
   const refusal =
     changed.length === 0 || isStaged ? undefined : await checkSecretChange(context, call, changed, isForced)
   if (refusal !== undefined) return err(refusal)
-  const features = [
-    ...(isStaged || names.length > 1 ? (['secretBatches'] as const) : []),
-    ...(names.some(isLoginSecret) ? (['registryLogins'] as const) : []),
-  ]
-  const tooEarly = await enableFeatures(context, features, {
-    ...call,
-    isDryRun,
-  })
-  if (tooEarly !== undefined) return err(tooEarly)
   const isWritten = changed.length > 0 && !isDryRun
   const added = isWritten ? await (isStaged ? stageVersions : addVersions)(registry.secrets, application, changed) : []
   if (isWritten) await registry.secrets.announceChange()

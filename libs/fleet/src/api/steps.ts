@@ -11,7 +11,6 @@ import { swapDataRecord } from '../registry/key-client.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { RouteHandler } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
-import { enableFeatures } from './features.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { cancelPendingStop, isLedByOriginal, storeRequest } from './step-requests.ts'
@@ -124,9 +123,6 @@ export const requestStep: RouteHandler<'requestStep'> = async (context, call) =>
     if (refusal !== undefined) return refusal
     if (await isLedByOriginal(registry, signal))
       return errorReply(412, 'the leader is an original fleetd, which takes no steps')
-    const isOfAllMachines = machine === undefined && view.units.get(name)?.requirements.global
-    const tooEarly = await enableFeatures(context, isOfAllMachines ? ['globalRestarts'] : [], { ...input, signal })
-    if (tooEarly !== undefined) return tooEarly
     if (input.isDryRun) return { companions: [] }
     await cancelPendingStop(registry, view, requireReadableUnit(view, name))
     return (await storeRequest(registry, name, { kind: 'restart', machine, isForced })) ?? { companions: [] }

@@ -7,19 +7,14 @@
  */
 
 import type { Lease, Revision } from '@cluster/kv'
-import { lacksVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { baseEngineVersion, encodeLease, unpublishedClusterVersion } from '../registry/codec.ts'
+import { baseEngineVersion, encodeLease } from '../registry/codec.ts'
 import type { CandidateContext } from './context.ts'
 
 /** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
 const leaseSecondsMax = 3600
 const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined }): boolean =>
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
-
-/** Whether a fleetd of the previous release is registered. It checks its watch, and takes over, by the renewals that it hears. */
-const hasPreviousRelease = ({ machines }: ClusterView): boolean =>
-  [...machines.values()].some((machine) => lacksVersion(machine, unpublishedClusterVersion + 1))
 
 export type LeaderElection = ReturnType<typeof createLeaderElection>
 
@@ -49,12 +44,12 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const isLost = (view: ClusterView, id: string): boolean =>
     !view.machines.has(id) && observed.losses.wasWatched(id, clock.monotonicMs())
 
-  const renew = async (lease: Lease, view: ClusterView, signal: AbortSignal): Promise<void> => {
+  const renew = async (lease: Lease, signal: AbortSignal): Promise<void> => {
     if (lease.ageMs() < renewEveryMs) return
     // A lease that has passed its deadline stays lost, but its key may still be this machine's.
     if (lease.signal.aborted) return await replace(lease.revision(), ttlSeconds, signal)
     // Where a refresh is logged anyway, an ordinary write spares every machine the check of its silent watch.
-    const wakesWatchers = context.areRefreshesLogged() || hasPreviousRelease(view)
+    const wakesWatchers = context.areRefreshesLogged()
     const renewal = lease.renew(signal, { wakesWatchers }).then((isRenewed) => (isRenewed ? lease : undefined))
     await write(renewal, wakesWatchers)
   }
@@ -73,7 +68,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
       if (held !== undefined && view.revision >= held.token && (!isOwn || (lease?.revision ?? 0) > held.revision()))
         held = undefined
       if (held !== undefined) {
-        await renew(held, view, signal)
+        await renew(held, signal)
       } else if (lease === undefined) {
         await replace(undefined, ttlSeconds, signal)
       } else if (!isOfAnEngine(lease)) {

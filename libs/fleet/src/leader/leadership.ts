@@ -8,9 +8,9 @@ import type { Key, Lease } from '@cluster/kv'
 import { createTrigger } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
 import { runReconcileLoop } from '../reconcile-loop.ts'
-import { clusterVersionOf } from '../registry/cluster-version.ts'
+import { clusterVersionOf, engineVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { baseEngineVersion, engineVersion, unpublishedClusterVersion } from '../registry/codec.ts'
+import { baseEngineVersion } from '../registry/codec.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import type { CandidateContext, LeaderLoop } from './context.ts'
@@ -84,9 +84,7 @@ export async function runWhileLeader(
     for (const run of tenure?.runners ?? []) track(run({ lease, signal: ended, confirm }))
   }
 
-  function observe(view: ClusterView, changedUnits: Iterable<string>): void {
-    if (neededVersion < unpublishedClusterVersion && needsOurEngine(view, changedUnits))
-      neededVersion = unpublishedClusterVersion
+  function observe(view: ClusterView): void {
     neededVersion = Math.max(neededVersion, Math.min(engineVersion, clusterVersionOf(view)))
     if (hasLease(view, machine) && tenure === undefined) {
       const end = new AbortController()
@@ -119,8 +117,8 @@ export async function runWhileLeader(
     }
   }
 
-  observed.follow(({ keys, units, resync }, view) => {
-    observe(view, units)
+  observed.follow(({ keys, resync }, view) => {
+    observe(view)
     if (resync || keys.some((key) => keyWakesWatcher(key, 'engine'))) trigger.notify()
   }, signal)
   signal.addEventListener('abort', review)
@@ -133,11 +131,6 @@ export async function runWhileLeader(
   await Promise.all(running)
   failed.signal.throwIfAborted()
 }
-
-/** Whether an engine of version 1 would do harm: it knows no homes, no budgets and no applications. */
-const needsOurEngine = ({ units, records }: ClusterView, changedUnits: Iterable<string>): boolean =>
-  records.neededEngineVersion.size + records.application.size + records.home.size > 0 ||
-  [...changedUnits].some((name) => units.get(name)?.settings?.hasKeys)
 
 /**
  * Whether a machine must know if a key expired or was deleted, which may cost a request. The leader needs it for every

@@ -16,29 +16,20 @@ import {
   stepRequestSchema,
 } from '@cluster/rollout/internal'
 import * as v from 'valibot'
-import { applicationForm, groupStepsForm, type StoredForm } from './previous-forms.ts'
 import { type DecodeError, parseStoredJson } from './stored-value.ts'
 
-/** The schema of a value that is stored in this form. */
-export const storedAs = <Value>(schema: v.GenericSchema<unknown, Value>, { read }: StoredForm) =>
-  v.pipe(v.unknown(), v.transform(read), schema)
-
-/** The codec of a JSON value with this schema. Without `form`, the value is stored as it is. */
-export function jsonCodec<Value>(schema: v.GenericSchema<unknown, Value>, form?: StoredForm) {
-  const stored = form === undefined ? schema : storedAs(schema, form)
+/** The codec of a JSON value with this schema. */
+export function jsonCodec<Value>(schema: v.GenericSchema<unknown, Value>) {
   return {
     schema,
-    encode(value: Value): string {
-      // Parsing puts the fields into the schema's order, so equal values have equal texts, as compare-and-set needs.
-      const ordered = v.parse(schema, value)
-      return JSON.stringify(form === undefined ? ordered : form.write(ordered))
-    },
-    decode: (text: string, lengthMax?: number): Result<Value, DecodeError> => parseStoredJson(stored, text, lengthMax),
+    // Parsing puts the fields into the schema's order, so equal values have equal texts, as compare-and-set needs.
+    encode: (value: Value): string => JSON.stringify(v.parse(schema, value)),
+    decode: (text: string, lengthMax?: number): Result<Value, DecodeError> => parseStoredJson(schema, text, lengthMax),
   }
 }
 
-export const application = jsonCodec<Application>(applicationSchema, applicationForm)
-export const groupSteps = jsonCodec<GroupSteps>(groupStepsSchema, groupStepsForm)
+export const application = jsonCodec<Application>(applicationSchema)
+export const groupSteps = jsonCodec<GroupSteps>(groupStepsSchema)
 export const backupRecord = jsonCodec<BackupRecord>(backupRecordSchema)
 export const dataReport = jsonCodec<DataReport>(dataReportSchema)
 export const stepRequest = jsonCodec<StepRequest>(stepRequestSchema)

@@ -13,7 +13,6 @@ import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
-import { machineRecordForm } from './previous-forms.ts'
 import { sortedByKey } from './snapshot-map.ts'
 import {
   absentIfInvalid,
@@ -63,7 +62,7 @@ export type MachineObject = {
   /** The machine has an agent's certificate, so it cannot be a store member. Self-reported, so only informational. */
   readonly isAgent?: boolean | undefined
   readonly version: string
-  /** The highest cluster version that its fleetd implements. Absent up to version 2: see `cluster-version.ts`. */
+  /** The highest cluster version that its fleetd implements. See `cluster-version.ts`. */
   readonly clusterVersion?: number | undefined
   /** Absent if the original fleetd wrote the value. */
   readonly hostName?: string | undefined
@@ -284,7 +283,7 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
   clusterVersion: clusterVersionSchema,
 })
 
-export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema, machineRecordForm)
+export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema)
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export function encodeUnitState(state: UnitState): string {
@@ -373,16 +372,7 @@ export const decodeCompletionRecord = (value: string): Decoded<UnitCompletionRec
     order: report?.order,
   }))
 
-/** The highest cluster version that this fleetd implements. If the registry has a higher one, it does not lead. */
-export const engineVersion = 3
-
-/** The cluster version that brought applications, homes and budgets. Its machines do not publish their version. */
-export const unpublishedClusterVersion = 2
-
-/**
- * The version of fleet 1.0's engine. The registry keeps it until an application or a unit needs more, so that older
- * daemons may lead until then. The lease always has it: `engine/version` alone makes an older leader stand down.
- */
+/** The version of fleet 1.0's engine, which the lease always has. It is also the cluster version of a new cluster. */
 export const baseEngineVersion = 1
 
 /** Higher than any real engine version, so that all engines pause during a migration to another store. */

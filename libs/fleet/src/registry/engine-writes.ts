@@ -34,8 +34,6 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       tryAcquireLease(kv, keyspace.engineLease, encodeLease({ machine, version: baseEngineVersion }), options),
     /** Raises the stored engine version from `present` (0 if the key is absent) to `needed`. */
     async raiseEngineVersion(present: number, needed: number, signal?: AbortSignal): Promise<void> {
-      if (needed > baseEngineVersion)
-        await keys.neededEngineVersion().put(needed, { onlyIf: { kind: 'absent' }, signal })
       const key = keys.engineVersion()
       const raised = await key.put(needed, { onlyIf: key.holds(present), signal })
       if (raised.ok || raised.error.found !== undefined) return

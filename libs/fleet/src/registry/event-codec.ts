@@ -5,8 +5,6 @@ import { eventFactSchema } from '@cluster/fleet-api/internal'
 import type { Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import * as v from 'valibot'
-import { storedAs } from './application-codecs.ts'
-import { eventLogForm } from './previous-forms.ts'
 import { type DecodeError, epochMsSchema, parseStoredJson, utf8Length } from './stored-value.ts'
 
 /** The unit, application or machine that an event is about, or the cluster as a whole. */
@@ -48,7 +46,7 @@ export function sanitizeEventFact(fact: EventFact): EventFact {
 
 const line = v.pipe(v.string(), v.transform(sanitizeEventText))
 
-const eventLogSchema = v.object({
+const eventLogSchema: v.GenericSchema<unknown, EventLog> = v.object({
   application: v.optional(line),
   events: v.array(
     v.object({
@@ -63,10 +61,8 @@ const eventLogSchema = v.object({
   ),
 })
 
-const storedSchema = storedAs<EventLog>(eventLogSchema, eventLogForm)
-
 export const eventLogCodec = {
-  encode: (log: EventLog): string => JSON.stringify(eventLogForm.write(log)),
+  encode: (log: EventLog): string => JSON.stringify(log),
   decode: (text: string): Result<EventLog, DecodeError> =>
-    parseStoredJson(storedSchema, text, eventLimits.subjectBytesMax),
+    parseStoredJson(eventLogSchema, text, eventLimits.subjectBytesMax),
 }

@@ -267,7 +267,7 @@ export const registryKeys = {
   neededEngineVersion: {
     path: '/engine/needed-version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
-    writers: ['api', 'engine'],
+    writers: ['api'],
     wakes: ['engine', 'assignments'],
     isRecord: true,
   },

@@ -23,8 +23,6 @@ export type UnitData = {
   readonly former?: readonly { readonly data: string; readonly machine: string }[] | undefined
   /** The unit from which it has taken data over. */
   readonly successorOf?: string | undefined
-  /** The units that used the same data on the same machine before these records were kept. They go on doing so. */
-  readonly sharesWith?: readonly string[] | undefined
   /** Present until a program has run on `machine`, the first home: see `firstStartOf`. */
   readonly firstStart?: { readonly machine: string; readonly status: 'pending' | 'failed' } | undefined
 }
@@ -34,7 +32,6 @@ export const unitData = jsonCodec<UnitData>(
     current: v.array(v.string()),
     former: v.optional(v.array(v.object({ data: v.string(), machine: v.string() }))),
     successorOf: v.optional(v.string()),
-    sharesWith: v.optional(v.array(v.string())),
     firstStart: v.optional(v.object({ machine: v.string(), status: v.picklist(['pending', 'failed']) })),
   }),
 )

@@ -4,7 +4,6 @@ import { rebootSlotStates, rebootSources } from '@cluster/rollout/internal'
 import { waitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
-import { rebootSlotsForm } from './previous-forms.ts'
 import { epochMsSchema, sanitizeLine } from './stored-value.ts'
 
 const line = v.pipe(v.string(), v.transform(sanitizeLine))
@@ -41,5 +40,4 @@ export const rebootSlots = jsonCodec<RebootSlots>(
     waits: v.optional(v.array(v.object({ machine: line, waitsFor: waitSchema, sinceMs: epochMsSchema }))),
     deferred: v.optional(v.array(line)),
   }),
-  rebootSlotsForm,
 )

@@ -104,7 +104,7 @@ describe('defaults', () => {
     [
       'db.service',
       service('Sticky=yes\nMaxUnavailable=1\nAutoRollback=no\nRecover=restart', 'StateDirectory=db'),
-      'Sticky=yes MaxUnavailable=1 AutoRollback=no Spread=machine Recover=restart',
+      'Sticky=yes MaxUnavailable=1 AutoRollback=no Recover=restart Spread=machine',
     ],
     [
       'own.service',
@@ -622,10 +622,11 @@ it.each([
   ['a.container', container('Memory=512mb'), 'Memory=512mb Memory=512M'],
   ['a.container', container('Exec=java --memory 1g'), ''],
 ])('the limits of %s %j imply %j, which restarts nothing', (path, text, needs) => {
-  const [built, old] = [build({ [path]: text }), build({ [path]: text }, { outdatedMachine: 'm1' })]
+  const built = build({ [path]: text })
   expect(linesOf(built, 'Memory|CPU')).toEqual({ 'a.service': needs })
-  const optionsOf = (each: BuiltRevision) => readOptionsOrEmpty(textOf(each, 'a.service'))
-  expect(['none', 'settings']).toContain(classifyUnitChange(optionsOf(old), optionsOf(built)))
+  const options = readOptionsOrEmpty(textOf(built, 'a.service'))
+  const withoutNeeds = options.filter(({ section, name }) => section !== 'X-Fleet' || !['Memory', 'CPU'].includes(name))
+  expect(['none', 'settings']).toContain(classifyUnitChange(withoutNeeds, options))
 })
 
 it.each(['FileSet', 'SecretSet', 'SecretOnly', 'CompanionPorts'])('a unit file may not have its own %s=', (key) =>
@@ -657,24 +658,6 @@ it('a template with Sticky=yes gets no spare, rollback or move, also without dat
   })
 })
 
-it('during an upgrade, a unit with data gets the defaults of the previous version', () => {
-  const built = build({ 'db.service': service('', 'Type=notify\nStateDirectory=db') }, { isMixed: true })
-  expect(linesOf(built, 'TimeoutStartSec|Recover')).toEqual({ 'db.service': 'Recover=restart' })
-})
-
-it.each([
-  ['', 'Type=simple', 'settings'],
-  ['', 'Type=notify\nTimeoutStartSec=1h', 'settings'],
-  ['', 'Type=notify', 'restart'],
-  ['Recover=restart', 'Type=notify', 'settings'],
-])('after an upgrade, a unit with data that gains %j and has %j needs: %s', (added, lines, change) => {
-  const optionsOf = (fleet: string, isMixed: boolean) => {
-    const { revision } = build({ 'db.service': service(fleet, `${lines}\nStateDirectory=db`) }, { isMixed })
-    return readOptionsOrEmpty(revision.groups[0]?.text ?? '')
-  }
-  expect(classifyUnitChange(optionsOf('', true), optionsOf(added, false))).toBe(change)
-})
-
 it('a follower of a unit with data is rolled back, but not moved', () => {
   const built = build({
     'db.service': service('', 'StateDirectory=db'),
@@ -703,11 +686,6 @@ it.each(['Requires', 'Requisite', 'BindsTo', 'OnFailure'])(
     })
   },
 )
-
-it('limits imply no needs while a machine publishes no capacity', () => {
-  const built = build({ 'a.service': service('', 'MemoryMax=1G') }, { outdatedMachine: 'm1' })
-  expect(linesOf(built, 'Memory')).toEqual({ 'a.service': '' })
-})
 
 it.each([
   ['', 'StateDirectory=db\nType=notify', 'TimeoutStartSec=infinity'],

@@ -45,13 +45,6 @@ export type RevisionSource = {
    * applications, and units that share a machine keep following the same one of them.
    */
   readonly cluster?: ClusterUnits | undefined
-  /**
-   * A machine whose fleetd is too old to publish its capacity. Limits then imply no `Memory=` and `CPU=`: that fleetd would
-   * restart its units for the new lines, and could take over none.
-   */
-  readonly outdatedMachine?: string | undefined
-  /** A machine has yet to be upgraded, so units with data get the defaults that the previous version can lead. */
-  readonly isMixed?: boolean | undefined
   /** All machines, for their architectures. */
   readonly machines?: readonly KnownMachine[] | undefined
   /** The names of an application's secrets, with those that come with this revision. Absent if they are unknown. */
@@ -126,7 +119,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     placeDrafts(withFiles, { homeUnit, cluster, sources: read.sources, lineOf, problems }),
     { lineOf, problems },
   )
-  const sized = withNeeds(placed, source.outdatedMachine, problems)
+  const sized = placed.map(withNeedDefaults)
   const groups = toGroups(withWeakResourceDependencies(sized.map(withHostPaths)), source, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
@@ -142,16 +135,6 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
   const { blobs, largeFiles } = collector
   const result = sorted.some(isError) ? err(sorted) : ok({ revision, blobs, largeFiles, warnings: sorted })
   return { result, exceedsStore: isTooLong || collector.isFull() }
-}
-
-function withNeeds(drafts: readonly PlacedDraft[], outdatedMachine: string | undefined, problems: SourceProblem[]) {
-  return drafts.map((draft): PlacedDraft => {
-    const sized = withNeedDefaults(draft)
-    if (outdatedMachine === undefined || sized.options.length === draft.options.length) return sized
-    const message = `placement ignores its limits, because the fleetd of ${outdatedMachine} publishes no capacity`
-    problems.push(warningAt({ path: draft.path, line: 1 }, message, 'upgrade that machine, and apply again'))
-    return draft
-  })
 }
 
 const withHostPaths = (draft: PlacedDraft): PlacedDraft =>
@@ -219,7 +202,7 @@ type Instances = { readonly replicas: number | undefined; readonly named: readon
 
 function toGroups(
   drafts: readonly PlacedDraft[],
-  { only, isMixed }: RevisionSource,
+  { only }: RevisionSource,
   problems: SourceProblem[],
 ): readonly RevisionGroup[] {
   const loadOnly = findLoadOnlyUnits(drafts, drafts.find(({ path }) => path === only)?.name)
@@ -243,9 +226,7 @@ function toGroups(
     const candidates = isInstantiated(name) ? [name, ...main.companions.filter(isInstantiated)] : []
     const { replicas, named } = candidates.map(ownInstancesOf).find(hasAny) ?? { replicas: undefined, named: [] }
     const textOf = (draft: PlacedDraft): string =>
-      renderOptions(
-        withUpdateDefaults(draft, replicas, isMixed).options.filter((option) => !isFleetKey(option, 'Replicas')),
-      )
+      renderOptions(withUpdateDefaults(draft, replicas).options.filter((option) => !isFleetKey(option, 'Replicas')))
     const text = textOf(main)
     const instances = named.map((instance) => {
       const own = textOf(all.find((draft) => parseFleetName(draft.name)?.instance === instance) ?? main)

@@ -8,13 +8,13 @@ import {
   readAtMostOne,
   readRequirements,
 } from '@cluster/unit-file/internal'
-import { type Draft, isFleetKey, withLines } from './draft.ts'
+import { type Draft, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
 const instanceFile = new RegExp(`${fileSetsDirectory}/[^\\s:,]*%[inN]`)
 
-/** Adds the settings for updates and recovery that the unit does not have itself. `isMixed`: see `RevisionSource`. */
-export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined, isMixed = false): Draft {
+/** Adds the settings for updates and recovery that the unit does not have itself. */
+export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined): Draft {
   const { name, options, keepsData, isAnchored } = draft
   const { global } = readRequirements(name, options)
   const { ports, sticky, recover } = readFleetSettings(name, options)
@@ -34,17 +34,10 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
     AutoRollback: keepsData ? 'no' : 'yes',
-    Recover: hasData && !isMixed ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
+    Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
-  if (hasData && recover === 'restart') {
-    // The user's line goes last, where `settingsOf` cannot take it for the default of an earlier version.
-    const all = withMissingKeys(draft, defaults).options
-    return withLines({ ...draft, options: all.filter((option) => !isFleetKey(option, 'Recover')) }, 'X-Fleet', [
-      'Recover=restart',
-    ])
-  }
-  const isSpared = hasData && !isMixed && hasDefaultStartTimeout(draft)
+  const isSpared = hasData && recover !== 'restart' && hasDefaultStartTimeout(draft)
   return withMissingKeys(isSpared ? withLines(draft, 'Service', ['TimeoutStartSec=infinity']) : draft, defaults)
 }
 

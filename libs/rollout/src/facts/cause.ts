@@ -1,6 +1,6 @@
 /** The causes of revisions and steps. */
 import * as v from 'valibot'
-import { describeUnknownFact, fact, factUnion, type MachineNamer } from './fact.ts'
+import { fact, factUnion, type MachineNamer, unknownFactText } from './fact.ts'
 import { describeInstanceFailure, instanceFailureSchema } from './failure.ts'
 
 const flag = v.optional(v.literal(true))
@@ -31,7 +31,7 @@ export function describeRevisionCause(cause: RevisionCause): string {
     case 'secret':
       return `secret ${secretsOfCause(cause).join(', ')}`
     case 'unknown':
-      return describeUnknownFact(cause)
+      return unknownFactText
   }
 }
 
@@ -71,7 +71,7 @@ export function describeStepCause(cause: StepCause, nameOf: MachineNamer = Strin
     case 'spare':
       return 'start as a spare'
     case 'unknown':
-      return describeUnknownFact(cause)
+      return unknownFactText
     default:
       return cause.kind
   }

@@ -16,22 +16,15 @@ export type Stored<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<
 export const fact = <const Kind extends string, Fields extends v.ObjectEntries>(kinds: Kind[], fields: Fields) =>
   v.object({ kind: v.picklist(kinds), ...fields })
 
-type UnknownFact = { kind: 'unknown'; text?: string | undefined }
-
-/**
- * A union of facts. One from a newer version decodes as `unknown`, so that the record around it stays readable. So does
- * the sentence that an older version has stored in place of a fact, with that sentence as `text`.
- */
+/** A union of facts. One from a newer version decodes as `unknown`, so that the record around it stays readable. */
 export function factUnion<const Options extends v.VariantOptions<'kind'>>(
   ...options: Options
-): v.GenericSchema<unknown, Readonly<v.InferOutput<Options[number]> | UnknownFact>> {
-  return v.fallback(v.variant('kind', [...options, fact(['unknown'], { text: v.optional(v.string()) })]), {
-    kind: 'unknown',
-  })
+): v.GenericSchema<unknown, Readonly<v.InferOutput<Options[number]> | { kind: 'unknown' }>> {
+  return v.fallback(v.variant('kind', [...options, fact(['unknown'], {})]), { kind: 'unknown' })
 }
 
 /** The rendering of the kind `unknown`. */
-export const describeUnknownFact = ({ text }: UnknownFact): string => text ?? 'a reason that this version does not know'
+export const unknownFactText = 'a reason that this version does not know'
 
 /** A text that is equal for equal facts, whatever the order of their fields. */
 export const factKey = (value: object | undefined): string =>

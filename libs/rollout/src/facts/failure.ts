@@ -1,6 +1,6 @@
 /** Why the leader counts an instance as failed. */
 import * as v from 'valibot'
-import { describeUnknownFact, fact, factUnion } from './fact.ts'
+import { fact, factUnion, unknownFactText } from './fact.ts'
 
 const quote = { detail: v.optional(v.string()), line: v.optional(v.string()) }
 
@@ -43,7 +43,7 @@ export function describeInstanceFailure(failure: InstanceFailure): string {
     case 'foreign-unit':
       return `it belongs to the application ${failure.application}`
     case 'unknown':
-      return describeUnknownFact(failure)
+      return unknownFactText
   }
 }
 

@@ -1,6 +1,6 @@
 /** What a step or a reboot waits for. */
 import * as v from 'valibot'
-import { describeUnknownFact, fact, factUnion, type MachineNamer } from './fact.ts'
+import { fact, factUnion, type MachineNamer, unknownFactText } from './fact.ts'
 import { describeInstanceFailure, instanceFailureSchema } from './failure.ts'
 
 const keysOf = <Key extends string>(texts: Record<Key, string>) => Object.keys(texts) as Key[]
@@ -125,7 +125,7 @@ export function describeWait(wait: Wait, nameOf: MachineNamer = String): string 
     case 'refused':
       return `fleetd does not reboot it, because ${wait.detail}`
     case 'unknown':
-      return describeUnknownFact(wait)
+      return unknownFactText
     default:
       return plainTexts[wait.kind]
   }

@@ -68,11 +68,6 @@ it.each([
   expect(clusterWith(version, 'Sticky=yes', `Recover=${mode}`).pass(20)).toHaveLength(starts),
 )
 
-it('a living unit with data is not restarted for the Recover=restart that an earlier apply has added', () => {
-  const defaults = ['MaxUnavailable=1', 'AutoRollback=no', 'Recover=restart', 'Spread=machine']
-  expect(clusterWith('bad', 'Sticky=true', ...defaults).pass(20)).toHaveLength(1)
-})
-
 it('a living unit is not restarted if systemd would restart a unit with data with it', () => {
   const { pass, put } = clusterWith('bad', 'Recover=restart')
   put('db', group('db', 'bad', 'Recover=on-failure', 'MachineOf=api.service', '[Unit]\nRequires=api.service'))

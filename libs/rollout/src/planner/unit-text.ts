@@ -27,17 +27,7 @@ export function parseUnitText(source: string): UnitText {
 
 /** The settings of a text. Specifiers are not expanded, so this is not for settings that name units. */
 export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings =>
-  getOrCreate(settings, options, () => {
-    const read = readFleetSettings('', options)
-    return read.recover === 'restart' && hasFormerDataDefaults(options) ? { ...read, recover: 'on-failure' } : read
-  })
-
-/**
- * Whether an earlier version of `apply` has written the `Recover=restart` of a unit with data. It appended its defaults
- * as this block, which `withUpdateDefaults` never writes.
- */
-const hasFormerDataDefaults = (options: Options): boolean =>
-  renderOptions(options).includes('\nMaxUnavailable=1\nAutoRollback=no\nRecover=restart\nSpread=machine\n')
+  getOrCreate(settings, options, () => readFleetSettings('', options))
 
 /** Whether a unit has data that an earlier version must not get unasked. `AutoRollback=yes` gives that consent. */
 export function guardsData(text: Pick<UnitText, 'options'>): boolean {

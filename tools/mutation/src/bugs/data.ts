@@ -114,16 +114,4 @@ export const dataBugs: readonly PlantedBug[] = [
     promise: ['docs/writing-units.md', "fleetd stops the service's timer, socket or path"],
     test: ['apps/fleetctl/test/homes.test.ts', 'a timer is stopped while another unit runs on the data of its service'],
   },
-  {
-    name: 'former-default-interrupts-replay',
-    about: 'a unit with data that an earlier version has applied is restarted for a slow start',
-    file: 'libs/rollout/src/planner/unit-text.ts',
-    find: "{ ...read, recover: 'on-failure' }",
-    replace: '{ ...read }',
-    promise: [
-      'docs/upgrading.md',
-      'A unit with data that was applied earlier is not restarted for a slow start either',
-    ],
-    test: ['libs/rollout/src/planner/recovery.test.ts', 'that an earlier apply has added'],
-  },
 ]

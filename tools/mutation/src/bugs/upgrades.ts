@@ -8,15 +8,6 @@ const setupTest = 'tools/package/test/setup.test.ts'
 
 export const upgradeBugs: readonly PlantedBug[] = [
   {
-    name: 'names-unreadable-for-old-machines',
-    about: 'The leader stores names in a form that the previous release cannot read.',
-    promise: ['ARCHITECTURE.md', 'A feature is accepted while a machine of the cluster lacks it'],
-    file: 'libs/fleet/src/registry/name-codec.ts',
-    find: 'namePageForm.write(page)',
-    replace: 'page',
-    test: ['libs/fleet/src/registry/previous-forms.test.ts', 'is stored with all that the previous version reads'],
-  },
-  {
     name: 'feature-ignores-down-machine',
     about: 'A new feature is admitted while an old machine is down.',
     promise: [page, 'A machine that is down counts too'],
@@ -26,31 +17,13 @@ export const upgradeBugs: readonly PlantedBug[] = [
     test: [versionTest, 'a new feature waits for'],
   },
   {
-    name: 'dry-run-raises-cluster-version',
-    about: 'A dry run ends the way back.',
-    promise: [page, 'Nothing else raises it to 3'],
-    file: 'libs/fleet/src/api/features.ts',
-    find: 'if (isDryRun) return undefined',
-    replace: '',
-    test: [versionTest, 'refuses each feature while a machine lacks it'],
-  },
-  {
     name: 'old-engine-leads-new-features',
-    about: 'The engine version stays at 2 when the cluster version is raised.',
+    about: 'The engine version stays at 1 when the cluster version is raised.',
     promise: [page, 'A machine that is too old never leads'],
     file: 'libs/fleet/src/leader/leadership.ts',
     find: 'Math.min(engineVersion, clusterVersionOf(view))',
     replace: 'Math.min(engineVersion - 1, clusterVersionOf(view))',
-    test: [versionTest, 'refuses each feature while a machine lacks it'],
-  },
-  {
-    name: 'old-fleetd-executes-dry-run',
-    about: 'A client sends a dry run where the previous release makes the change.',
-    promise: [page, 'need a fleetd of their own version for applications, names, events and dry runs'],
-    file: 'libs/fleet-api/src/route-caller.ts',
-    find: 'Object(input).isDryRun === true',
-    replace: 'false',
-    test: ['libs/fleet-api/src/client.test.ts', 'does not let a fleetd that knows no dry run make the change'],
+    test: [versionTest, 'refuses a feature while a machine lacks it'],
   },
   {
     name: 'dpkg-overrules-refused-downgrade',
@@ -66,8 +39,8 @@ export const upgradeBugs: readonly PlantedBug[] = [
     about: 'The package upgrades a member without a backup.',
     promise: [page, 'the package first writes a backup of the cluster'],
     file: setup,
-    find: '    back_up\n',
-    replace: '',
+    find: '*preinst) back_up ;;',
+    replace: '*preinst) ;;',
     test: [setupTest, 'makes a backup on a member'],
   },
   {

@@ -61,7 +61,7 @@ it.each([
   ['has had other data', { ...sticky(db), ...record(db, 'm1', { current: ['state:x'] }) }, 'm2'],
   ['replaces a unit that is pinned like it', sticky(db, 'db', 'MachineID=m3'), 'm2'],
   ['names other data', sticky(db, 'db2'), undefined],
-  ['has its own copy from an older version', { ...sticky(db), ...home }, undefined],
+  ['has a home of its own already', { ...sticky(db), ...home }, undefined],
   ['says Sticky=no', sticky(db, 'db', 'Sticky=no'), undefined],
   ['is global', sticky(db, 'db', 'Global=true'), undefined],
   ['conflicts with the running user', { ...sticky('old.service'), ...sticky(db, 'db', 'Conflicts=old.*') }, undefined],
@@ -73,11 +73,6 @@ it.each([
 ])('the new home of a unit that %s', (_, keys, machine) => {
   const writes = plan(keys, record('old.service', 'm2'))
   expect(writes.find(({ key, unit }) => key === 'home' && unit === db)?.after).toBe(machine)
-})
-
-it.each(['db', 'db/wal'])('units that shared %s under an older version go on doing so', (directory) => {
-  const keys = { ...sticky(db), ...sticky('b.service', directory), ...home, 'homes/b.service': 'm1' }
-  expect(planDataRecords(viewOf(keys), [db], 0)).toMatchObject([{ after: { sharesWith: ['b.service'] } }])
 })
 
 it('a move takes along the home of a stopped unit with the same data', () => {

@@ -73,23 +73,12 @@ function readContext(view: ClusterView) {
   const dataCopies = listDataCopies(records, unusedHomes)
   const facts = { homes: records.home, unusedHomes, dataCopies }
   const inUse = dataCopies.filter(({ unit, isFormer }) => !isFormer && units.has(unit) && records.home.has(unit))
-  let unrecorded: ReturnType<typeof indexDataCopies> | undefined
   return {
     view,
     unusedHomes,
     inherited: findInheritedData(units, facts, (unit) => withCompanions(view, unit)),
     /** Whether an existing unit has this copy at its home. Earlier users then forget it, so that it moves with that unit. */
     isInUse: isAmong(inUse),
-    /** The units without a record that use this copy, a part of it, or a directory around it. */
-    unrecordedUsersOf(copy: DataOnMachine): readonly string[] {
-      unrecorded ??= indexDataCopies(
-        [...units.values()].flatMap((unit) => {
-          const machine = records.unitData.has(unit.name) ? undefined : (records.home.get(unit.name) ?? unit.machine)
-          return machine === undefined ? [] : keysOf(unit).map((data) => ({ data, machine, unit: unit.name }))
-        }),
-      )
-      return unrecorded.overlapping(copy.data).flatMap(({ unit, machine }) => (machine === copy.machine ? unit : []))
-    },
   }
 }
 
@@ -103,7 +92,7 @@ function nextHome({ view, inherited, unusedHomes }: Context, { name, machine, re
 
 /** @param location the last machine of a unit that has data and no home */
 function planHomeAndData(context: Context, unit: Unit, home: string | undefined, location: string | undefined) {
-  const { view, inherited, unusedHomes, isInUse, unrecordedUsersOf } = context
+  const { view, inherited, unusedHomes, isInUse } = context
   const { name } = unit
   const [stored, before, copy] = [view.records.home.get(name), view.records.unitData.get(name), inherited.get(name)]
   const homeWrites = home === stored ? [] : [{ key: 'home' as const, unit: name, before: stored, after: home }]
@@ -116,13 +105,10 @@ function planHomeAndData(context: Context, unit: Unit, home: string | undefined,
     current.includes(data) || stored === undefined || unusedHomes.has(name) ? [] : { data, machine: stored },
   )
   const status = copy === undefined ? firstStartOf(view, name) : undefined
-  const sharers =
-    before === undefined && copy === undefined ? current.flatMap((data) => unrecordedUsersOf({ data, machine })) : []
   const dataWrites = writeData(view, name, {
     current,
     former: orAbsent([...(before?.former?.filter((each) => !isInUse(each)) ?? []), ...dropped].slice(-formerMax)),
     successorOf: copy === undefined || copy.unit === name ? before?.successorOf : copy.unit,
-    sharesWith: before?.sharesWith ?? orAbsent([...new Set(sharers)].filter((other) => other !== name)),
     firstStart: status && { machine, status },
   })
   return [...dataWrites, ...homeWrites]

@@ -32,7 +32,7 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 
 async function complete(
   { logs, streams, registry, observed, clock, signal }: LeaderContext,
-  { states, machines }: ClusterView,
+  { states }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
@@ -41,8 +41,7 @@ async function complete(
   // Without a run, the log has only the lines of earlier texts.
   const run = failure.invocation ?? (report?.fetch ? undefined : report?.invocation)
   if (run === undefined) return failure
-  // The previous release cannot select the lines of one run.
-  const invocation = machines.get(machine)?.clusterVersion && invocationPattern.test(run) ? run : undefined
+  const invocation = invocationPattern.test(run) ? run : undefined
   const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
     readRecentLines(reader, machine, { unit, invocation, lines, follow: false }, AbortSignal.any([limit, signal]))
