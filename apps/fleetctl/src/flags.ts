@@ -29,7 +29,7 @@ function parseSeconds(text: string): Result<number, string> {
 }
 
 /** The length of one attempt of `--block-attempts`. */
-export const blockAttemptMs = 2000
+const blockAttemptMs = 2000
 
 export type WaitLimits = { readonly timeout: number; readonly blockAttempts?: number }
 

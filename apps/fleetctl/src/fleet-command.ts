@@ -12,7 +12,6 @@ import {
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/directories'
-import { ifSupported } from '@cluster/fleet-ops/internal'
 import { quadletSuffix } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
@@ -109,7 +108,7 @@ async function withQuadlet(
 ): Promise<Omit<QuadletArguments, 'problems'> | undefined> {
   if (use === undefined || !args.some((arg) => quadletSuffix.test(arg))) return { args, files }
   const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
-  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
+  const applications = await fleet.listApplications(signal)
   const owners = new Map(applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)))
   const { expandQuadletArguments } = await import('./files/quadlet-files.ts')
   const found = await expandQuadletArguments(args, files, use, { cluster, owners })

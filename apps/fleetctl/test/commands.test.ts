@@ -230,15 +230,6 @@ describe('why', () => {
     expect((await fleetctlIn(await started('a.service'), ['why', 'a'])).stdout).toMatchSnapshot()
   })
 
-  it('runs the planner locally when the daemon is an original one', async () => {
-    const world = await worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=disk=hdd') })
-    await fleetctlIn(world, ['start', '--no-block', 'a'])
-    world.api.isOriginal = true
-    const { exit, stdout } = await fleetctlIn(world, ['why', 'a'])
-    expect(exit).toBe(0)
-    expect(stdout).toMatchSnapshot()
-  })
-
   it('tells of a unit that systemd cannot load', async () => {
     const world = await worldWith({ 'a.service': '[Unit]\nDescription=nothing to run\n' })
     await fleetctlIn(world, ['start', '--no-block', 'a'])

@@ -95,19 +95,6 @@ describe('cordon and uncordon', () => {
   it.each(['cordon', 'uncordon', 'drain'])('%s without a machine is wrong usage', async (name) => {
     expect(await fleetctlIn(await readOnlyEmptyWorld(), [name])).toMatchObject({ exit: 2, stdout: '' })
   })
-
-  it.each([['cordon', '1a'], ['drain', '--yes', '1a'], ['brake'], ['brake', 'release'], ['engine']])(
-    '%s %s refuses an original daemon',
-    async (...argv) => {
-      const world = await readOnlyRunningWorld()
-      world.api.isOriginal = true
-      const { exit, stderr } = await fleetctlIn(world, argv)
-      expect([exit, stderr]).toEqual([
-        1,
-        expect.stringContaining('this fleetd is the original one, or older than this fleetctl'),
-      ])
-    },
-  )
 })
 
 describe('drain', () => {

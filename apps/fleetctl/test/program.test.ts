@@ -25,11 +25,7 @@ afterEach(() => {
 
 const serve = (answer: RequestListener): Promise<string> =>
   new Promise((resolve) => {
-    // An original fleetd lacks these routes.
-    const isExtension = (url = ''): boolean => /\/(inventory|certificates)$/.test(url)
-    server = createServer((request, response) =>
-      isExtension(request.url) ? response.writeHead(404).end() : answer(request, response),
-    ).listen(0, '127.0.0.1', () => {
+    server = createServer(answer).listen(0, '127.0.0.1', () => {
       const address = server?.address()
       resolve(`http://127.0.0.1:${typeof address === 'object' && address !== null ? address.port : 0}`)
     })
@@ -64,7 +60,7 @@ it('lists over HTTP', async () => {
     const path = new URL(request.url ?? '', 'http://x').pathname
     response.end(
       JSON.stringify(
-        path.endsWith('/machines')
+        path.endsWith('/inventory')
           ? { machines: [{ id: '1a000000000000000000000000000001', metadata: { az: 'a' }, primaryIP: '10.77.0.11' }] }
           : {},
       ),
@@ -109,6 +105,25 @@ it.each([
   expect(stderr).not.toContain('    at ')
 })
 
+it.each([['list-units'], ['list-machines'], ['status'], ['start', 'old.service'], ['destroy', '--yes', 'old.service']])(
+  '%s refuses the fleetd of CoreOS, and sends it no change',
+  async (...args) => {
+    writeFileSync(join(folder, 'old.service'), '[Service]\nExecStart=/bin/true\n')
+    const methods = new Set<string | undefined>()
+    const endpoint = await serve((request, response) => {
+      methods.add(request.method)
+      response.writeHead(200, { Server: 'fleetd/1.0.0' }).end('{}')
+    })
+    const { exit, stdout, stderr } = await run(['--endpoint', endpoint, ...args]).ended
+    expect([exit, stdout, [...methods]]).toEqual([1, '', ['GET']])
+    expect(stderr.split('\n')).toEqual([
+      expect.stringContaining(`${endpoint} is the fleetd of CoreOS, which this client does not support`),
+      expect.stringContaining('"Coming from fleet"'),
+      '',
+    ])
+  },
+)
+
 it('ends with 130 when interrupted while it waits, and says what stays', async () => {
   writeFileSync(join(folder, 'a.service'), '[Service]\nExecStart=/bin/true\n')
   let child: ChildProcess | undefined
@@ -143,11 +158,13 @@ const cluster = (machineCount: number, unitCount: number): RequestListener => {
     desiredState: 'launched',
     machineID: machines[(index * 5 + (index % 2)) % machineCount]?.id,
   }))
+  const scheduling = { version, engine: {}, policy: {}, brakePolicy: 'off', brake: {}, unconfirmedMachines: [] }
   return (request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://x')
-    if (pathname.endsWith('/machines')) return response.end(JSON.stringify({ machines }))
-    if (pathname.endsWith('/state')) return response.end('{}')
-    if (!pathname.endsWith('/units')) return response.writeHead(404).end('{}')
+    if (pathname.endsWith('/inventory')) return response.end(JSON.stringify({ machines }))
+    if (pathname.endsWith('/scheduling')) return response.end(JSON.stringify(scheduling))
+    if (pathname.endsWith('/store')) return response.writeHead(404).end('{"error":{"code":404,"message":"no members"}}')
+    if (!pathname.endsWith('/units')) return response.end('{}')
     const from = Number(searchParams.get('nextPageToken') ?? 0)
     const nextPageToken = from + 100 < units.length ? { nextPageToken: String(from + 100) } : {}
     return response.end(JSON.stringify({ units: units.slice(from, from + 100), ...nextPageToken }))
@@ -164,6 +181,25 @@ it('finds the worst loss of two machines over HTTP', async () => {
     consequences: { unplaced: [], before: { machines: 15, units: 150 }, after: { machines: 13, units: 150 } },
   })
 })
+
+it.each([['list-units'], ['list-machines'], ['status'], ['start', 'old.service'], ['destroy', '--yes', 'old.service']])(
+  '%s refuses the fleetd of CoreOS, and sends it no change',
+  async (...args) => {
+    writeFileSync(join(folder, 'old.service'), '[Service]\nExecStart=/bin/true\n')
+    const methods = new Set<string | undefined>()
+    const endpoint = await serve((request, response) => {
+      methods.add(request.method)
+      response.writeHead(200, { Server: 'fleetd/1.0.0' }).end('{}')
+    })
+    const { exit, stdout, stderr } = await run(['--endpoint', endpoint, ...args]).ended
+    expect([exit, stdout, [...methods]]).toEqual([1, '', ['GET']])
+    expect(stderr.split('\n')).toEqual([
+      expect.stringContaining(`${endpoint} is the fleetd of CoreOS, which this client does not support`),
+      expect.stringContaining('"Coming from fleet"'),
+      '',
+    ])
+  },
+)
 
 it('ends with 130 when interrupted while it plans, with the worst so far', async () => {
   let child: ChildProcess | undefined

@@ -1,6 +1,6 @@
 /** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
 
-import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
+import { FleetApiError, type FleetClient } from '@cluster/fleet-api'
 import { createHandle, type Handle } from '@cluster/prelude'
 
 type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch' | 'streamLogs' | 'backup'>
@@ -13,8 +13,6 @@ export type ClientSpy = {
   failWith: ((request: string) => Error | undefined) | undefined
   /** Methods that answer in place of the real client's. */
   overrides: { -readonly [Name in keyof Methods]?: Methods[Name] }
-  /** Imitates an original fleetd: it has only the routes of fleet 1.0, and its states have no reports. */
-  isOriginal: boolean
   /** Imitates a fleetd of the previous release, which does not merge logs. */
   lacksLogStream?: boolean
 }
@@ -39,8 +37,7 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
 }
 
 export function spyOnClient(real: FleetClient): ClientSpy {
-  const { endpoint: _, transport: __, watch, streamLogs, backup, ...methods } = real
-  const original = originalMethods(real)
+  const { endpoint: _, transport: __, watch: ___, backup: ____, streamLogs, ...methods } = real
   const wrap =
     (name: keyof Methods) =>
     async (...args: unknown[]): Promise<unknown> => {
@@ -54,7 +51,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
       }
       const failure = spy.failWith?.(request)
       if (failure !== undefined) throw failure
-      const method = spy.overrides[name] ?? (spy.isOriginal ? original : real)[name] ?? unsupported
+      const method = spy.overrides[name] ?? real[name]
       const answer: unknown = await Reflect.apply(method, undefined, args)
       // The cluster first does all that takes no time, so that no test depends on a race between promises.
       if (/^(PUT|DELETE|ORDER|(UN)?CORDON) /.test(request)) await new Promise(setImmediate)
@@ -64,39 +61,14 @@ export function spyOnClient(real: FleetClient): ClientSpy {
     client: {
       ...real,
       ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
-      backup: (signal) => (spy.isOriginal ? unsupported() : backup(signal)),
-      watch: (options) => (spy.isOriginal ? unsupported() : watch(options)),
-      streamLogs: (...args) => (spy.isOriginal || spy.lacksLogStream ? unsupported() : streamLogs(...args)),
+      streamLogs: (...args) => (spy.lacksLogStream ? unsupported() : streamLogs(...args)),
       ...createHandle(async () => undefined),
     },
     requests: [],
     failWith: undefined,
     overrides: {},
-    isOriginal: false,
   }
   return spy
-}
-
-function originalMethods(real: FleetClient): Partial<Methods> {
-  const { listMachines, setTargetState, deleteUnit } = real
-  /** An original agent calls a unit launched even if systemd cannot load it. */
-  const asOriginal = async (unit: FleetUnit): Promise<FleetUnit> => {
-    if (unit.targetState !== 'launched' || unit.currentState !== 'loaded') return unit
-    const { loadState = 'loaded' } = (await real.getState(unit.name)) ?? {}
-    return loadState === 'loaded' ? unit : { ...unit, currentState: 'launched' }
-  }
-  return {
-    listMachines,
-    listUnits: async (signal) => await Promise.all((await real.listUnits(signal)).map(asOriginal)),
-    getUnit: (...args) => real.getUnit(...args).then((unit) => unit && asOriginal(unit)),
-    setTargetState,
-    deleteUnit,
-    putUnit: async (...args) => {
-      const { kind } = await real.putUnit(...args)
-      return { kind: kind === 'replaced' ? 'created' : kind, warnings: [] }
-    },
-    listStates: async (...args) => (await real.listStates(...args)).map(({ report: _, ...state }) => state),
-  }
 }
 
 function unsupported(): never {

@@ -212,18 +212,6 @@ describe('a unit whose target state is launched already', () => {
     expect([exit, changes(world)]).toEqual([0, []])
     expect(stderr).toContain('keeps running; to stop it: fleetctl stop a.service')
   })
-
-  it('of an original daemon is stopped and started when it has failed, and left alone when it runs', async () => {
-    const world = await worldWith({
-      'a.service': service('/nonexistent/program'),
-      'b.service': service('/bin/sleep 1'),
-    })
-    world.api.isOriginal = true
-    await fleetctlIn(world, ['start', 'a', 'b'])
-    world.api.requests.length = 0
-    expect(await fleetctlIn(world, ['start', 'a', 'b'])).toMatchObject({ exit: 1 })
-    expect(changes(world)).toEqual(['PUT a.service - loaded', 'PUT a.service - launched'])
-  })
 })
 
 describe('files', () => {

@@ -287,28 +287,4 @@ describe('restart', () => {
     world.files.set('a.service', service('Restart=always'))
     expect((await fleetctlIn(world, ['restart', 'a'])).stderr).toContain('fleetctl start --replace a.service\n')
   })
-
-  describe('with an original daemon', () => {
-    const original = async (...names: string[]): Promise<World> => {
-      const world = await started(Object.fromEntries(names.map((name) => [name, service()])))
-      world.api.isOriginal = true
-      return world
-    }
-
-    it('really stops a unit before it starts it', async () => {
-      const world = await original('a.service')
-      expect((await fleetctlIn(world, ['restart', 'a'])).exit).toBe(0)
-      expect(changes(world)).toEqual(['PUT a.service - loaded', 'PUT a.service - launched'])
-      const [stop, start] = changes(world).map((change) => world.api.requests.indexOf(change))
-      expect(world.api.requests.slice(stop, start)).toContain('STATES a.service')
-    })
-
-    it('says that the unit is left stopped if the wait times out between stop and start', async () => {
-      const world = await original('a.service')
-      world.cluster.machine(first).systemd.slowStop('a.service')
-      const { exit, stderr } = await fleetctlIn(world, ['restart', '--block-attempts=1', 'a'])
-      expect(exit).toBe(1)
-      expect(stderr).toContain('It was told to stop, and was not started again. To start it: fleetctl start a.service')
-    })
-  })
 })

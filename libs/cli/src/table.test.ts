@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { renderTable } from './table.ts'
 
-// Expected texts are recorded ones: apps/fleetctl/test/dialogues/02-lists.json.
+// Expected texts are recorded ones: tools/vectors/sets/fleetctl/02-lists.json.
 describe('a table', () => {
   it('fills columns with TABs up to the next multiple of eight, the last one not at all', () => {
     const rows = [

@@ -97,9 +97,6 @@ const failureOf = (what: string, state: FleetUnitState, reason = deriveUnitFailu
 const noPlace = (unit: string): Progress =>
   waiting(`No machine can run ${unit}; see: fleetctl why ${shellQuoted(unit)}`)
 
-/** A machine with the original fleetd reports no result of a start, and gets this long. */
-const originalTimeoutMs = 60_000
-
 /** A state counts only with the text's `hash`, and only after the agent has taken `order`. */
 export function started(name: string, { hash, order }: { hash: string; order?: string | undefined }): EffectCheck {
   const checkers = new Map<string, ReturnType<typeof createStartOutcomeChecker>>()
@@ -112,7 +109,7 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
     const isGlobal = isGlobalUnit(name, options)
     const own = (states.get(name) ?? []).filter((state) => isGlobal || state.machineId === machineId)
     if (own.length === 0) return planner().isUnplaced(name) ? noPlace(name) : asked()
-    const request = { targetState: 'launched', options, expectedHash: hash, order, originalTimeoutMs } as const
+    const request = { targetState: 'launched', expectedHash: hash, order } as const
     // The first machine to report a global unit does not speak for the others.
     let isOpen = isGlobal && unitStatuses(name).some(({ kind }) => kind === 'not-loaded')
     for (const state of own) {

@@ -112,10 +112,7 @@ const tooOld: Failure = {
 
 const withoutWatch: Failure = {
   kind: 'unsupported',
-  lines: [
-    'this fleetd has no watch: it is an original fleetd, or an earlier release with agent_view = slice',
-    'open the console on a member of the cluster',
-  ],
+  lines: ['this fleetd has no watch', 'open the console on a member of the cluster'],
 }
 
 function failureOf(error: unknown): Failure {

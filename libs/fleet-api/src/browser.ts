@@ -16,7 +16,6 @@ export type {
 } from './application-schema.ts'
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export {
-  catchUnsupportedRoute,
   FleetApiError,
   type FleetApiErrorCode,
   isFleetApiError,

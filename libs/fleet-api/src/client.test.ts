@@ -1,7 +1,6 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createFleetClient } from './client.ts'
-import { catchUnsupportedRoute } from './errors.ts'
 import type { Route } from './route.ts'
 import { type RouteName, routes } from './routes.ts'
 import type { FleetRequest, FleetResponse } from './transport.ts'
@@ -164,17 +163,7 @@ describe('an extension of the API', () => {
     expect((await client.listMachines()).map(({ cordon }) => cordon)).toEqual(['draining', 'cordoned', undefined])
   })
 
-  it('is unsupported by an original daemon, and a brake that does not hold is not released', async () => {
-    const { client } = clientOf({})
-    await expect(client.listCordons()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
-    await expect(client.cordon({ machineId: 'm', drain: false })).rejects.toMatchObject({
-      code: 'fleet-api/unsupported',
-    })
-    await expect(client.uncordon('m')).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
-    await expect(client.brake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
-    await expect(client.releaseBrake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
-    expect(await catchUnsupportedRoute(client.engine())).toBe('unsupported')
-    await expect(catchUnsupportedRoute(client.listUnits())).rejects.toMatchObject({ code: 'fleet-api/refused' })
+  it('does not release a brake that does not hold', async () => {
     const idle = clientOf({ 'DELETE /fleet/v1/brake': [409, '{"error":{"code":409,"message":"it does not hold"}}'] })
     expect(await idle.client.releaseBrake()).toBe('not-held')
   })

@@ -1,5 +1,5 @@
 /**
- * The client of the fleet v1 API, for our daemon and the original one. Each route in `routes.ts` becomes a method;
+ * The client of the fleet v1 API. Each route in `routes.ts` becomes a method;
  * this file only adds the few whose arguments or results differ from the route's.
  */
 
@@ -87,7 +87,7 @@ type CustomMethods = {
   /**
    * Streams events: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a lost
    * connection or 35 s of silence, and ends when the signal fires. It throws if the first connection fails
-   * (`fleet-api/unsupported` on an original fleetd), or if a later one is refused.
+   * or if a later one is refused.
    */
   readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
@@ -138,7 +138,6 @@ export function createFleetClient(
       await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
     },
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
-    // Avoids `GET state/NAME`: the original fleetd drops the connection if there is none (docs/rules/fleet.md trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
     cordon: ({ machineId, ...cordon }, signal) => methods.cordon(machineId, cordon, signal),
     async setRoles(user, roles, signal) {

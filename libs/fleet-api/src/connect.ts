@@ -7,6 +7,7 @@ import {
   getHeader,
   type HttpClient,
   HttpError,
+  type HttpHeaders,
   readText,
 } from '@cluster/http'
 import { systemErrorCode } from '@cluster/http/internal'
@@ -17,7 +18,7 @@ import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 import { FleetApiError, type FleetApiErrorCode, wrongPortHint, wrongServerHint } from './errors.ts'
 import { withRequestLog } from './request-log.ts'
 import type { FleetTransport } from './transport.ts'
-import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
+import { decodeWarningHeader, errorCodeHeader, extensionsHeader } from './warning.ts'
 
 /** The options of every client for Node. */
 export type ConnectionOptions = FleetClientOptions & {
@@ -89,6 +90,10 @@ export function createHttpTransport(
         isWebSocket,
         signal,
       })
+      if (isCoreOsFleetd(answer.headers)) {
+        await readText(answer.body, { sizeBytesMax: answerBytesMax })
+        throw coreOsFleetdError(options.shownAs ?? endpoint.text)
+      }
       if (answer.socket !== undefined) return { status: answer.status, body: '', socket: answer.socket, warnings: [] }
       if (isRaw || (isStream && answer.status === 200)) {
         const stream = (async function* () {
@@ -115,6 +120,18 @@ export function createHttpTransport(
   }
   return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
 }
+
+const isCoreOsFleetd = (headers: HttpHeaders): boolean =>
+  getHeader(headers, 'Server')?.startsWith('fleetd/') === true && getHeader(headers, extensionsHeader) === undefined
+
+const coreOsFleetdError = (endpoint: string): FleetApiError =>
+  new FleetApiError(
+    'fleet-api/unsupported',
+    `${endpoint} is the fleetd of CoreOS, which this client does not support`,
+    {
+      hint: 'use the fleetctl that came with it, or replace the daemons as the guide "Coming from fleet" describes',
+    },
+  )
 
 function asApiError(error: unknown, endpoint: FleetEndpoint, timeoutMs: number): unknown {
   if (!(error instanceof HttpError)) return error

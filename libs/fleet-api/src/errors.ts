@@ -14,7 +14,7 @@ export type FleetApiErrorCode =
   | 'fleet-api/unavailable'
   /** The daemon rejected the request (HTTP 4xx). */
   | 'fleet-api/refused'
-  /** The daemon does not have this route: it is an original fleetd, or the client reads the store directly. */
+  /** The daemon does not have this route, or is the fleetd of CoreOS; or the client reads the store directly. */
   | 'fleet-api/unsupported'
   /** The daemon failed (HTTP 5xx other than 503). */
   | 'fleet-api/server-failed'
@@ -38,7 +38,7 @@ export type FleetErrorResponse = {
   readonly message: string
   /** The two parts of a `message` that ends with a remedy. */
   readonly refusal?: { readonly text: string; readonly hint: string } | undefined
-  /** The daemon's diagnosis, from its `Warning` headers. An original fleetd sends none. */
+  /** The daemon's diagnosis, from its `Warning` headers. */
   readonly reasons?: readonly string[]
   /** The code of that diagnosis, such as `kv/timeout`. */
   readonly code?: string | undefined
@@ -66,13 +66,6 @@ export const isTransientError = (error: unknown): error is FleetApiError =>
 /** Whether the error is a `FleetApiError`. It checks the code, so it also works across two copies of this package. */
 export const isFleetApiError = (error: unknown): error is FleetApiError =>
   isClusterError(error) && error.code.startsWith('fleet-api/')
-
-/** The result of a call, or `unsupported` if the daemon lacks the route. For programs that also serve an original fleetd. */
-export const catchUnsupportedRoute = <Value>(call: Promise<Value>): Promise<Value | 'unsupported'> =>
-  call.catch((error: unknown) => {
-    if (isClusterError(error, 'fleet-api/unsupported')) return 'unsupported'
-    throw error
-  })
 
 /** The hint for a response that no fleetd would send. */
 export const wrongServerHint = (endpoint: string): string =>

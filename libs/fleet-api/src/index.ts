@@ -1,5 +1,5 @@
 /**
- * The fleet v1 API: its routes, its entities, and a client that works with our fleetd and with the original one.
+ * The fleet v1 API: its routes, its entities, and its client.
  * `@cluster/fleet-api/browser` has the same client for a web page, and `@cluster/fleet-api/remote` adds logins and
  * failover.
  * @packageDocumentation
@@ -18,7 +18,6 @@ export { type ConnectFleetOptions, type ConnectionOptions, connectFleet } from '
 export { defaultEndpoint } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export {
-  catchUnsupportedRoute,
   FleetApiError,
   type FleetApiErrorCode,
   type FleetErrorResponse,

@@ -9,14 +9,14 @@ import type { PutUnitResult } from './schema.ts'
 
 /** The whole content is given as `text` or as `options`. With neither, the content stays as it is. */
 export type UnitChange = {
-  /** The text of a unit file. An original fleetd cannot take it (`fleet-api/unsupported`); send `options` there. */
+  /** The text of a unit file. */
   readonly text?: string | undefined
   readonly options?: readonly UnitOption[] | undefined
   /** Absent: a new or replaced unit is `inactive`; but with `text` and a hash in `onlyIf`, it keeps its target state. */
   readonly targetState?: TargetState | undefined
   /**
    * Write only if the unit still has this hash (`hashOptions` of `@cluster/unit-file`), or with `absent` only if it does
-   * not exist. Otherwise `fleet-api/refused` is thrown, with status 412. An original fleetd ignores the condition.
+   * not exist. Otherwise `fleet-api/refused` is thrown, with status 412.
    */
   readonly onlyIf?: { readonly hash: string } | 'absent' | undefined
   /** Have the leader replace a running unit in steps, one instance of its group at a time. `MaxUnavailable=` implies it. */
@@ -65,7 +65,7 @@ async function putOptions(
   { onlyIf, ...change }: Omit<UnitChange, 'text'>,
   signal: AbortSignal | undefined,
 ): Promise<PutUnitResult> {
-  // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
+  // RFC 7240. Without this header, fleetd answers 201 or 204 without a body, as the API v1 requires.
   const headers = { Prefer: 'return=representation', ...conditionHeaders(onlyIf) }
   const input = { ...change, name }
   const { status, body, warnings, decode } = await send(routes.putUnit, { name, input, headers, signal })

@@ -51,12 +51,11 @@ export function createRouteCaller(
     const place = `${request.method} ${request.path} at ${endpoint}`
     const answer = await transport(request)
     const { status } = answer
-    // An original fleetd answers an unknown path with 404 and an empty message, or with 405.
+    // fleetd answers an unknown path with 404 and an empty message, or with 405.
     const isUnknownPath = status === 405 || (status === 404 && messageOf(answer.body) === '')
     if (isFromStore(answer)) throw failure(place, endpoint, answer)
-    if (route.isOriginal !== true && isUnknownPath) {
-      const hint =
-        'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes'
+    if (route.isInFleet1 !== true && isUnknownPath) {
+      const hint = `--driver=etcd lacks some routes; ${otherVersionHint}`
       throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, { hint })
     }
     const isSuccess = status === 200 || (status === 204 && route.reply === undefined)
@@ -179,6 +178,6 @@ function failure(place: string, endpoint: string, { status, body, warnings, erro
     status === 503
       ? 'fleetd cannot reach its store, or has not joined the cluster yet: see its log (journalctl -u fleetd)'
       : 'the store did not answer in time, or holds something that cannot be read: see the log of fleetd (journalctl -u fleetd)'
-  // The daemon's own diagnosis, from its `Warning` headers, goes before our general hint. An original fleetd sends none.
+  // The daemon's own diagnosis, from its `Warning` headers, goes before our general hint.
   return error(status === 503 ? 'fleet-api/unavailable' : 'fleet-api/server-failed', [...warnings, hint].join('\n'))
 }

@@ -57,10 +57,10 @@ export type Route = {
   /** Error statuses that the client returns as these values instead of throwing. */
   readonly outcomes?: Readonly<Record<number, string>>
   /**
-   * The original fleetd has this route. Its handler decodes the body itself, to reproduce Go's rules and messages, and
+   * The route is part of fleet 1.0's API. Its handler decodes the body itself, to reproduce Go's rules and messages, and
    * the client never throws `fleet-api/unsupported` for it.
    */
-  readonly isOriginal?: true
+  readonly isInFleet1?: true
 }
 
 /** Declares a route. The result keeps the literal types from which the client's method is derived. */

@@ -33,18 +33,18 @@ import {
 const unitBodyBytesMax = 8 * 1024 * 1024
 
 /** The routes of fleet 1.0. Their replies are byte for byte those of the original. */
-const originalRoutes = {
+const fleet1Routes = {
   discovery: route('ANY', '/fleet/v1/discovery', 'none', {
     summary: 'The discovery document of fleet 1.0',
     reply: 'application/json',
-    isOriginal: true,
+    isInFleet1: true,
   }),
   /** The machines that are up, by ID. */
   listMachines: route('GET', '/fleet/v1/machines', 'read', {
     summary: 'List the machines that are up',
     reply: schema.listPageSchema('machines', schema.machine),
     isPaged: true,
-    isOriginal: true,
+    isInFleet1: true,
   }),
   /** Changes the metadata that overrides machines' configured metadata. All changes are validated before the first. */
   changeMetadata: route('PATCH', '/fleet/v1/machines', 'manage', {
@@ -52,7 +52,7 @@ const originalRoutes = {
     isIdempotent: true,
     body: limitedArray(schema.metadataChange, metadataChangesMax),
     bodyBytesMax: 1024 * 1024,
-    isOriginal: true,
+    isInFleet1: true,
   }),
   /** The systemd states of units, by name and machine. Filters match exactly. */
   listStates: route('GET', '/fleet/v1/state', 'read', {
@@ -63,25 +63,25 @@ const originalRoutes = {
     }),
     reply: schema.listPageSchema('states', schema.unitState),
     isPaged: true,
-    isOriginal: true,
+    isInFleet1: true,
   }),
   getState: route('GET', '/fleet/v1/state/{name}', 'read', {
     summary: 'The systemd state of a unit',
     reply: schema.unitState,
-    isOriginal: true,
+    isInFleet1: true,
   }),
   /** All units, by name. */
   listUnits: route('GET', '/fleet/v1/units', 'read', {
     summary: 'List all units',
     reply: schema.listPageSchema('units', schema.unit),
     isPaged: true,
-    isOriginal: true,
+    isInFleet1: true,
   }),
   getUnit: route('GET', '/fleet/v1/units/{name}', 'read', {
     summary: 'One unit',
     reply: schema.unit,
     outcomes: { 404: 'no-such-unit' },
-    isOriginal: true,
+    isInFleet1: true,
   }),
   // Sending a new unit file also needs the `submit` permission; the handler checks that.
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
@@ -106,13 +106,13 @@ const originalRoutes = {
       202: 'The leader will replace it in steps',
       204: 'Only the target state was set',
     },
-    isOriginal: true,
+    isInFleet1: true,
   }),
   deleteUnit: route('DELETE', '/fleet/v1/units/{name}', 'run', {
     summary: 'Stop a unit and remove it',
     isIdempotent: true,
     outcomes: { 404: 'no-such-unit' },
-    isOriginal: true,
+    isInFleet1: true,
   }),
 }
 
@@ -124,7 +124,7 @@ const invalidDrain = 'expect an object with true or false under "drain"'
 
 /** All routes, by the name of their client method. */
 export const routes = {
-  ...originalRoutes,
+  ...fleet1Routes,
   /** The health check. The client throws `fleet-api/unavailable` while the daemon is not ready to serve requests. */
   health: route('ANY', '/health', 'none', {
     summary: 'Whether this fleetd serves',

@@ -142,7 +142,7 @@ export const putUnitResultSchema = wireObject({
 
 /**
  * The result of `putUnit`. `updated`: only the target state was set. `hash` identifies the unit file in published unit
- * states. An original fleetd gives no hash, and says `created` for `replaced`. `requested`: the unit keeps its text
+ * states. `requested`: the unit keeps its text
  * until the leader takes its step; `listSteps` shows the request.
  */
 export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
@@ -300,7 +300,7 @@ export const unitState = wireObject({
   subState: withWireName('systemdSubState', stringOrEmpty),
 })
 
-/** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
+/** The systemd state of a unit on one machine. `report` is absent from a state that fleet 1.0 has left behind. */
 export type FleetUnitState = DecodedValue<typeof unitState>
 
 const metadata = withWireConversion(stringRecordOf(v.string()), identity, (value) =>

@@ -6,6 +6,9 @@
 /** The header with the code of the error behind an HTTP 500 or 503, such as `kv/timeout`. */
 export const errorCodeHeader = 'Fleet-Error-Code'
 
+/** fleetd sends this header beside `Server`. The fleetd of CoreOS sends the same `Server`, and lacks this one. */
+export const extensionsHeader = 'Fleet-Extensions'
+
 /** The header's value: `299 fleetd "TEXT"`, ASCII only. */
 export function encodeWarningHeader(text: string): string {
   const ascii = JSON.stringify(text.slice(0, 1000)).replace(

@@ -394,8 +394,8 @@ describe('a fleetd without a console', () => {
     })
   })
 
-  it('is recognised as an original one', async () => {
+  it('is reported as having no console if it gives no reason', async () => {
     const { url } = await listen(() => jsonResponse(404, { error: { code: 404, message: '' } }))
-    await expect(openProxy(url)).rejects.toThrow('an original or older one')
+    await expect(openProxy(url)).rejects.toThrow('this is no fleetd with a console')
   })
 })

@@ -1,5 +1,5 @@
 /** The first argument of every operation that talks to a cluster. */
-import { catchUnsupportedRoute, type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
+import { type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
 import { type Clock, isClusterError } from '@cluster/prelude'
 
 /** The first argument of every operation: the client to use, and the signal that cancels it. */
@@ -21,10 +21,6 @@ export const unlessFailed = <Answer>(request: Promise<Answer>): Promise<Answer |
 
 /** As `unlessFailed`, for a list. */
 export const emptyOnError = async <Item>(request: Promise<readonly Item[]>) => (await unlessFailed(request)) ?? []
-
-/** Awaits a request, or returns `undefined` if the daemon lacks its route. */
-export const ifSupported = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
-  catchUnsupportedRoute(request).then((answer) => (answer === 'unsupported' ? undefined : answer))
 
 /** fleetd's reason for a refusal with status 409. @throws any other error */
 export function conflictReason(error: unknown): string {

@@ -18,7 +18,7 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/ambiguous-name'
   /** The unit's name or text is invalid; nothing was sent. */
   | 'fleet-ops/invalid-unit'
-  /** The operation is not possible in the unit's current state, or with an original fleetd. */
+  /** The operation is not possible in the unit's current state. */
   | 'fleet-ops/refused'
   /** A large file has changed or cannot be read, or no majority of the members has taken it. Nothing was committed. */
   | 'fleet-ops/upload-failed'
@@ -106,12 +106,8 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
       return refused(`cannot ${event.order} ${event.unit}: ${event.message}`)
     case 'not-restartable':
       return refused(`cannot restart ${event.unit}: it is on no machine`, 'start it')
-    case 'global-restart-unsupported':
-      return refused(`cannot restart ${event.unit}: one of its machines runs the original fleetd`, 'stop and start it')
     case 'stop-refused':
       return refused(`cannot stop ${event.unit}: fleet did not start it`)
-    case 'restart-stop-timed-out':
-      return new FleetOpsError('fleet-ops/timeout', `${event.unit} did not stop in time`, { hint: 'start it again' })
     case 'steps-halted':
       return new FleetOpsError('fleet-ops/start-failed', renderUpdateFailure(event.failure).join('\n  '))
     case 'steps-pending': {

@@ -57,8 +57,6 @@ export type StartEvent =
    */
   | UnitEvent<'already', { state: 'launched' | 'running' | 'loaded'; machineIds: readonly string[] }>
   | UnitEvent<'order-refused', { order: OneTimeUnitCommand['kind']; message: string }>
-  /** A machine with the original fleetd did not stop the unit in time for a restart. The unit was not started again. */
-  | UnitEvent<'restart-stop-timed-out'>
   /** Another client stopped or destroyed the unit during the wait. */
   | UnitEvent<'withdrawn'>
   /** No machine can run the unit. For a global unit this does not count as a failure. */
@@ -97,8 +95,6 @@ export type RestartEvent =
   /** The unit was loaded but not running, so it is started instead. */
   | UnitEvent<'starting-loaded'>
   | UnitEvent<'restart-requested'>
-  /** A global unit cannot be restarted machine by machine if any of its machines runs an original agent. */
-  | UnitEvent<'global-restart-unsupported'>
   | UnitEvent<'on-no-machine'>
   /** `wasRunning`: the unit is not global, and was stopped first. */
   | UnitEvent<'restart-finished', { wasRunning: boolean }>
@@ -113,8 +109,8 @@ export type StopEvent =
   /** A stop was requested. `targetState` is absent if a one-time stop command is used and the target state stays. */
   | UnitEvent<'stop-requested', { targetState?: TargetState }>
   | UnitEvent<'already-stopped'>
-  /** `inactive`: the unit is not loaded. `no-orders`: fleet did not start it, so an original fleetd cannot stop it. */
-  | UnitEvent<'stop-refused', { why: 'inactive' | 'no-orders' }>
+  /** The unit is not loaded. */
+  | UnitEvent<'stop-refused'>
   | UnitEvent<'request-failed', { error: unknown }>
   /** All requests are sent; the wait for these units begins. */
   | { readonly kind: 'stop-wait-begun'; readonly units: readonly string[]; readonly targetState: TargetState }

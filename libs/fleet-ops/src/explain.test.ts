@@ -44,7 +44,7 @@ describe('results do not depend on the wording of messages', () => {
 
   it('the deciding line is found however fleetd words its reason', () => {
     const source = { file: 'units/db.service', text: '# ours\n[X-Fleet]\nMachineMetadata=disk=ssd\n' }
-    const { reasons, remedies } = explainStoredUnit(told, db, mirrorOf([db], machines), source)
+    const { reasons, remedies } = explainStoredUnit(told, mirrorOf([db], machines), source)
     expect(reasons.map(({ machineId, line }) => [machineId, line])).toEqual([
       ['m2', { file: 'units/db.service', line: 3, text: 'MachineMetadata=disk=ssd' }],
       ['m3', undefined],

@@ -1,12 +1,6 @@
 /** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
 
-import {
-  type ApplicationStatus,
-  catchUnsupportedRoute,
-  type FleetBackup,
-  type FleetClient,
-  type FleetUnitState,
-} from '@cluster/fleet-api/browser'
+import type { ApplicationStatus, FleetBackup, FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
 import type { Clock } from '@cluster/prelude'
 import { assert } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
@@ -202,8 +196,6 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
       if (unknown !== undefined)
         throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
-      if ((await catchUnsupportedRoute(fleet.listCordons(signal))) === 'unsupported')
-        throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
       const options = { snapshot, timeoutMs: copyTimeoutMs ?? defaultTimeoutMs, copyTimeoutMs, movesData }
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, options), (event) => {
         onEvent?.(event)
@@ -242,8 +234,7 @@ async function rebalance(
   { signal, timeoutMs = defaultTimeoutMs, onEvent, maxMoves }: Parameters<FleetOps['rebalance']>[0] = {},
 ): Promise<readonly RebalanceMoveOutcome[]> {
   const context = { fleet, clock, signal }
-  const proposal = await catchUnsupportedRoute(proposeRebalance(context, { maxMoves }))
-  if (proposal === 'unsupported') throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot rebalance')
+  const proposal = await proposeRebalance(context, { maxMoves })
   if (proposal.kind === 'under-way')
     throw new FleetOpsError('fleet-ops/refused', 'another rebalance is under way', {
       hint: "wait for it, or withdraw its moves with the client's cancelRebalance",
@@ -333,7 +324,7 @@ async function* start(call: Call, text: string | undefined): OperationEvents<Fle
   if (submitted === undefined) return false
   // Wait for this unit file's hash even if the file was stored already: another client may have sent it a moment ago.
   const units = submitted.map((unit) => ({ ...unit, expectedHash: hashOptions(unit.options) }))
-  return yield* activateUnits(call.context, units, { verb: 'start', waitForOriginals: true, timeoutMs: call.timeoutMs })
+  return yield* activateUnits(call.context, units, { verb: 'start', timeoutMs: call.timeoutMs })
 }
 
 async function* restart({ context, name, timeoutMs }: Call): OperationEvents<FleetOpsEvent> {

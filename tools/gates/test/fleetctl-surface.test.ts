@@ -20,7 +20,7 @@ const privateImports = {
   'names and suggestions for a message':
     'nearestWord nearestWords readKnownMachinesOrNone readUnitDescription suggestArgumentFix suggestNames unknownNameError',
   'helpers that know nothing of a cluster':
-    'getOrCreate groupBy hasCause ifSupported runCooperatively systemErrorCode timeLeftMs tryOrUndefined urlHostname',
+    'getOrCreate groupBy hasCause runCooperatively systemErrorCode timeLeftMs tryOrUndefined urlHostname',
 }
 
 /** The terminal, atomic writes, and sentences. */

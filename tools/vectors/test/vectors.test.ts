@@ -39,12 +39,12 @@ const plainSets = vectorSets.filter(
 )
 
 /** These sets start a program for each case or command, so `npm test` checks a sample and the suite `package-node` every case. */
-const sampledSets = ['etcd-v2', 'etcdctl-v2', 'etcd-v3', 'etcd-v3-gateway', 'etcdctl-v3', 'fleetctl']
+const sampledSets = ['etcd-v2', 'etcdctl-v2', 'etcd-v3', 'etcd-v3-gateway', 'etcdctl-v3']
 
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
   const known = deviations.filter((deviation) => deviation.set === set.name)
   const all = [...set.cases(folder, programs)]
-  const cases = sampledSets.includes(set.name) ? sampleOf(all, set.name === 'fleetctl' ? 1 : 3) : all
+  const cases = sampledSets.includes(set.name) ? sampleOf(all, 3) : all
   it.concurrent.each(cases)('$name', { timeout: scriptLimitMs }, async (vectorCase) => {
     const results = await runCases([vectorCase], known)
     expect(results.flatMap(resultLines)).toEqual([])

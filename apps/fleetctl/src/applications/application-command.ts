@@ -35,7 +35,7 @@ import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import { isBackupUnit, type SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
-import { describeFailure, printErrorLines, printStderr, refusal, requireSupportedRoute } from '../print/messages.ts'
+import { describeFailure, printErrorLines, printStderr, refusal } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
 
 /** The flags of every command that commits and then watches. */
@@ -58,7 +58,7 @@ export const applicationCompletionArgs = 'list-apps --quiet'
  * @throws FleetOpsError if there is no such application; FleetctlError with fleetd's reason for a refusal
  */
 export async function askAbout<Value>(context: FleetContext, name: string, request: Promise<Value>) {
-  const reply = await requireSupportedRoute('manage applications', request).catch(async (error: unknown) => {
+  const reply = await request.catch(async (error: unknown) => {
     const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
     if (status >= 500 || message === '') throw error
     const lines = forTerminal(`Nothing done: ${message}`.split('\n'), await readKnownMachinesOrNone(context))

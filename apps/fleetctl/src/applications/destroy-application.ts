@@ -1,7 +1,7 @@
 /** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
 import { exitCodes } from '@cluster/cli'
 import { instancesOf, type ResolvedName } from '@cluster/fleet-ops'
-import { ifSupported, unknownNameError } from '@cluster/fleet-ops/internal'
+import { unknownNameError } from '@cluster/fleet-ops/internal'
 import { pluralize } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
@@ -37,7 +37,7 @@ export async function describeDeletions(context: FleetContext, { name, exists }:
 }
 
 async function listSecretNames({ fleet, signal }: FleetContext, name: string): Promise<readonly string[]> {
-  const { secrets = [] } = (await ifSupported(fleet.listSecrets(signal))) ?? {}
+  const { secrets } = await fleet.listSecrets(signal)
   return secrets.flatMap((each) => (each.application === name ? each.name : []))
 }
 

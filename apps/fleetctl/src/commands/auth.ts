@@ -20,15 +20,7 @@ import { escapeInvisibleChars } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags, tableFlags } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import {
-  printDone,
-  printErrorLines,
-  printList,
-  printStderr,
-  printUsage,
-  refusal,
-  requireSupportedRoute,
-} from '../print/messages.ts'
+import { printDone, printErrorLines, printList, printStderr, printUsage, refusal } from '../print/messages.ts'
 
 const confirmingFlags = { ...outputFlags, ...confirmationFlags }
 
@@ -59,7 +51,7 @@ const subcommandWith =
       argsMax: usage === undefined ? 0 : undefined,
       flags: declared,
       run: async (context, { args: [user, ...others], flags }) => {
-        const rules = await requireSupportedRoute('show who may do what', context.fleet.accessRules(context.signal))
+        const rules = await context.fleet.accessRules(context.signal)
         if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
         const isJson = flags.output === 'json'
         const report = (text: string): number => (isJson ? exitCodes.done : printDone(context, text))
@@ -89,7 +81,7 @@ const loginLine = defineFleetSubcommand('auth', {
   run: async (context, { args: [user], flags: { minutes, role } }) => {
     const { fleet, signal } = context
     if (user === undefined) return printUsage(context, 'Name a user', 'auth login-line ann --role admin')
-    const info = await requireSupportedRoute('make a login line', fleet.clusterInfo(signal))
+    const info = await fleet.clusterInfo(signal)
     const request = { minutes, roles: role.length === 0 ? undefined : role }
     const { code, roles } = await fleet.createLoginCode(user, request, signal)
     const validity = `It works once, within ${pluralize(minutes, 'minute')}`
@@ -109,7 +101,7 @@ const credentials = defineFleetSubcommand('auth', {
   flags: tableFlags,
   argsMax: 1,
   run: async ({ io, fleet, signal }, { args: [wanted], flags }) => {
-    const all = await requireSupportedRoute('list credentials', fleet.listCredentials(signal))
+    const all = await fleet.listCredentials(signal)
     const json = all.filter(({ user }) => user === (wanted ?? user))
     const rows = json.map(({ id, user, kind, firstUse, lastUse, expiresAt, isExpired }) => {
       const uses = [firstUse, lastUse].map((use) =>
@@ -142,7 +134,7 @@ const end = defineFleetSubcommand('auth', {
       return { effects: [`Ends the ${found.kind} ${id} of ${escapeInvisibleChars(found.user)}.`], question: 'End it?' }
     })
     if (ended !== undefined) return ended
-    const { user, kind } = await requireSupportedRoute('end a credential', fleet.revokeCredential(id, signal))
+    const { user, kind } = await fleet.revokeCredential(id, signal)
     return printDone(context, `The ${kind} ${id} of ${escapeInvisibleChars(user)} has ended.`)
   },
 })
@@ -261,7 +253,7 @@ async function canI(context: AuthContext, user: string, others: readonly string[
 }
 
 async function whoami({ io, fleet, signal, isJson, report }: AuthContext): Promise<number> {
-  const { name, roles } = await requireSupportedRoute('show who you are', fleet.whoami(signal))
+  const { name, roles } = await fleet.whoami(signal)
   if (isJson) printJson(io, { name, roles })
   return report(`${escapeInvisibleChars(name)}\t${escapeInvisibleChars(roles.join(', '))}`)
 }

@@ -6,7 +6,7 @@ import { readKnownMachines } from '@cluster/fleet-ops'
 import { machineLabel, pluralize, withMachineLabels } from '@cluster/fleet-ops/internal/text'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printUsage } from '../print/messages.ts'
 import { detectTextStyle, type TextStyle } from '../print/text-style.ts'
 
 export const command = defineFleetCommand({
@@ -25,7 +25,7 @@ export const command = defineFleetCommand({
     const { io, fleet, signal } = context
     if (others.length > 0 || (word !== 'status' && word !== 'release'))
       return printUsage(context, 'Say nothing, or release', 'brake release')
-    const brake = await requireSupportedRoute('show the brake', fleet.brake(signal))
+    const brake = await fleet.brake(signal)
     const machines = brake.kind === 'held' ? await readKnownMachines(context) : new Map()
     if (word === 'status') {
       if (flags.output === 'json') printJson(io, brakeJson(brake))

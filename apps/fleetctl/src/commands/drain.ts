@@ -42,14 +42,7 @@ import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import {
-  printErrorLines,
-  printFailure,
-  printStderr,
-  printUsage,
-  requireSupportedRoute,
-  unwrapOrThrow,
-} from '../print/messages.ts'
+import { printErrorLines, printFailure, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { failuresJson, renderLeftData } from '../print/step-progress.ts'
@@ -101,10 +94,7 @@ export const command = defineFleetCommand({
   run: async (context, { args, flags, given }) => {
     const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
-    const [snapshot] = await Promise.all([
-      readMirror(context),
-      requireSupportedRoute('drain', fleet.listCordons(signal)),
-    ])
+    const [snapshot] = await Promise.all([readMirror(context), fleet.listCordons(signal)])
     const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')

@@ -5,7 +5,7 @@ import { readKnownMachines } from '@cluster/fleet-ops'
 import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printStderr, requireSupportedRoute } from '../print/messages.ts'
+import { printStderr } from '../print/messages.ts'
 
 export const command = defineFleetCommand({
   usage: '[--full]',
@@ -15,7 +15,7 @@ export const command = defineFleetCommand({
   errorPrefix: 'Error reading the engine: ',
   run: async (context, { flags }) => {
     const { io, fleet, signal } = context
-    const engine = requireSupportedRoute('show the engine', fleet.engine(signal))
+    const engine = fleet.engine(signal)
     const [{ machineId }, machines] = await Promise.all([engine, readKnownMachines(context)])
     if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined) io.stdout.write(`${machineLabel(machineId, machines, flags)}\n`)

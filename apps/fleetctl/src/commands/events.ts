@@ -16,14 +16,7 @@ import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { formatLocalTime } from '../print/local-time.ts'
-import {
-  printErrorLines,
-  printList,
-  printStderr,
-  printUsage,
-  requireSupportedRoute,
-  unwrapOrThrow,
-} from '../print/messages.ts'
+import { printErrorLines, printList, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 const eventsFlags = {
   follow: booleanFlag({ short: 'f', help: 'Keep printing new events; in JSON, one object per line' }),
@@ -90,10 +83,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
         else for (const event of events) io.stdout.write(`${JSON.stringify(jsonOf(event))}\n`)
       }
     }
-    await requireSupportedRoute('show events', follow())
+    await follow()
     return exitCodes.done
   }
-  const { events: all, isTruncated } = await requireSupportedRoute('show events', fleet.listEvents(query, signal))
+  const { events: all, isTruncated } = await fleet.listEvents(query, signal)
   const events = all.filter(isMeant)
   print(events)
   if (isTruncated) printStderr(context, `Only the newest ${events.length} events are shown; name a unit for more.`)

@@ -3,7 +3,7 @@ import { booleanFlag, exitCodes, renderLines } from '@cluster/cli'
 import { countReady, formatUtcMinute } from '@cluster/fleet-ops/internal/text'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printHint, printList, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printHint, printList, printUsage } from '../print/messages.ts'
 
 export const command = defineFleetCommand({
   usage: '[--quiet]',
@@ -14,7 +14,7 @@ export const command = defineFleetCommand({
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     if (args.length > 0) return printUsage(context, 'list-apps takes no arguments', 'status shop/')
-    const applications = await requireSupportedRoute('list applications', fleet.listApplications(signal))
+    const applications = await fleet.listApplications(signal)
     const rows = applications.map((status) => {
       const { name, state, wanted, newest } = status
       const { ready, size } = countReady(status)

@@ -102,7 +102,7 @@ export const command = defineListCommand({
   },
 })
 
-/** The original's three columns keep their positions in a pipe. They are all that an original fleetd can fill. */
+/** The original's three columns keep their positions in a pipe. */
 function defaultFields(machines: readonly InventoryMachine[], reader: 'terminal' | 'pipe' | 'script') {
   const hasDetails = machines.some(({ hostName, state }) => hostName !== undefined && state !== undefined)
   if (hasDetails && reader === 'terminal') return terminalFields

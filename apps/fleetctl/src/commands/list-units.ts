@@ -64,8 +64,7 @@ export const command = defineListCommand({
     // The four columns of the original need no unit files, which are most of a large cluster's data.
     const needsUnits =
       flags.output === 'json' || given.fields || given.state || io.stdout.isTerminal || states.some(hasPortsOrCheck)
-    const isOurs = states.some(({ report }) => report !== undefined)
-    const statuses = needsUnits && isOurs ? await readUnitStatuses(context, states) : []
+    const statuses = needsUnits ? await readUnitStatuses(context, states) : []
     const byState = new Map(statuses.map((status) => [status.state, status]))
     const all = states.map((state): Row => ({ ...state, status: byState.get(state) ?? unitStatusOf({ state }) }))
     const { rows, exitCode } = await filterUnitRows(context, invocation, all, {
@@ -81,12 +80,10 @@ export const command = defineListCommand({
       missing: (unit) => `No machine has ${unit}`,
     })
     if (rows === undefined) return exitCode
-    // Scripts for the original fleetctl rely on its four columns, and an original fleetd can fill no others.
+    // Scripts for the original fleetctl rely on its four columns.
     const isScript = flags.noLegend || flags.full || flags.output === 'plain'
     const isTerminal = io.stdout.isTerminal && flags.output !== 'plain'
-    const showsReadiness = isTerminal
-      ? rows.some(({ report }) => report !== undefined)
-      : !isScript && rows.some(hasPortsOrCheck)
+    const showsReadiness = isTerminal ? rows.length > 0 : !isScript && rows.some(hasPortsOrCheck)
     const fields = !given.fields && showsReadiness ? [...originalFields, ...readinessFields] : flags.fields.split(',')
     const style = { full: flags.full, format: machineFormatFor(context), nowMs: context.clock.nowMs() }
     printList(context, flags, {
@@ -123,7 +120,7 @@ function printReasons({ io }: FleetContext, states: readonly Row[], machines: Ma
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {
     const reported = state.status.reason
-    if (reported === undefined || state.report === undefined) continue
+    if (reported === undefined) continue
     const { log: _, ...reason } = reported
     troubled.set(state.name, [...(troubled.get(state.name) ?? []), { ...state, report: { reason } }])
   }

@@ -4,7 +4,7 @@ import { confirm, confirmationFlags, exitCodes } from '@cluster/cli'
 import { findMachine, readKnownMachines } from '@cluster/fleet-ops'
 import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import { printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { describeHomesOn } from '../shared/homes.ts'
 
 export const forget = defineFleetSubcommand('machine', {
@@ -23,8 +23,7 @@ export const forget = defineFleetSubcommand('machine', {
     const machines = await readKnownMachines(context)
     const { id } = unwrapOrThrow('Nothing done: ', findMachine(wanted, machines))
     const homes = await describeHomesOn(context, [id], machines)
-    const send = (options?: { readonly isDryRun: true }) =>
-      requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, options, context.signal))
+    const send = (options?: { readonly isDryRun: true }) => context.fleet.forgetMachine(id, options, context.signal)
     const ended = await confirm(context, flags, async () => {
       await send({ isDryRun: true })
       const effect = `Deletes the name, labels and cordon of ${machineLabel(id, machines)}. Its units move at once.`

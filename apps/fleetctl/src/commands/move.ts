@@ -35,15 +35,7 @@ import {
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import {
-  printDone,
-  printErrorLines,
-  printStderr,
-  printUsage,
-  refusal,
-  requireSupportedRoute,
-  unwrapOrThrow,
-} from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, printUsage, refusal, unwrapOrThrow } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
 import { transferData } from '../shared/transfers.ts'
@@ -92,7 +84,7 @@ export const command = defineFleetCommand({
       return await transferData(context, flags, { kind: 'move', unit: typed, machine, timeoutMs })
     }
     const { fleet, signal } = context
-    const [snapshot] = await Promise.all([readMirror(context), requireSupportedRoute('move', fleet.listSteps(signal))])
+    const [snapshot] = await Promise.all([readMirror(context), fleet.listSteps(signal)])
     const found = machine === undefined ? undefined : findUpMachine(machine, snapshot.knownMachines)
     const to = found && unwrapOrThrow('Nothing done: ', found).id
     const argument = await requireOneUnit(context, typed)

@@ -7,7 +7,7 @@ import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { CommandContext } from '../context.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printHint, printList, requireSupportedRoute } from '../print/messages.ts'
+import { printHint, printList } from '../print/messages.ts'
 import { defineLocalSubcommand } from '../setup/local-command.ts'
 
 const list = defineFleetCommand({
@@ -23,7 +23,7 @@ const list = defineFleetCommand({
   errorPrefix: 'Error listing names: ',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
-    const all = await requireSupportedRoute('list names', fleet.listNames(signal))
+    const all = await fleet.listNames(signal)
     const asked = (await resolveNames(context, args, { includesTemplates: true })).names
     const unknown = asked.filter((each) => !all.some((name) => isMeant(name, each)))
     const names = all.filter((name) => args.length === 0 || asked.some((each) => isMeant(name, each)))

@@ -33,7 +33,7 @@ import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
 
@@ -84,7 +84,7 @@ export const command = defineFleetCommand({
     if (flags.cancel && flags.dryRun) return printUsage(context, 'Give one of --cancel and --dry-run')
     const run = { context, flags, machines: await readKnownMachines(context) }
     if (flags.cancel) return await cancel(run)
-    const proposal = await requireSupportedRoute('rebalance', proposeRebalance(context, { maxMoves }))
+    const proposal = await proposeRebalance(context, { maxMoves })
     if (proposal.kind === 'plan') return await start(run, proposal.plan)
     say(run, `A rebalance is under way, with ${pluralize(proposal.moves.length, 'move')} left.`)
     return await follow(run, { moves: proposal.moves })
@@ -103,7 +103,7 @@ function finish({ context, flags }: Run, report: Report, exitCode: number = exit
 
 async function cancel(run: Run): Promise<number> {
   const { fleet, signal, io } = run.context
-  const { withdrawn } = await requireSupportedRoute('rebalance', fleet.cancelRebalance(signal))
+  const { withdrawn } = await fleet.cancelRebalance(signal)
   if (run.flags.output === 'json') printJson(io, { outcome: 'cancelled', withdrawn })
   say(run, withdrawn.length === 0 ? 'No move was waiting.' : `These units stay where they are: ${withdrawn.join(', ')}`)
   return exitCodes.done

@@ -45,7 +45,6 @@ import {
   printList,
   printStderr,
   printUsage,
-  requireSupportedRoute,
   unwrapOrThrow,
   withoutRepeats,
 } from '../print/messages.ts'
@@ -91,10 +90,7 @@ export const command = defineFleetCommand({
     if (!hasTargets && (flags.cancel || flags.force || flags.yes || flags.noBlock))
       return printUsage(context, 'Name one machine or more, or say --all', 'reboot m1')
     if (flags.cancel && flags.dryRun) return printUsage(context, 'Give one of --cancel and --dry-run')
-    const [queue, machines] = await Promise.all([
-      requireSupportedRoute('reboot', context.fleet.listReboots(context.signal)),
-      readKnownMachines(context),
-    ])
+    const [queue, machines] = await Promise.all([context.fleet.listReboots(context.signal), readKnownMachines(context)])
     const call = { context, flags, machines }
     if (!hasTargets) return printQueue(call, queue)
     const find = flags.cancel ? undefined : findUpMachine

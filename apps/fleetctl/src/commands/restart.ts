@@ -116,11 +116,6 @@ function createRestartPrinter(context: FleetContext, results: UnitResultCollecto
         return printLogLine(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
       case 'restart-requested':
         return results.note(event.unit, { action: 'restarted', targetState: 'launched' })
-      case 'global-restart-unsupported': {
-        const reason = 'not all of its machines run this fleetd'
-        results.note(event.unit, { action: 'failed', reason })
-        return printStderr(context, `Unable to restart global unit ${event.unit}: ${reason}`)
-      }
       case 'on-no-machine':
         return printStderr(context, `${event.unit} is on no machine`)
       case 'restart-finished':

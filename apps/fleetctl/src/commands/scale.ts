@@ -15,7 +15,7 @@ import {
 } from '../applications/application-command.ts'
 import { renderGroups } from '../applications/plan-text.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printErrorLines, printUsage } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
 export const command = defineFleetCommand({
@@ -34,7 +34,7 @@ export const command = defineFleetCommand({
     const { io, fleet, signal } = context
     if (arg === undefined || rest.length > 0 || !/^\d{1,4}$/.test(count))
       return printUsage(context, 'Name a template, and a count from 0 to 9999', 'scale web@ 5')
-    const applications = await requireSupportedRoute('scale', fleet.listApplications(signal))
+    const applications = await fleet.listApplications(signal)
     const owners = new Map(
       applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)),
     )

@@ -32,13 +32,12 @@ import { checkSecretValue, parseSecretFiles, readSecretFiles, secretFileFlag } f
 import type { CommandContext, FleetContext } from '../context.ts'
 import { haveBackupPasswordFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
-import { printDone, printList, printStderr, printUsage, refusal, requireSupportedRoute } from '../print/messages.ts'
+import { printDone, printList, printStderr, printUsage, refusal } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { damagedIndexNote, keyRotationPreview } from '../shared/exposed-secrets.ts'
 
 /** Awaits a request, and gives its refusal as fleetd words it. */
-const ask = <Value>(context: FleetContext, request: Promise<Value>) =>
-  askAbout(context, '', requireSupportedRoute('keep secrets', request))
+const ask = <Value>(context: FleetContext, request: Promise<Value>) => askAbout(context, '', request)
 
 /** Awaits a request that changes something. If its reply is lost, `advice` is printed before the error. */
 const withAdvice = <Value>(context: FleetContext, request: Promise<Value>, advice: string): Promise<Value> =>
@@ -212,7 +211,7 @@ async function storeSecrets(
   const send = (options?: { readonly isDryRun: true }) => {
     const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
     const request = sendSecrets(context, application, secrets, { ...options, isForced: flags.force })
-    return askToChange(context, application, requireSupportedRoute('keep secrets', request), flags)
+    return askToChange(context, application, request, flags)
   }
   const ended = await confirm(context, flags, async () => {
     // Not before a question: the value is still unknown then, and the stored one would not be refused.

@@ -4,7 +4,7 @@
  */
 
 import { exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
-import { catchUnsupportedRoute, type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
+import { type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
 import { findMachinesWithUnit, readKnownMachines, readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
 import { unknownNameError } from '@cluster/fleet-ops/internal'
 import { machineLabel, withMachineLabels } from '@cluster/fleet-ops/internal/text'
@@ -115,7 +115,7 @@ async function printNotLoaded(context: FleetContext, unit: FleetUnit): Promise<n
   printStderr(context, `Unit ${name} does not appear to be loaded.`)
   if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
   else {
-    const explanation = await catchUnsupportedRoute(context.fleet.why(name, {}, context.signal))
+    const explanation = await context.fleet.why(name, {}, context.signal)
     const [line] = typeof explanation === 'string' ? [] : explanation.lines
     if (line !== undefined) printStderr(context, withMachineLabels(line, await readKnownMachines(context)))
   }

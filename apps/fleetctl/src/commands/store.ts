@@ -50,7 +50,6 @@ import {
   printStderr,
   printUsage,
   refusal,
-  requireSupportedRoute,
   unwrapOrThrow,
   withoutRepeats,
 } from '../print/messages.ts'
@@ -75,7 +74,7 @@ const subcommand = <F extends Flags>({ run, ...declaration }: CommandSummary & C
       if (declaration.usage !== undefined && !invocation.args[0])
         return printUsage(context, 'Name a machine', `store ${declaration.name} 10.0.0.12`)
       try {
-        const store = await requireSupportedRoute('show the store', context.fleet.store(context.signal))
+        const store = await context.fleet.store(context.signal)
         return await run({ ...context, store }, invocation)
       } catch (error) {
         if (!isFleetApiError(error) || error.code !== 'fleet-api/refused') throw error

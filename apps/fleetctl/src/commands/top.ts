@@ -5,7 +5,7 @@ import { byMemoryInUse } from '@cluster/fleet-ops/internal/text'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { tableFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printList, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { printList, printStderr, printUsage } from '../print/messages.ts'
 
 /** The time between two readings. */
 const sampleMs = 1000
@@ -30,7 +30,7 @@ export const command = defineFleetCommand({
   async run(context, { args, flags }) {
     const { io, fleet, clock, signal } = context
     if (flags.machines && args.length > 0) return printUsage(context, '--machines takes no names.', 'top --machines')
-    const read = () => requireSupportedRoute('show the usage', fleet.listUsage({}, signal))
+    const read = () => fleet.listUsage({}, signal)
     let earlier = await read()
     do {
       const names = args.length === 0 ? undefined : (await requireNames(context, args)).units.map(({ name }) => name)

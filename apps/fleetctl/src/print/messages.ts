@@ -1,8 +1,8 @@
 /** Errors and other messages on stderr, with the original fleetctl's wording where scripts may depend on it. */
 
 import { exitCodes, isInterruption, type OutputFormat, printTable, renderLines, type Table } from '@cluster/cli'
-import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
-import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { ClusterError, describeError, isClusterError, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 
@@ -32,13 +32,6 @@ export const refusal = (...lines: readonly string[]) => new FleetctlError('fleet
 export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, string>): Value {
   if (result.ok) return result.value
   throw refusal(`${prefix}${result.error}`)
-}
-
-/** Awaits a request that the original fleetd lacks. @throws FleetctlError `fleetctl/refused` if unsupported */
-export async function requireSupportedRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
-  const reply = await catchUnsupportedRoute(request)
-  const reason = 'this fleetd is the original one, or older than this fleetctl'
-  return unwrapOrThrow(`Cannot ${verb}: `, reply === 'unsupported' ? err(reason) : ok(reply))
 }
 
 type Failure = {

@@ -1,7 +1,4 @@
-/**
- * Prints the events of a load, start or restart. The lines on stdout match the original fleetctl, as do the
- * errors about machines that run the original fleetd: docs/rules/fleet.md §10.3.
- */
+/** Prints the events of a load, start or restart. The lines on stdout match the original fleetctl: docs/rules/fleet.md §10.3. */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
@@ -18,7 +15,6 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
-import { blockAttemptMs } from '../flags.ts'
 import { printHint, printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'
 import { printUnitState, type UnitResultCollector } from './results.ts'
@@ -39,8 +35,6 @@ export function createStartEventPrinter(
   output: StartOutput,
 ): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
-  /** Failures on machines with the original fleetd. Like the original fleetctl, print them together after the wait. */
-  const originalFailures: FleetUnitState[] = []
   return async (event) => {
     switch (event.kind) {
       case 'waiting':
@@ -58,12 +52,6 @@ export function createStartEventPrinter(
       }
       case 'order-refused':
         return printStderr(context, `Unable to ${event.order} unit ${event.unit}: ${withMachineLabels(event.message)}`)
-      case 'restart-stop-timed-out':
-        return printStderr(
-          context,
-          `Error waiting for units: timed out waiting for unit ${event.unit} to stop`,
-          `It was told to stop, and was not started again. To start it: fleetctl start ${event.unit}`,
-        )
       case 'withdrawn':
         results.note(event.unit, { action: 'failed', reason: 'stopped or destroyed by somebody else' })
         return printStderr(
@@ -74,13 +62,9 @@ export function createStartEventPrinter(
         results.note(event.unit, { reason: event.answer.lines[0] ?? null })
         return printUnschedulable(context, event)
       case 'start-finished':
-        for (const { state, outcome } of event.results) {
-          if (outcome.kind === 'failed' && state.report === undefined) originalFailures.push(state)
-        }
         return await printResults(context, output, event)
       case 'start-wait-ended':
-        originalFailures.push(...printTimedOut(context, output, event.timedOut))
-        return printOriginalFailures(context, originalFailures.splice(0), output.timeoutMs)
+        return printTimedOut(context, output, event.timedOut)
       default:
         return await printStepEvent(context, output, event)
     }
@@ -146,7 +130,7 @@ async function printResults(
   { unit, results, source }: EventOf<'start-finished'>,
 ): Promise<void> {
   const statesWith = (kind: string): readonly FleetUnitState[] =>
-    results.flatMap(({ state, outcome }) => (outcome.kind === kind && state.report !== undefined ? [state] : []))
+    results.flatMap(({ state, outcome }) => (outcome.kind === kind ? [state] : []))
   const style = { cell: await output.labels.of(results.map(({ state }) => state.machineId)), source }
   const failed = statesWith('failed')
   const ended = statesWith('ended')
@@ -165,58 +149,31 @@ async function printResults(
   )
 }
 
-/** Reports units whose start timed out. @returns the states of those that an original fleetd launched */
+/** Reports units whose start timed out. */
 function printTimedOut(
   context: FleetContext,
   { verb, timeoutMs = 0, results }: StartOutput,
   units: readonly AwaitedUnit[],
-): readonly FleetUnitState[] {
+): void {
   const errors: string[] = []
-  const launched: FleetUnitState[] = []
   let firstUnreported: string | undefined
   for (const { name, status } of units) {
     const state = primaryUnitState(status)
     const reason = state === undefined ? 'no machine has it yet' : deriveUnitFailureReason(state).text
     results.note(name, { action: 'failed', reason })
-    if (state?.report !== undefined) {
+    if (state !== undefined) {
       const goal = verb === 'start' ? 'up' : 'loaded'
       printStderr(context, `${name} is not ${goal} after ${timeoutMs / 1000} s; its machine keeps trying: ${reason}`)
-    } else if (state !== undefined && status.unit?.currentState === 'launched') launched.push(state)
-    else {
+    } else {
       firstUnreported ??= name
       errors.push(`timed out waiting for unit ${name} to report state ${targetStateByVerb[verb]}`)
     }
   }
-  if (firstUnreported === undefined) return launched
+  if (firstUnreported === undefined) return
   printStderr(
     context,
     ...errors.map((error) => `Error waiting for units: ${error}`),
     `Error waiting for unit states, exit status: ${errors[0]}`,
   )
   printHint(context, `"fleetctl why ${firstUnreported}" shows the reason; your request stands`)
-  return launched
-}
-
-function printOriginalFailures(
-  context: FleetContext,
-  states: readonly FleetUnitState[],
-  timeoutMs = blockAttemptMs,
-): void {
-  if (states.length === 0) return
-  const within = `within ${timeoutMs / 1000}s`
-  const errors = states.map(
-    ({ name }) => `Failed to find an active unit ${name} ${within}, err: Failed to fetch states ${within}`,
-  )
-  printStderr(
-    context,
-    ...errors.map((error) => `Error waiting for units: ${error}`),
-    `Error waiting for systemd unit states, err: ${errors[0]}`,
-  )
-  for (const state of states) {
-    const { name } = state
-    printHint(
-      context,
-      `${name}: ${deriveUnitFailureReason(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`,
-    )
-  }
 }

@@ -19,8 +19,7 @@ export async function readTimerRows({ fleet, signal }: FleetContext, unit: Fleet
     fleet.getUnit(triggeredUnitName(unit.name, unit.options) ?? unit.name, signal),
   ])
   const [timer] = listTimers([{ ...unit, machineId }, ...(job ? [job] : [])], states)
-  // An original fleetd publishes no times.
-  if (timer === undefined || states.every(({ report }) => report === undefined)) return []
+  if (timer === undefined) return []
   const result = `${timerCells.result(timer)} (${timer.activates})${timer.reason === undefined ? '' : `: ${timer.reason}`}`
   return Object.entries({ Next: timerCells.next(timer), Last: timerCells.last(timer), Result: result })
 }

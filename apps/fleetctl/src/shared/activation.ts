@@ -71,7 +71,6 @@ export const defineLoadOrStartCommand = (
         hidden: verb === 'load',
       }),
       sign: signFlag,
-      wait: booleanFlag({ help: 'Wait also for units that an original fleetd was told to start before', hidden: true }),
       output: outputFlag,
       ...confirmationFlags,
     },
@@ -103,7 +102,7 @@ export const defineLoadOrStartCommand = (
         isForced: flags.force,
       })
       if (typeof units === 'number') return units
-      const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
+      const options = { verb, timeoutMs, noBlock: flags.noBlock }
       const print = createStartEventPrinter(context, {
         verb,
         results,

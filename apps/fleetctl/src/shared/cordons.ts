@@ -6,7 +6,7 @@ import { machineLabel } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printFailure, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { predictionLines } from '../print/what-if-report.ts'
 
 /** Declares `cordon` or `uncordon`. @param remark the last line of its description */
@@ -21,10 +21,7 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       if (args.length === 0) return printUsage(context, 'Name one machine or more', `${verb} 1a000000`)
-      const [known] = await Promise.all([
-        readKnownMachines(context),
-        requireSupportedRoute(verb, fleet.listCordons(signal)),
-      ])
+      const [known] = await Promise.all([readKnownMachines(context), fleet.listCordons(signal)])
       const ids = unwrapOrThrow('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
       const mayAsk = flags.dryRun || verb === 'uncordon'
       const ended = mayAsk ? await confirm(context, flags, () => preview(context, verb, ids)) : undefined

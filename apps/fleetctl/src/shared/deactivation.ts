@@ -93,11 +93,7 @@ function createStopPrinter(context: FleetContext, results: UnitResultCollector, 
       case 'already-stopped':
         return printStderr(context, `${event.unit} ${verb === 'stop' ? 'does not run' : 'is on no machine'}`)
       case 'stop-refused':
-        return fail(event.unit, [
-          event.why === 'inactive'
-            ? inactiveText('stop', event.unit)
-            : `Unable to stop unit ${event.unit}: fleet did not start it`,
-        ])
+        return fail(event.unit, [inactiveText('stop', event.unit)])
       case 'request-failed': {
         const { message, more } = describeFailure(event.error)
         return fail(event.unit, [`Unable to ${verb} unit ${event.unit}: ${message}`, ...more])

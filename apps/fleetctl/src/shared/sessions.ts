@@ -4,7 +4,7 @@ import type { ExecRequest } from '@cluster/fleet-api'
 import { chooseUnit, findUpMachine, readKnownMachines } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
-import { printStderr, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { printStderr, unwrapOrThrow } from '../print/messages.ts'
 
 export const sessionFlags = {
   machine: stringFlag({ placeholder: 'MACHINE', help: 'For a global unit: on this machine' }),
@@ -65,7 +65,7 @@ export async function runSession(
     },
   }
   try {
-    return await requireSupportedRoute('run a command', fleet.exec(unit, request, ended.signal))
+    return await fleet.exec(unit, request, ended.signal)
   } catch (error) {
     if (reader.gone.aborted) return brokenPipeExitCode
     throw error

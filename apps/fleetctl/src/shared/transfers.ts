@@ -21,15 +21,7 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
-import {
-  printDone,
-  printErrorLines,
-  printStderr,
-  refusal,
-  requireSupportedRoute,
-  unwrapOrThrow,
-  withoutRepeats,
-} from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, refusal, unwrapOrThrow, withoutRepeats } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
@@ -51,7 +43,7 @@ export async function askAboutTransfer(
   send: (unit: string) => Promise<FleetBackup | 'no-such-unit'>,
 ): Promise<FleetBackup> {
   const argument = await requireOneUnit(context, typed)
-  const reply = await requireSupportedRoute('move or restore data', send(argument.name)).catch((error: unknown) => {
+  const reply = await send(argument.name).catch((error: unknown) => {
     throw refusal(...forTerminal(`Nothing done: ${conflictReason(error)}`.split('\n'), machines))
   })
   if (reply === 'no-such-unit') throw await unknownNameError(context, argument)

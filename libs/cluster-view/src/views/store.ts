@@ -6,7 +6,7 @@ import {
   isQuorumUnknown,
 } from '@cluster/fleet-api/browser'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
-import { ifSupported, undefinedIfNotFound } from '@cluster/fleet-ops/internal'
+import { undefinedIfNotFound } from '@cluster/fleet-ops/internal'
 import {
   describeFaultTolerance,
   describeStoreMember,
@@ -34,7 +34,7 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
   for await (const { kind } of connections()) {
     if (kind === 'loading' || kind === 'paused' || kind === 'disconnected' || kind === 'refused') continue
     if (kind === 'live') for await (cluster of clusters()) break
-    const store = await ifSupported(fleet.store(signal).catch(undefinedIfNotFound))
+    const store = await fleet.store(signal).catch(undefinedIfNotFound)
     yield describeStore(store, cluster)
     await clock.sleep(pollMs, signal)
   }

@@ -41,7 +41,8 @@ const requestHeaders = [
   'Last-Event-ID',
   'Prefer',
 ]
-const responseHeaders = /^(content-encoding|content-type|etag|fleet-error-code|retry-after|server|vary|warning)$/i
+const responseHeaders =
+  /^(content-encoding|content-type|etag|fleet-error-code|fleet-extensions|retry-after|server|vary|warning)$/i
 
 /** No segment begins with a dot or has an escape, so no server can read the path as one of the API. */
 const filePath = new RegExp(`^${consolePath}([\\w-][\\w.-]*(/|$))*$`)

@@ -3,7 +3,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { type Revision, revisionInstances } from '@cluster/rollout'
 import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { fleetSettingKeys } from '@cluster/unit-file/internal'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 
 /**
  * The units in the plan of `apply`, without the keys that a unit outside an application cannot have. A replica above the
@@ -16,8 +16,7 @@ export async function listPlannedUnits(
   { fleet, signal }: OpsContext,
   { name, revision }: { readonly name: string; readonly revision: Revision },
 ): Promise<Result<readonly { readonly unit: string; readonly text: string | undefined }[], string>> {
-  const plan = await ifSupported(fleet.planApplication(name, { revision }, signal))
-  const { groups = [], pruned = [], refusals = [] } = plan ?? {}
+  const { groups, pruned, refusals } = await fleet.planApplication(name, { revision }, signal)
   const foreign = refusals.find(({ kind }) => kind === 'other-directory' || kind === 'foreign-unit')
   if (foreign !== undefined) return err(foreign.text)
   const scale = groups.flatMap(({ name, scaled }) => (scaled?.isReset === false ? [[name, scaled.count]] : []))

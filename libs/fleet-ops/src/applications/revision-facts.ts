@@ -1,6 +1,6 @@
 import type { RevisionSource } from '@cluster/rollout'
 import { readKnownMachines } from '../cluster/read-snapshot.ts'
-import { ifSupported, type OpsContext, undefinedOnAgent } from '../context.ts'
+import { type OpsContext, undefinedOnAgent } from '../context.ts'
 
 /**
  * Reads what `buildRevision` needs to know about the cluster.
@@ -13,7 +13,7 @@ export async function readRevisionFacts(context: OpsContext, newSecrets: object 
   const [units, machines, stored] = await Promise.all([
     fleet.listUnits(signal),
     readKnownMachines(context),
-    ifSupported(fleet.listSecrets(signal)).catch(undefinedOnAgent),
+    fleet.listSecrets(signal).catch(undefinedOnAgent),
   ])
   return {
     cluster: new Map(units.map((unit) => [unit.name, unit.options])),

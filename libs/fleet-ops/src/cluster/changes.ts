@@ -4,7 +4,7 @@ import { createTrigger } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 
-/** The polling interval when there is no event stream, as with the original fleetd or an unreachable one. */
+/** The polling interval when there is no event stream, as with `--driver=etcd` or an unreachable fleetd. */
 const pollMs = 1000
 /** Refresh this often even with an event stream, because a store outage or paused rescheduling causes no event. */
 const resyncMs = 15_000

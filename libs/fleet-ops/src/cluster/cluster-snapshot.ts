@@ -11,7 +11,7 @@ import {
   withConstraints,
 } from '@cluster/scheduler'
 import { isTargetState, readPlacementSettings, withTriggerAffinity } from '@cluster/scheduler/internal'
-import { hashOptions, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
+import { hashOptions, type UnitOption } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
 import { isMachineUp, type MachineDetails, type MachinesById, machinesById } from './machine-label.ts'
 
@@ -64,12 +64,6 @@ function plannedMachine(machine: MachineDetails): Machine {
   return { id, metadata, apiMetadata, capacity, unsupportedKeys, isCordoned, isDrained }
 }
 
-/** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */
-export const toFleet1SchedulerState = ({ state, units }: FleetSnapshot): ClusterState => ({
-  ...state,
-  units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
-})
-
 type Surroundings = Pick<FleetSnapshot, 'homes' | 'steps' | 'knownMachines'>
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
@@ -99,13 +93,13 @@ export function toPlacementFacts(cluster: Partial<Surroundings>): PlacementFacts
   }
 }
 
-const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitParserDialect): Unit => {
+const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)
-  const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, options)
+  const settings = readPlacementSettings(name, options)
   return {
     name,
     hash: getOrCreate(hashes, options, () => hashOptions(options)),
-    requirements: readRequirements(name, options, rules),
+    requirements: readRequirements(name, options),
     settings,
     needs: settings?.needs,
     priority: settings?.priority,

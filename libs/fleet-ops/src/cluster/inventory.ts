@@ -5,7 +5,7 @@
 import type { FleetCertificate } from '@cluster/fleet-api/browser'
 import { addressLabel } from '@cluster/fleet-api/internal'
 import { canonicalIpAddress } from '@cluster/prelude/internal'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
@@ -19,9 +19,9 @@ export type InventoryMachine = MachineDetails & {
 
 /** Lists all machines by ID, also those that are down, or have a certificate but never registered. @throws FleetApiError */
 export async function readInventory(context: OpsContext): Promise<readonly InventoryMachine[]> {
-  const [known, certificates = []] = await Promise.all([
+  const [known, certificates] = await Promise.all([
     readKnownMachines(context),
-    ifSupported(context.fleet.certificates(context.signal)),
+    context.fleet.certificates(context.signal),
   ])
   const certified = new Map(certificates.map((certificate) => [certificate.machineId, certificate]))
   const namesakesOf = indexMembersByName(known, certificates)

@@ -1,26 +1,26 @@
 /** Reads all units, unit states and machines from the API, as input for `why` and `what-if`. */
 
 import type { FleetClient } from '@cluster/fleet-api/browser'
-import { ifSupported, type OpsContext, unlessFailed } from '../context.ts'
+import { type OpsContext, unlessFailed } from '../context.ts'
 import { type FleetSnapshot, toFleetSnapshot } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
 /** Lists all steps, units, unit states, machines and homes. @throws FleetApiError */
 export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Promise<FleetSnapshot> {
   // In this order, a step that is over has moved its unit in the snapshot.
-  const steps = await ifSupported(fleet.listSteps(signal))
+  const steps = await fleet.listSteps(signal)
   const [units, states, known, homes] = await Promise.all([
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
     readKnownMachines({ fleet, signal }),
-    ifSupported(fleet.listHomes(signal)),
+    fleet.listHomes(signal),
   ])
   return toFleetSnapshot(units, [...known.values()], states, homes, steps)
 }
 
-/** Lists all machines, also those that are down. An original fleetd knows only those that are up. @throws FleetApiError */
+/** Lists all machines, also those that are down. @throws FleetApiError */
 export const readKnownMachines = async ({ fleet, signal }: OpsContext): Promise<MachinesById> =>
-  machinesById((await ifSupported(fleet.listKnownMachines(signal))) ?? (await fleet.listMachines(signal)))
+  machinesById(await fleet.listKnownMachines(signal))
 
 /** {@link readKnownMachines} for output that can do without names: it is empty if the request fails. */
 export const readKnownMachinesOrNone = async (context: OpsContext): Promise<MachinesById> =>

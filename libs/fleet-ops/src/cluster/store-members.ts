@@ -1,5 +1,5 @@
 /** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
-import { catchUnsupportedRoute, type FleetStoreMember, type FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
@@ -18,8 +18,7 @@ export const pollStoreMembership = (
 ): AsyncIterable<FleetStoreMembership> =>
   poll<FleetStoreMembership>(context, {
     async *attempt() {
-      const store = await catchUnsupportedRoute(context.fleet.store(context.signal))
-      if (store !== 'unsupported') yield store
+      yield await context.fleet.store(context.signal)
       return false
     },
     isRetryable: (error) => retries && isClusterError(error),

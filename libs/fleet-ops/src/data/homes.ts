@@ -4,7 +4,7 @@ import { groupBy } from '@cluster/prelude/internal'
 import type { Unit } from '@cluster/scheduler'
 import { indexCompanions, readPlacementSettings } from '@cluster/scheduler/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 import { findUnitsWithData, type UnprotectedUnit } from '../explain/unit-data.ts'
 import { findBackup } from './backups.ts'
 
@@ -23,8 +23,8 @@ export async function readHomesOn(
   { fleet, signal }: OpsContext,
   machineIds: readonly string[],
 ): Promise<readonly MachineHomes[]> {
-  const listed = await ifSupported(fleet.listHomes(signal))
-  if (!listed?.homes.some(({ machineId }) => machineIds.includes(machineId))) return []
+  const listed = await fleet.listHomes(signal)
+  if (!listed.homes.some(({ machineId }) => machineIds.includes(machineId))) return []
   const stored = toSchedulerUnits(await fleet.listUnits(signal))
   const companionsOf = companionsIn(stored)
   const withData = new Set(stored.flatMap(({ name, settings }) => (settings?.keepsData ? name : [])))

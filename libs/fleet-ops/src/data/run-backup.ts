@@ -2,7 +2,7 @@
 import type { ApplicationStatus, FleetBackup, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isBackupUnit } from '@cluster/rollout'
 import { destroyingRefusal } from '@cluster/rollout/internal'
-import { conflictReason, ifSupported, type OpsContext } from '../context.ts'
+import { conflictReason, type OpsContext } from '../context.ts'
 import { instancesOf } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'
 import { findOwners } from '../units/lookup.ts'
@@ -34,7 +34,7 @@ const resultDelayMsMax = 5000
 export async function requireBackup(context: NameContext, typed: string): Promise<FleetBackup> {
   const { fleet, signal } = context
   const argument = await requireOneUnit(context, typed)
-  const backup = findBackup(await ifSupported(fleet.listHomes(signal)), argument.name)
+  const backup = findBackup(await fleet.listHomes(signal), argument.name)
   const application = backup?.application ?? (await findOwners(context, [argument.name])).get(argument.name)
   const status = application === undefined ? undefined : await fleet.getApplication(application, signal)
   if (typeof status === 'object' && status.state === 'destroying') {
@@ -101,8 +101,7 @@ export async function* runBackup(
     try {
       // An order without a machine would be carried out again after a move.
       const order = await fleet.order(job, { kind: 'start', machineId: machine }, signal)
-      const expected = { targetState: 'launched', options: [], before: state, order, originalTimeoutMs: 0 } as const
-      const check = createStartOutcomeChecker(expected)
+      const check = createStartOutcomeChecker({ targetState: 'launched', before: state, order })
       run = { machine, lastEndMs, check: (now) => check(now, nowMs - elapsedMs) }
       return undefined
     } catch (error) {

@@ -12,9 +12,6 @@ export type DrainArrivals = {
   readonly failed: readonly FleetUnitState[]
 }
 
-/** How long a machine with the original fleetd has to bring a unit up. It reports no result of a start. */
-const originalTimeoutMs = 30_000
-
 /**
  * Returns a function that checks the moved units in each later snapshot.
  *
@@ -45,7 +42,7 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
       }
       const key = `${name} ${state.machineId} ${targetState}`
       const { check, sinceMs } = getOrCreate(checks, key, () => ({
-        check: createStartOutcomeChecker({ targetState, options, together: moved, originalTimeoutMs }),
+        check: createStartOutcomeChecker({ targetState, together: moved }),
         sinceMs: elapsedMs,
       }))
       const outcome = check(state, elapsedMs - sinceMs)

@@ -1,6 +1,5 @@
 /** Answers `why` for a unit name. Explains the stored unit or, if there is none, the local file as if started. */
 
-import { catchUnsupportedRoute } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
@@ -42,14 +41,14 @@ export async function explainUnit(
   const { fleet, signal } = context
   const { name } = argument
   const [explanation, snapshot, files] = await Promise.all([
-    catchUnsupportedRoute(fleet.why(name, { allRules: true }, signal)),
+    fleet.why(name, { allRules: true }, signal),
     readSnapshot(fleet, signal),
     readUnitFiles(reader, [argument]),
   ])
   const unit = snapshot.units.get(name)
   const health = await readHealthOf(context, name, snapshot)
   if (unit !== undefined && explanation !== 'no-such-unit') {
-    const placement = explainStoredUnit(explanation, unit, snapshot, chooseUnitSource(unit, argument, files))
+    const placement = explainStoredUnit(explanation, snapshot, chooseUnitSource(unit, argument, files))
     return ok({ snapshot, answer: { ...health, ...placement } })
   }
   // The list of units has neither an unreadable one, nor a destroyed one that still runs.

@@ -3,21 +3,20 @@
  * would make the unit schedulable.
  */
 
-import type { FleetUnit, PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import {
   createPlanner,
   type Explanation,
   explain,
   findRemedies,
-  fleetPolicy,
   type Planner,
   type Remedy,
   remedyText,
 } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
-import { type FleetSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'
 import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
@@ -50,22 +49,14 @@ export type PlacementDiagnosis = Omit<PlacementExplanation, 'machines'> & {
 /**
  * Explains a unit that is stored in the cluster.
  *
- * @param told fleetd's answer, which is authoritative. With `unsupported`, the original fleetd's rules are evaluated
- *   here.
+ * @param told fleetd's answer, which is authoritative
  */
 export function explainStoredUnit(
-  told: PlacementExplanation | 'unsupported',
-  unit: FleetUnit,
+  told: PlacementExplanation,
   snapshot: FleetSnapshot,
   source: UnitSource,
 ): PlacementDiagnosis {
-  const { name } = unit
-  if (told === 'unsupported') {
-    const state = toFleet1SchedulerState(snapshot)
-    const here = toApiUnitExplanation(explain(state, name, { policy: fleetPolicy, allRules: true }))
-    const remedies = testedRemedies(createPlanner(state, fleetPolicy), name, snapshot)
-    return { ...toDiagnosis(here, snapshot, source), machineId: unit.machineId, remedies }
-  }
+  const name = told.unit
   const notes = [...dataLines(snapshot, name), ...requestLines(snapshot, name)]
   return {
     ...toDiagnosis(told, snapshot, source),

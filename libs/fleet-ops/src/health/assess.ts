@@ -55,13 +55,13 @@ export type ClusterStatus =
     }
   | {
       readonly kind: 'available'
-      /** Absent if the store is embedded without peers, or the server is the original fleetd. */
+      /** Absent if the store is embedded without peers. */
       readonly store: FleetStoreMembership | undefined
       /** The machines that are up. */
       readonly machines: MachinesById
-      /** Also the machines that are down. Empty if the server is the original fleetd. */
+      /** Also the machines that are down. */
       readonly knownMachines: readonly FleetKnownMachine[]
-      /** The ID of the engine's leader; absent if there is none, or the server is the original fleetd. */
+      /** The ID of the engine's leader; absent if there is none. */
       readonly engine: string | undefined
       /** Certificates of the machines that are up. */
       readonly certificates: readonly FleetCertificate[]

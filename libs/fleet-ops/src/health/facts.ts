@@ -17,14 +17,14 @@ import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { describeError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
-import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound, undefinedOnAgent } from '../context.ts'
+import { isAborted, type OpsContext, undefinedIfNotFound, undefinedOnAgent } from '../context.ts'
 
 /** A request that failed. `subject` completes "cannot read …". */
 export type UnansweredQuestion = { readonly subject: string; readonly error: string }
 
 /** The facts that fleetd can give without a quorum of its store. */
 export type StoreFacts = {
-  /** Absent if the store is embedded without peers, or the server is the original fleetd. */
+  /** Absent if the store is embedded without peers. */
   readonly store: FleetStoreMembership | undefined
   readonly unanswered: readonly UnansweredQuestion[]
 }
@@ -67,7 +67,7 @@ export async function readClusterFacts(
     unanswered.push({ subject, error: describeError(error).join('; ') })
   }
   const ask = <Answer>(subject: string, request: Promise<Answer>): Promise<Answer | undefined> =>
-    ifSupported(request).catch((error: unknown) => note(subject, error))
+    request.catch((error: unknown) => note(subject, error))
 
   const membership = fleet.store(signal).catch(undefinedIfNotFound)
   const store = await ask('the members of the store', membership)

@@ -4,7 +4,7 @@ import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import { isMachineUp, machinesById } from '../cluster/machine-label.ts'
 import { readKnownMachines } from '../cluster/read-snapshot.ts'
 import { defaultRebalanceMoves } from '../cluster/rebalance.ts'
-import { ifSupported, type OpsContext, unlessFailed } from '../context.ts'
+import { type OpsContext, unlessFailed } from '../context.ts'
 import { describeReasonGroup, groupPlacementReasons } from '../explain/machine-reasons.ts'
 import { joinTruncated } from '../text.ts'
 import { assessCluster, type ClusterStatus } from './assess.ts'
@@ -40,7 +40,7 @@ export async function readUnitStatuses(
     fleet.listUnits(signal),
     knownStates ?? fleet.listStates({}, signal),
     readKnownMachines({ fleet, signal }),
-    ifSupported(fleet.anomalies(signal)),
+    fleet.anomalies(signal),
   ])
   return classifyUnits({ units, states, machines: machinesById([...known.values()].filter(isMachineUp)), anomalies })
 }

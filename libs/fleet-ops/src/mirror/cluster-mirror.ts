@@ -4,7 +4,7 @@ import { getOrCreate } from '@cluster/prelude/internal'
 import { type ClusterState, createPlanner, defaultPolicy, type Planner, type Policy } from '@cluster/scheduler'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
-import { ifSupported, isAborted, type OpsContext, undefinedIfNotFound } from '../context.ts'
+import { isAborted, type OpsContext, undefinedIfNotFound } from '../context.ts'
 import type { ClusterDetails } from './event-mirror.ts'
 
 /** Everything besides the scheduler's input that decides whether a unit moves. */
@@ -26,8 +26,7 @@ export type ClusterMirror = FleetSnapshot &
     readonly planner: () => Planner
   }
 
-/** The original fleetd has no brake and no applications. */
-const originalFacts: SchedulingFacts = {
+const defaultFacts: SchedulingFacts = {
   policy: defaultPolicy,
   brakePolicy: 'off',
   unconfirmedMachines: [],
@@ -38,7 +37,7 @@ const originalFacts: SchedulingFacts = {
 const planners = new WeakMap<ClusterState, Planner>()
 
 /**
- * Joins a snapshot with the facts. Those that are not given are as with the original fleetd.
+ * Joins a snapshot with the facts. Defaults: fleetd's policy, no brake and no applications.
  * @param plannerFor gives the planner of a state; default: a new one, at its first use
  */
 export function toClusterMirror(
@@ -47,7 +46,7 @@ export function toClusterMirror(
   plannerFor = (state: ClusterState, policy: Policy): Planner =>
     getOrCreate(planners, state, () => createPlanner(state, policy)),
 ): ClusterMirror {
-  const facts = { ...originalFacts, ...given }
+  const facts = { ...defaultFacts, ...given }
   // Like the engine, the planner leaves units on the lost machines for which the brake holds.
   const braked = facts.brake?.kind === 'held' ? facts.brake.lostMachines : []
   const state = { ...snapshot.state, unconfirmedMachines: [...facts.unconfirmedMachines, ...braked] }
@@ -56,13 +55,14 @@ export function toClusterMirror(
 
 /** Reads a mirror by requests, which needs no event stream. @throws FleetApiError */
 export async function readMirror({ fleet, signal }: OpsContext): Promise<ClusterMirror> {
-  const [scheduling, applications = [], store, snapshot] = await Promise.all([
-    ifSupported(fleet.scheduling(signal)),
-    ifSupported(fleet.listApplications(signal)),
+  const [scheduling, applications, store, snapshot] = await Promise.all([
+    fleet.scheduling(signal),
+    fleet.listApplications(signal),
     // An external store may refuse to list its members. That matters only for the loss of machines.
-    ifSupported(fleet.store(signal).catch(undefinedIfNotFound)).catch((error: unknown) =>
-      isAborted(error) ? Promise.reject(error) : ('unknown' as const),
-    ),
+    fleet
+      .store(signal)
+      .catch(undefinedIfNotFound)
+      .catch((error: unknown) => (isAborted(error) ? Promise.reject(error) : ('unknown' as const))),
     readSnapshot(fleet, signal),
   ])
   return toClusterMirror(snapshot, { ...scheduling, applications, store })

@@ -3,7 +3,7 @@ import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
 import { isPlainOneshot } from '@cluster/fleet-api/internal'
 import { groupOf } from '@cluster/rollout'
 import { triggeredUnitName } from '@cluster/unit-file'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 import type { UnitSelection } from './resolve-names.ts'
 
 /**
@@ -41,7 +41,7 @@ export async function selectUnitsToRun(
   { units, implied }: UnitSelection,
 ): Promise<{ readonly toRun: readonly FleetUnit[]; readonly loadOnly: readonly FleetUnit[] }> {
   if (implied.size === 0) return { toRun: units, loadOnly: [] }
-  const applications = (await ifSupported(fleet.listApplications(signal))) ?? []
+  const applications = await fleet.listApplications(signal)
   const selected = new Set([...implied].map(groupOf))
   const temporary = new Set<string>()
   for (const { name } of applications.filter(({ groups }) => groups.some((group) => selected.has(group.name)))) {

@@ -5,7 +5,7 @@ import { isClusterError } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'
 
 /** With more units than this, listing all units is cheaper than requesting each one. */
@@ -96,7 +96,7 @@ export async function findOwners(
   const owners = new Map<string, string>()
   if (units.length === 0) return owners
   const wanted = new Set(units.map(groupOf))
-  for (const { name, groups } of (await ifSupported(fleet.listApplications(signal))) ?? []) {
+  for (const { name, groups } of await fleet.listApplications(signal)) {
     const status = groups.some((group) => wanted.has(group.name)) && (await fleet.getApplication(name, signal))
     for (const group of typeof status === 'object' ? status.groups : [])
       for (const unit of [group.name, ...group.instances.map((each) => each.unit)]) owners.set(unit, name)

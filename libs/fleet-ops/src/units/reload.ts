@@ -1,7 +1,6 @@
 /** Runs `ExecReload=`: one unit at a time, and a global unit one machine at a time. The first failure ends it. */
 
 import {
-  catchUnsupportedRoute,
   type FleetUnit,
   type FleetUnitState,
   hasAgentAcceptedOrder,
@@ -95,11 +94,10 @@ async function* reloadOn(
 ): AsyncGenerator<WaitProgressEvent, UnitFailureReason | undefined> {
   let order: string
   try {
-    order = await catchUnsupportedRoute(context.fleet.order(name, { kind: 'reload', machineId }, context.signal))
+    order = await context.fleet.order(name, { kind: 'reload', machineId }, context.signal)
   } catch (error) {
     return { kind: 'refused', text: conflictReason(error) }
   }
-  if (order === 'unsupported') return { kind: 'unsupported', text: 'the original fleetd cannot reload units' }
   let reason: UnitFailureReason | undefined
   const timedOut = yield* pollUnits(context, {
     names: [name],

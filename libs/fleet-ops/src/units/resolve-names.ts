@@ -2,7 +2,7 @@
  * Decides what a name means: a unit (`web@1`), a template (`web@`), a pattern (`web-*`) or an application (`shop/`).
  * fleetctl and `FleetOps` resolve all their arguments here. See docs/decisions/040-one-resolver-of-names.md.
  */
-import { type ApplicationStatus, catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api/browser'
+import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
 import { assert } from '@cluster/prelude/internal'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
@@ -190,7 +190,7 @@ export function unknownNameText({ kind, name }: ParsedName): string {
  */
 async function findApplication({ fleet, files, signal }: NameContext, nameOrPath: string) {
   const readStatus = async (name: string) => {
-    const status = isApplicationName(name) ? await catchUnsupportedRoute(fleet.getApplication(name, signal)) : undefined
+    const status = isApplicationName(name) ? await fleet.getApplication(name, signal) : undefined
     return typeof status === 'string' ? undefined : status
   }
   const named = isComposePath(nameOrPath) ? baseName(nameOrPath) : undefined

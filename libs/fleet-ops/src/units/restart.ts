@@ -2,7 +2,7 @@
  * Restarts units group by group, until the first failure. The leader restarts several instances of a group, or a global
  * unit, in steps. A single unit gets an order.
  */
-import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
@@ -55,11 +55,10 @@ export async function* restartUnits(
       const statesBefore = states.filter((state) => state.name === name)
       return { name, options, stored, isGlobal: isGlobalUnit(name, options), source: sourceOf(stored), statesBefore }
     })
-    const outcome = needsSteps(units, given)
-      ? yield* restartInSteps(context, units, later, { timeoutMs, isForced })
-      : 'no-steps'
-    if (outcome === 'failed') return false
-    if (outcome === 'done') continue
+    if (needsSteps(units, given)) {
+      if (yield* restartInSteps(context, units, later, { timeoutMs, isForced })) continue
+      return false
+    }
     for (const [at, planned] of units.entries()) {
       const { name } = planned
       // Another client may have stopped the unit during the restarts before it.
@@ -89,7 +88,7 @@ const finished = ({ name, stored, isGlobal }: RestartingUnit): RestartEvent => (
   wasRunning: isRunning(stored) && !isGlobal,
 })
 
-/** Whether these units of one group have several instances, none of them on an original agent. */
+/** Whether these units of one group have several instances. */
 function needsSteps(units: readonly RestartingUnit[], given: readonly FleetUnit[]): boolean {
   const states = units.flatMap(({ statesBefore, isGlobal, stored }) =>
     statesBefore.filter(({ machineId }) => isGlobal || machineId === stored.machineId),
@@ -101,7 +100,7 @@ function needsSteps(units: readonly RestartingUnit[], given: readonly FleetUnit[
     )
   const areSeveral =
     units.length > 1 || units.some(({ name, isGlobal, stored }) => isRunning(stored) && (isGlobal || hasSibling(name)))
-  return areSeveral && states.length > 0 && states.every(({ report }) => report !== undefined)
+  return areSeveral && states.length > 0
 }
 
 /** Sends all requests before it waits, so that the restart does not depend on this client. */
@@ -110,15 +109,13 @@ async function* restartInSteps(
   units: readonly RestartingUnit[],
   later: readonly string[],
   { timeoutMs, isForced }: RestartOptions,
-): AsyncGenerator<RestartEvent, 'done' | 'failed' | 'no-steps'> {
+): OperationEvents<RestartEvent> {
   const requested: RestartingUnit[] = []
   for (const unit of units) {
     try {
       await context.fleet.requestStep(unit.name, { kind: 'restart', isForced }, context.signal)
       requested.push(unit)
     } catch (error) {
-      if (!isFleetApiError(error)) throw error
-      if (error.answer?.status === 412) return 'no-steps'
       yield { kind: 'order-refused', unit: unit.name, order: 'restart', message: conflictReason(error) }
     }
   }
@@ -127,9 +124,9 @@ async function* restartInSteps(
     yield { kind: 'restart-requested', unit: name }
   }
   const isDone = yield* waitForSteps(context, requested, { request: 'restart', timeoutMs })
-  if (!isDone || requested.length < units.length) return 'failed'
+  if (!isDone || requested.length < units.length) return false
   yield* units.map(finished)
-  return 'done'
+  return true
 }
 
 async function* restartAtOnce(
@@ -138,14 +135,14 @@ async function* restartAtOnce(
   timeoutMs: number | undefined,
 ): OperationEvents<RestartEvent> {
   const { name, stored, isGlobal, statesBefore } = unit
-  if (isGlobal) {
-    yield { kind: statesBefore.length === 0 ? 'on-no-machine' : 'global-restart-unsupported', unit: name }
-    return statesBefore.length === 0
+  if (isGlobal && statesBefore.length === 0) {
+    yield { kind: 'on-no-machine', unit: name }
+    return true
   }
   if (!isRunning(stored)) yield { kind: 'starting-loaded', unit: name }
   // A stop that is still under way may end before the order arrives, and fleetd would then not cancel it.
   if (stored.targetState !== 'launched') await context.fleet.setTargetState(name, 'launched', context.signal)
-  const starting = isRunning(stored) ? yield* relaunch(context, unit, { kind: 'restart' }, timeoutMs) : unit
+  const starting = isRunning(stored) ? yield* relaunch(context, unit, { kind: 'restart' }) : unit
   yield { kind: 'restart-requested', unit: name }
   return starting !== undefined && (yield* waitForStart(context, [starting], { targetState: 'launched', timeoutMs }))
 }

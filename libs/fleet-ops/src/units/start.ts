@@ -1,5 +1,5 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
-import { catchUnsupportedRoute, type FleetUnitState, isUnitRunning } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, isUnitRunning } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
@@ -13,11 +13,6 @@ export type ActivateOptions = {
   readonly verb: 'load' | 'start'
   /** Return after the requests, without waiting for results. Default: false. */
   readonly noBlock?: boolean | undefined
-  /**
-   * On machines with the original fleetd, also wait for units whose target state did not change (docs/rules/fleet.md
-   * trap 21).
-   */
-  readonly waitForOriginals?: boolean | undefined
   /** Limit of each wait. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
@@ -48,7 +43,7 @@ async function* activate(
   const units: StartingUnit[] = []
   for (const unit of submitted) {
     if (unit.isRequested) continue
-    const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, options)
+    const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, verb)
     if (starting === 'failed') hasFailed = true
     if (typeof starting === 'string') continue
     if (unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: true, verb }
@@ -75,7 +70,7 @@ async function* activate(
 async function* ensureActive(
   context: OpsContext,
   unit: SubmittedUnit,
-  { verb, waitForOriginals = false, timeoutMs }: ActivateOptions,
+  verb: ActivateOptions['verb'],
 ): AsyncGenerator<StartEvent, StartingUnit | 'done' | 'failed'> {
   const { name, kept, isGlobal, statesBefore, expectedHash } = unit
   const states = isGlobal ? statesBefore : statesBefore.filter(({ machineId }) => machineId === kept?.machineId)
@@ -86,15 +81,8 @@ async function* ensureActive(
   }
   // A machine has yet to start the new unit file, so an active state may still be that of the previous file.
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
-  const isOriginal =
-    states.length === 0
-      ? (await catchUnsupportedRoute(context.fleet.why(name, {}, context.signal))) === 'unsupported'
-      : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
-  // With the original fleetd a restart toggles the target state, which would also stop a global unit where it runs.
-  if (hasExited && !(isOriginal && isGlobal))
-    return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
-  if (isOriginal) return waitForOriginals ? unit : 'done'
+  if (hasExited) return (yield* relaunch(context, unit, { kind: 'start' })) ?? 'failed'
   if (states.length === 0 || !states.every(verb === 'start' ? hasStarted : isLoaded))
     return { ...unit, statesBefore: [] }
   yield { kind: 'already', unit: name, state: verb === 'start' ? 'running' : 'loaded', machineIds }
@@ -103,7 +91,7 @@ async function* ensureActive(
 
 const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
   state.hash !== (state.report?.machineText ?? hash) ||
-  (isUnitRunning(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
+  (isUnitRunning(state) && state.report?.start?.status !== 'succeeded')
 
 /** systemd reports a service as active once it is forked, so also wait for the agent's result of the start. */
 const hasStarted = (state: FleetUnitState): boolean => isUnitRunning(state) && state.report?.start?.status !== 'pending'

@@ -2,7 +2,7 @@
  * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other
  * units if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
-import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
@@ -75,8 +75,7 @@ export function planStop(
   verb: StopOptions['verb'],
 ): StopStep {
   if (targetState !== targetStateOf[verb] && targetState !== 'inactive') return 'retarget'
-  // Ignore states without an agent report: they come from the original fleetd, which publishes them late.
-  const isRunning = states.some((state) => state.report !== undefined && isActiveOrChanging(state))
+  const isRunning = states.some(isActiveOrChanging)
   return match({ verb, targetState, isRunning, isGlobal: isGlobalUnit(name, options) })
     .returnType<StopStep>()
     .with({ verb: 'stop', targetState: 'loaded', isRunning: true }, () => 'order')
@@ -99,7 +98,7 @@ async function* requestStop(
   switch (planStop(stored, before, verb)) {
     case 'refuse':
       if (isOptional) return 'done'
-      yield { kind: 'stop-refused', unit, why: 'inactive' }
+      yield { kind: 'stop-refused', unit }
       return 'failed'
     case 'nothing':
       if (stopping.isGlobal) yield { kind: 'triggered', unit, isGlobal: true }
@@ -111,11 +110,7 @@ async function* requestStop(
       yield { kind: 'stop-requested', unit, targetState }
       return stopping
     case 'order': {
-      const order = await catchUnsupportedRoute(fleet.order(unit, { kind: 'stop' }, signal))
-      if (order === 'unsupported') {
-        yield { kind: 'stop-refused', unit, why: 'no-orders' }
-        return 'failed'
-      }
+      const order = await fleet.order(unit, { kind: 'stop' }, signal)
       yield { kind: 'stop-requested', unit }
       return { ...stopping, order }
     }
@@ -133,7 +128,7 @@ async function* waitForStop(
   { verb, timeoutMs }: StopOptions,
 ): OperationEvents<StopEvent> {
   const names = units.map(({ name }) => name)
-  const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'withdrawn' | 'unknown'>()
+  const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'withdrawn'>()
   const checkerOf = (expected: StoppingUnit) => {
     const unit = expected.name
     const why = createThrottledPlacementQuery(context, unit, firstStateMs)
@@ -154,7 +149,7 @@ async function* waitForStop(
       ends.set(unit, outcome.kind)
       if (outcome.kind === 'failed')
         return { isDone: true, events: [{ kind: 'stop-failed', unit, states: outcome.states }] }
-      if (expected.isGlobal || outcome.kind === 'unknown' || status.unit === undefined) return { isDone: true }
+      if (expected.isGlobal || status.unit === undefined) return { isDone: true }
       return { isDone: true, events: [{ kind: 'reached', unit, currentState, machineId }] }
     }
   }

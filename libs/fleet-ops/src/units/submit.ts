@@ -8,7 +8,7 @@ import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import { ifSupported, type OpsContext } from '../context.ts'
+import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
 import { readUnitFiles } from '../files/read-unit-files.ts'
 import { isTemplate, type UnitFiles } from '../files/unit-argument.ts'
@@ -98,8 +98,8 @@ async function observe(
   const remote = new Map(found)
   const templates = templatesToFetch({ units, remote, files, replace }).filter((name) => !remote.has(name))
   for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
-  const reported = replace && verb === 'start' ? states.filter(({ report }) => report !== undefined) : []
-  const { requests = [] } = reported.length === 0 ? {} : ((await ifSupported(fleet.listSteps(signal))) ?? {})
+  const reported = replace && verb === 'start' ? states : []
+  const requests = reported.length === 0 ? [] : (await fleet.listSteps(signal)).requests
   const halfway = new Set([
     ...requests.flatMap(({ kind, unit, failure }) => (kind === 'update' && failure === undefined ? unit : [])),
     ...reported.flatMap(({ name, report }) => (report?.machineText === undefined ? [] : name)),

@@ -1,6 +1,6 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
 
-import { catchUnsupportedRoute, type PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { backoffMs } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude/internal'
 import type { OpsContext } from '../context.ts'
@@ -91,18 +91,17 @@ export function createThrottledPlacementQuery(
   { fleet, signal }: OpsContext,
   unit: string,
   firstMs: number,
-): (elapsedMs: number) => Promise<PlacementExplanation | 'unsupported' | undefined> {
+): (elapsedMs: number) => Promise<PlacementExplanation | undefined> {
   let retry = 0
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
-    const explanation = await catchUnsupportedRoute(fleet.why(unit, {}, signal))
-    nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + backoffMs(whyBackoff, retry++)
+    const explanation = await fleet.why(unit, {}, signal)
+    nextMs = elapsedMs + backoffMs(whyBackoff, retry++)
     return explanation === 'no-such-unit' ? undefined : explanation
   }
 }
 
 /** Whether no live machine has the unit, and none can take it until the cluster changes. */
-export const isUnschedulable = (
-  answer: PlacementExplanation | 'unsupported' | undefined,
-): answer is PlacementExplanation => typeof answer === 'object' && answer.situation === 'waiting'
+export const isUnschedulable = (answer: PlacementExplanation | undefined): answer is PlacementExplanation =>
+  answer?.situation === 'waiting'

@@ -6,7 +6,7 @@ const stateOf = (activeState: string, report: AgentUnitReport): FleetUnitState =
   ...{ name: 'a.timer', machineId: '1a', hash: '0'.repeat(40), loadState: 'loaded', subState: '' },
   ...{ activeState, report },
 })
-const expected = { targetState: 'launched', options: [], originalTimeoutMs: 10_000 } as const
+const expected = { targetState: 'launched' } as const
 const up = stateOf('active', { start: { status: 'succeeded', outcome: 'up' } })
 
 it('a missing unit that is started by the same command gets five seconds to arrive', () => {
@@ -67,8 +67,6 @@ it('a unit that has crashed since its successful start is not up', () => {
 it('keeps waiting while the agent retries a timer whose service arrived after it', () => {
   const check = createStartOutcomeChecker({
     targetState: 'launched',
-    options: [],
-    originalTimeoutMs: 0,
     together: ['a.service'],
   })
   const reason = { kind: 'missing-trigger' as const, text: 'a.service is not on this machine', about: 'a.service' }

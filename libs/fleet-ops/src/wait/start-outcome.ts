@@ -1,7 +1,4 @@
-/**
- * The outcome of a start or load on one machine. Our agents report it. Original agents publish only systemd's three
- * states, so the client derives it: docs/rules/fleet.md §3.1, §10.3, trap 22. Pure.
- */
+/** The outcome of a start or load on one machine, from its agent's report. Source: docs/rules/fleet.md §10.3, trap 22. Pure. */
 import {
   type FleetUnitState,
   hasAgentAcceptedOrder,
@@ -9,8 +6,6 @@ import {
   type UnitFailureReason,
   unitStatusOf,
 } from '@cluster/fleet-api/browser'
-import { isOneshot } from '@cluster/fleet-api/internal'
-import type { UnitOption } from '@cluster/unit-file'
 import { isMachineLacking } from '@cluster/unit-file/internal'
 import { isActiveOrChanging, isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
@@ -28,7 +23,6 @@ export type StartOutcome =
 /** Describes the start or load request whose outcome the client waits for. */
 export type AwaitedStartRequest = {
   readonly targetState: 'loaded' | 'launched'
-  readonly options: readonly UnitOption[]
   /** The hash of the unit file that must run. States with another hash belong to an older version of the file. */
   readonly expectedHash?: string | undefined
   /** The machine's state before the request. */
@@ -37,8 +31,6 @@ export type AwaitedStartRequest = {
   readonly order?: string | undefined
   /** Names of the units that are started together with this one. */
   readonly together?: readonly string[] | undefined
-  /** How long a machine that runs the original fleetd has to bring the unit up. */
-  readonly originalTimeoutMs: number
 }
 
 /** Derives a start's outcome from a machine's unit state and the time since the launch; `undefined` if pending. */
@@ -56,13 +48,12 @@ const resultGraceMs = 5000
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
 export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartOutcomeChecker {
   const { targetState, expectedHash, before, order, together = [] } = expected
-  const checkOriginal = createOriginalChecker(expected)
   let blockedSinceMs: number | undefined
   let refusedSinceMs: number | undefined
   let untrackedSinceMs: number | undefined
   return (state, elapsedMs) => {
     const { report, loadState } = state
-    if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
+    if (report === undefined) return undefined
     const { fetch } = report
     if (fetch?.reason !== undefined && fetch.hash === (expectedHash ?? state.hash)) {
       return { kind: 'failed', reason: fetch.reason }
@@ -121,25 +112,4 @@ export function hasRestartJobFailed(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
   const hasJobFailed = job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
   return isUnitRunning(state) && reason !== undefined && hasJobFailed
-}
-
-/** A oneshot must stay inactive this long to count as finished: at first the state may predate the start. */
-const oneshotSettleMs = 1000
-
-/** As in the original fleetctl, `active` is success and the timeout is failure. A finished oneshot is success, too. */
-function createOriginalChecker({ options, originalTimeoutMs }: AwaitedStartRequest): StartOutcomeChecker {
-  let wasActivating = false
-  let inactiveSinceMs: number | undefined
-  return (state, elapsedMs) => {
-    const { loadState, activeState, subState } = state
-    if (loadState === 'loaded' && isUnitRunning(state)) return { kind: 'up' }
-    if (loadState === 'loaded' && activeState === 'inactive' && isOneshot({ options })) {
-      inactiveSinceMs ??= elapsedMs
-      if (wasActivating || elapsedMs - inactiveSinceMs >= oneshotSettleMs) return { kind: 'ended' }
-    } else {
-      inactiveSinceMs = undefined
-    }
-    wasActivating ||= activeState === 'activating' && subState !== 'auto-restart'
-    return elapsedMs >= originalTimeoutMs ? { kind: 'failed' } : undefined
-  }
 }

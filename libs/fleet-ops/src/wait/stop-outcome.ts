@@ -10,8 +10,6 @@ import {
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
-  /** A global unit on machines with the original fleetd, which does not report when the unit has stopped. */
-  | { readonly kind: 'unknown' }
   /** systemd refused or failed to stop the unit on these machines. */
   | { readonly kind: 'failed'; readonly states: readonly FleetUnitState[] }
 
@@ -51,10 +49,8 @@ export function checkStopOutcome(
   if (ends.some(({ end }) => end === undefined)) return undefined
   const failed = ends.flatMap(({ state, end }) => (end === 'failed' ? [state] : []))
   if (failed.length > 0) return { kind: 'failed', states: failed }
-  if (isGlobal || unit === undefined) {
-    if (states.some(({ report }) => report === undefined)) return { kind: 'unknown' }
+  if (isGlobal || unit === undefined)
     return targetState === 'loaded' || states.length === 0 ? { kind: 'stopped' } : undefined
-  }
   const isNowhere = unit.currentState === 'inactive' && unit.machineId === undefined
   return isNowhere || hasReachedState(targetState, status) ? { kind: 'stopped' } : undefined
 }
@@ -67,14 +63,10 @@ const startedAgain: UnitFailureReason = {
 const hasDoneStop = ({ report }: FleetUnitState): boolean =>
   report?.job?.kind === 'stop' && report.job.result === 'done'
 
-/**
- * The outcome of a stop on one machine; `undefined` while pending. An original fleet agent sends no report and counts
- * as stopped here; `checkStopOutcome` then relies on the unit's `currentState`.
- */
+/** The outcome of a stop on one machine; `undefined` while pending. */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {
-  const { report } = state
-  if (report === undefined || !isActiveOrChanging(state)) return 'stopped'
-  const { job } = report
+  if (!isActiveOrChanging(state)) return 'stopped'
+  const job = state.report?.job
   if (isFromBefore || job?.result === 'running' || hasDoneStop(state)) return undefined
   // If the last systemd job is not a stop, the agent has yet to act, and any failure predates the request.
   return job?.kind === 'stop' ? 'failed' : undefined

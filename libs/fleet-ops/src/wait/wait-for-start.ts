@@ -122,7 +122,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
       // A restart command (order) leaves the state `launched` throughout, so `reached` is delayed until the unit is up.
       if (order === undefined) events.push(reached)
     }
-    if (state === undefined || (reachedMs === undefined && state.report === undefined)) return { isDone: false, events }
+    if (state === undefined) return { isDone: false, events }
     const outcome = current.check(state, elapsedMs - (reachedMs ?? 0))
     if (outcome === undefined) return { isDone: false, events }
     // The agent may publish the result before the heartbeat that makes fleet report the unit as launched.
@@ -139,10 +139,7 @@ function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOpti
   const results = new Map<string, MachineStartResult>()
   let explanation: PlacementExplanation | undefined
   return async ({ states }, elapsedMs) => {
-    const latest = await why(elapsedMs)
-    // An original fleetd cannot say which machines a global unit fits, so there is nothing to wait for.
-    if (latest === 'unsupported') return { isDone: true }
-    explanation = latest ?? explanation
+    explanation = (await why(elapsedMs)) ?? explanation
     if (explanation?.situation !== 'global') return notYet
     const machineIds = explanation.machines.flatMap(({ fits, machineId }) => (fits ? [machineId] : []))
     if (machineIds.length === 0) return await unschedulable(context, unit, explanation)
@@ -167,24 +164,21 @@ function resultOf(state: FleetUnitState, outcome: StartOutcome): MachineStartRes
 
 async function unschedulable(
   { fleet, signal }: OpsContext,
-  { name, options, isGlobal, source }: StartingUnit,
+  { name, isGlobal, source }: StartingUnit,
   explanation: PlacementExplanation,
 ): Promise<UnitPollResult<StartEvent>> {
   const snapshot = await readSnapshot(fleet, signal)
-  const answer = explainStoredUnit(explanation, snapshot.units.get(name) ?? { name, options }, snapshot, source)
+  const answer = explainStoredUnit(explanation, snapshot, source)
   return { isDone: true, events: [{ kind: 'unschedulable', unit: name, isGlobal, answer, snapshot }] }
 }
 
-/** Without a timeout, the original fleetd has this long to bring a launched unit up, as with the original fleetctl. */
-const originalStartTimeoutMs = 2000
-
 function checkerOn(
   machineId: string,
-  { options, expectedHash, statesBefore, order }: StartingUnit,
-  { targetState, timeoutMs = originalStartTimeoutMs, together }: CheckOptions,
+  { expectedHash, statesBefore, order }: StartingUnit,
+  { targetState, together }: CheckOptions,
 ): StartOutcomeChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
-  const expected = { targetState, options, expectedHash, before, together, originalTimeoutMs: timeoutMs }
+  const expected = { targetState, expectedHash, before, together }
   // A newly assigned machine starts the unit by its target state, so do not wait for the one-time command.
   return createStartOutcomeChecker({ ...expected, order: before === undefined ? undefined : order })
 }

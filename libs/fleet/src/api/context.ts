@@ -165,7 +165,7 @@ export type RouteRequest<Input = unknown> = {
   readonly noteRequest: (subjectKind: EventSubject['subjectKind'], subject: string, action: string) => void
 }
 
-type HandlerInput<Of> = Of extends { isOriginal: true; body: unknown } ? undefined : RouteInput<Of>
+type HandlerInput<Of> = Of extends { isInFleet1: true; body: unknown } ? undefined : RouteInput<Of>
 type HandlerValue<Of> = Of extends { reply: string } ? HttpBody : RouteResponseBody<Of>
 
 /** The results that the handler of a route may return. */

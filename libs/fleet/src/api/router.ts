@@ -9,6 +9,7 @@ import {
   defaultBodyBytesMax,
   encodeWarningHeader,
   errorCodeHeader,
+  extensionsHeader,
   type Route,
   type RoutePermission,
   routes,
@@ -84,13 +85,16 @@ const table = Object.entries<Route>(routes).map(
 export function createApi(context: ApiContext, workers?: WorkerPool): Handler {
   const options = { ...context, workers, admission: createAdmission() }
   const { version, isServing, trouble, events } = options
-  const server = ['Server', `fleetd/${version}`] as const
+  const identity = [
+    ['Server', `fleetd/${version}`],
+    [extensionsHeader, '1'],
+  ] as const
   return async (request) => {
     if (!isServing() && !pathsServedWithoutStore.includes(request.path)) {
       return errorResponse(errorReply(503, 'fleet server unable to communicate with etcd', reasonHeader(trouble())))
     }
     const response = await dispatch(options, request).catch((error: unknown) => failed(error, request, events))
-    return { ...response, headers: [...(response.headers ?? []), server] }
+    return { ...response, headers: [...(response.headers ?? []), ...identity] }
   }
 }
 
@@ -343,13 +347,13 @@ async function handle(context: ApiContext, { route, handler }: Entry, call: Omit
   }
 }
 
-async function decodeInput({ query, body, isOriginal }: Route, request: HttpRequest): Promise<Result<unknown, string>> {
+async function decodeInput({ query, body, isInFleet1 }: Route, request: HttpRequest): Promise<Result<unknown, string>> {
   if (query !== undefined) {
     // As in Go, the first value of a parameter counts, and an empty value counts as absent.
     const given = [...request.query].reverse().map(([key, value]) => [key, value || undefined])
     return decodeWire(query, Object.fromEntries(given))
   }
-  if (body === undefined || isOriginal === true) return ok(undefined)
+  if (body === undefined || isInFleet1 === true) return ok(undefined)
   const text = await readText(request.body)
   const json = parseFirstJsonValue(text.trim() === '' ? '{}' : text)
   return json.ok ? decodeWire(body, normalizeFieldCase(body, json.value)) : err(json.error.message)

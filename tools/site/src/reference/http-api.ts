@@ -74,7 +74,7 @@ export function httpApiPage({ paths, components }: OpenApi): Page {
 }
 
 function renderOperation(
-  { summary, right, isOriginal }: Route,
+  { summary, right, isInFleet1 }: Route,
   { parameters, requestBody, responses }: Operation,
 ): string {
   const query = parameters
@@ -87,7 +87,7 @@ function renderOperation(
   const answers = Object.entries(responses).filter(([status]) => status !== 'default')
   return blocks(
     `${escapeText(summary)}.`,
-    `Permission: ${permissions[right]}.${isOriginal ? ' Part of fleet 1.0.' : ''}`,
+    `Permission: ${permissions[right]}.${isInFleet1 ? ' Part of fleet 1.0.' : ''}`,
     table(['Query parameter', 'Type', 'Meaning'], query),
     requestBody && renderContent('**Request**', requestBody),
     ...answers.map(([status, answer]) => renderContent(`**Response ${status}**`, answer)),
