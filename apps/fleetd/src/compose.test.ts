@@ -57,7 +57,6 @@ it("fleet gets each setting in fleet's own unit of measure", async () => {
     agentTtlSeconds: 9,
     engineIntervalMs: 4000,
     engineDisabled: true,
-    mayHaveOriginalLeader: true,
     brake: rescheduleBrakePolicy({ ...defaults, ...settings }),
   })
 })

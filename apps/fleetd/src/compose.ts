@@ -176,7 +176,6 @@ async function startFleetd(
       engineDisabled: config.disableEngine,
       isAgent,
       agentView: config.agentView,
-      mayHaveOriginalLeader: config.trustDir === '',
       tokenLimit: config.tokenLimit,
       brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,

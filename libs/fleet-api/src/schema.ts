@@ -377,7 +377,6 @@ export const knownMachine = wireObject({
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
   units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),
-  unsupportedKeys: withOpenApiDescription('The [X-Fleet] keys that its fleetd is too old for', v.optional(stringArray)),
   version: withOpenApiDescription('Of its fleetd', optionalString),
   versionSkew: withOpenApiDescription(
     'behind: new features wait for its upgrade. too-old: the cluster uses features that it lacks',
@@ -833,7 +832,6 @@ export const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone', 'avoided']) }),
   v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),
-  v.object({ kind: v.literal('unsupported'), keys: stringArray }),
   v.object({ kind: v.literal('label'), missing: stringArray }),
   v.object({ kind: v.literal('secret-only'), missing: stringArray }),
   v.object({

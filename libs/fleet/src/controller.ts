@@ -43,12 +43,9 @@ export type FleetConfig = {
    */
   readonly isAgent?: boolean | undefined
   /**
-   * `slice`: this machine watches only its own units, and never leads. The default, `auto`, is `slice` for an agent,
-   * unless `mayHaveOriginalLeader` is set.
+   * `slice`: this machine watches only its own units, and never leads. The default, `auto`, is `slice` for an agent.
    */
   readonly agentView?: 'auto' | 'cluster' | 'slice' | undefined
-  /** Whether an original fleetd may lead, as on an external store. It writes no assignments, which a slice needs. */
-  readonly mayHaveOriginalLeader?: boolean | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
@@ -65,9 +62,7 @@ export type FleetConfig = {
 
 /** `FleetConfig` with the defaults applied. */
 export type ControllerConfig = {
-  readonly [Name in Exclude<keyof FleetConfig, 'agentView' | 'mayHaveOriginalLeader' | 'clusterName'>]-?: NonNullable<
-    FleetConfig[Name]
-  >
+  readonly [Name in Exclude<keyof FleetConfig, 'agentView' | 'clusterName'>]-?: NonNullable<FleetConfig[Name]>
 } & { readonly seesSlice: boolean }
 
 export type LocalMachineIdentity = {

@@ -8,7 +8,6 @@ import type { Handler } from '@cluster/http/internal/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
-import { agentKeys } from '@cluster/scheduler/internal'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
@@ -259,8 +258,8 @@ export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
   const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
-  const { agentView = 'auto', mayHaveOriginalLeader = false } = config
-  const seesSlice = agentView === 'auto' ? isAgent && !mayHaveOriginalLeader : agentView === 'slice'
+  const { agentView = 'auto' } = config
+  const seesSlice = agentView === 'auto' ? isAgent : agentView === 'slice'
   const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
   return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
@@ -272,7 +271,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const { id, bootId, hostId } = machine()
   const ttlMs = config.agentTtlSeconds * 1000
   const keyspace = createKeyspace(config.prefix)
-  const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
+  const registry = createRegistry(kv, keyspace, { isAgent })
   const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createSystemdStateCache(units, clock, runtimeCacheMaxAgeMs)
@@ -310,7 +309,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     ...shared,
     machine: () => {
       const { publicIp, overlayNeedsIpv4, metadata, hostName, capacity } = machine()
-      const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
+      const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined }
       return {
         id,
         publicIp,

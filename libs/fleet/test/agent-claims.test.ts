@@ -53,7 +53,7 @@ const report = {
 }
 const machine = {
   checked: 'id publicIp',
-  own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale agentKeys capacity bootId rebootRefusal
+  own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale capacity bootId rebootRefusal
     recipient clusterVersion`,
   shown: 'version agent overlayNeedsIpv4 unreached.member unreached.port',
 }

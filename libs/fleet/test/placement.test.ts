@@ -1,4 +1,4 @@
-/** The engine's side of moves and drains, machines that refuse a unit, and older daemons. */
+/** The engine's side of moves and drains, and machines that refuse a unit. */
 import { defaultPolicy, unitFromText } from '@cluster/scheduler'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -117,22 +117,5 @@ describe('a unit whose name is taken', () => {
     await cluster.clock.advance(60_000)
     expect(await cluster.store.get(`${prefix}/job/web.service/target`)).toEqual(before)
     expect(await cluster.client.listStates({})).toMatchObject([{ report: { reason: { kind: 'name-taken' } } }])
-  })
-})
-
-describe('older daemons', () => {
-  it('get no unit that needs their help, and why says so', async () => {
-    const cluster = await start(1)
-    await cluster.store.put(`${prefix}/machines/old/object`, JSON.stringify({ ID: 'old', Metadata: { disk: 'ssd' } }))
-    await cluster.put('a.service', sleepServiceText('MachineMetadata=disk=ssd', 'StartAfter=b.service'))
-    await cluster.put('b.service', sleepServiceText('MachineMetadata=disk=ssd', 'Sticky=yes'))
-    await cluster.clock.advance(1000)
-    expect([await cluster.value('job/a.service/target'), await cluster.value('job/b.service/target')]).toEqual([
-      undefined,
-      'old',
-    ])
-    expect((await cluster.ask('GET', '/fleet/v1/units/a.service/why')).text).toContain(
-      'old: its fleetd is too old for StartAfter=',
-    )
   })
 })

@@ -13,7 +13,7 @@ const quiet = {
     '{"metadata":{"az":"a","disk":"ssd"},"publicIp":"10.0.0.1","version":"1.0.0","clusterVersion":1}',
   'engine/version': '1',
   'lease/engine-leader': `{"MachineID":"${machineIdAt(0)}","Version":1}`,
-  [`machines/${machineIdAt(0)}/object`]: `{"ID":"${machineIdAt(0)}","PublicIP":"10.0.0.1","Metadata":{"az":"a","disk":"ssd"},"Capabilities":{"DISABLE_ENGINE":false,"GRPC":false},"Version":"1.0.0","AgentKeys":["Backup","DrainSec","FileSet","HealthCheck","Port","SecretSet","StartAfter"],"ClusterVersion":1,"Capacity":{"memory":17179869184,"cpu":400},"BootID":"boot-1","Recipient":"age10mqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqq"}`,
+  [`machines/${machineIdAt(0)}/object`]: `{"ID":"${machineIdAt(0)}","PublicIP":"10.0.0.1","Metadata":{"az":"a","disk":"ssd"},"Capabilities":{"DISABLE_ENGINE":false,"GRPC":false},"Version":"1.0.0","ClusterVersion":1,"Capacity":{"memory":17179869184,"cpu":400},"BootID":"boot-1","Recipient":"age10mqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqq"}`,
 }
 const text = { [`unit/${hash}`]: '{"Raw":"[Service]\\nExecStart=/bin/sleep infinity\\n"}' }
 

@@ -36,13 +36,11 @@ export type Machine<Data = unknown> = WithData<Data> & {
    * move them, remove it from the state, as fleetd does.
    */
   readonly isDrained?: boolean | undefined
-  /** The [X-Fleet] keys that its fleetd is too old to implement. Absent: none. */
-  readonly unsupportedKeys?: readonly string[] | undefined
 }
 
 /** What a unit's text says about its placement, beyond its requirements: see `readPlacementSettings`. */
 export type PlacementSettings = {
-  /** The text has an [X-Fleet] key that engines of version 1 do not know. */
+  /** The text has an [X-Fleet] key of `fleetSettingKeys`. */
   readonly hasKeys: boolean
   /** The text declares data on the machine: see `findLocalData` of @cluster/unit-file. */
   readonly keepsData: boolean
@@ -71,8 +69,6 @@ export type PlacementSettings = {
   readonly machineLabels?: readonly string[] | undefined
   /** `SecretOnly=`: the `KEY=VALUE` pairs that a machine must have in its `apiMetadata`. Absent if there are none. */
   readonly secretOnly?: readonly string[] | undefined
-  /** The keys that the machine's fleetd must implement. */
-  readonly agentKeys: readonly string[]
   /** `Memory=`, `CPU=` and `Resource=`; absent if there are none. The planner reads them from `Unit.needs`. */
   readonly needs?: Amounts | undefined
 }

@@ -134,7 +134,7 @@ export function checkPolicy(policy: Policy): void {
   }
 }
 
-const machineKeys = ['id', 'metadata', 'capacity', 'data', 'isCordoned', 'isDrained', 'apiMetadata', 'unsupportedKeys']
+const machineKeys = ['id', 'metadata', 'capacity', 'data', 'isCordoned', 'isDrained', 'apiMetadata']
 
 /** @throws SchedulerError scheduler/invalid-option, scheduler/invalid-amount */
 export function checkMachine(machine: Machine): void {

@@ -9,9 +9,6 @@ import {
 } from '@cluster/unit-file/internal'
 import type { PlacementSettings } from './model.ts'
 
-/** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
-export const agentKeys = ['Backup', 'DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
-
 /** The placement settings of a unit; `undefined` if it is no oneshot, and has no key of `fleetSettingKeys`, no data, no published port and no fixed container name. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
   const hasKeys = options.some(
@@ -24,16 +21,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
   if (!hasKeys && !keepsData && !isOneshot && publishedPorts.length + containerNames.length === 0) return undefined
   const settings = readFleetSettings(name, options)
-  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } = settings
-  const needs = {
-    Backup: options.some(({ section, name: key }) => section === 'X-Fleet' && key === 'Backup'),
-    DrainSec: drainMs > 0,
-    FileSet: fileSet !== undefined,
-    HealthCheck: healthCheck !== undefined,
-    Port: ports.length > 0,
-    SecretSet: settings.secretSet !== undefined,
-    StartAfter: startAfter.length > 0,
-  }
+  const { ports, spread, sticky, maxUnavailable, companionPorts } = settings
   const dataKeys = keepsData ? findDataKeys(name, options) : []
   return {
     hasKeys,
@@ -51,7 +39,6 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     companionPorts,
     machineLabels: settings.machineLabels.length === 0 ? undefined : settings.machineLabels,
     secretOnly: settings.secretOnly.length === 0 ? undefined : settings.secretOnly,
-    agentKeys: agentKeys.filter((key) => needs[key]),
     needs: Object.keys(settings.needs).length === 0 ? undefined : settings.needs,
   }
 }

@@ -161,7 +161,6 @@ export function unitFromData<Data = unknown>(
     maxPer,
     ports: ports.length === 0 ? none : ports.map((port) => portOf(name, port)),
     publishedPorts: none,
-    agentKeys: none,
   }
   const content = {
     hash: '',

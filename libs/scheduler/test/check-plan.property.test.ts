@@ -124,14 +124,6 @@ const injections: Readonly<Record<BuiltInRule, Injection>> = {
     tasks: [task('unschedule', 'bare.service', 'drained'), task('schedule', 'bare.service', 'spare')],
     found: { unit: 'bare.service', machine: 'drained' },
   }),
-  unsupported: (state) => ({
-    state: put(
-      { ...state, machines: [...state.machines, { ...spare, id: 'old', unsupportedKeys: ['Port'] }] },
-      unitFromText('bare.service', '[X-Fleet]\nPort=80\n', { machine: 'old' }),
-    ),
-    tasks: [],
-    found: { unit: 'bare.service', machine: 'old', other: 'Port' },
-  }),
   label: (state) => ({
     state: put(state, unitFromText('bare.service', '[X-Fleet]\nMachineLabel=role=db\n', { machine: 'spare' })),
     tasks: [],

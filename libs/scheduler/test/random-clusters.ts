@@ -29,7 +29,6 @@ const machine = fc
     metadata,
     isCordoned: fc.integer({ min: 0, max: 7 }).map((dice) => dice === 0),
     apiMetadata: fc.constantFrom(undefined, { role: 'db' }, { role: 'web' }),
-    unsupportedKeys: seldom(fc.constant(['Port'])),
     capacity: amounts(fc.constantFrom(0, 0.3, 2, 4, 6, 9)),
   })
   .map(({ isCordoned, ...rest }): Machine => (isCordoned ? { ...rest, isCordoned } : rest))
@@ -90,7 +89,6 @@ const constrainedUnit = fc
         containerNames: seldom(fc.constant(['db'])),
         machineLabels: seldom(fc.constantFrom(['role=db'], ['role=web'])),
         secretOnly: seldom(fc.constantFrom(['role=db'], ['role=web'])),
-        agentKeys: fc.subarray(['Port']),
       }),
     ),
     seldom(

@@ -10,7 +10,6 @@ it('apps use the scheduler only to read settings and to ask for whole plans', ()
     .flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/^import (?!type )([^']*) from '@cluster\/scheduler/gm)])
     .flatMap(([, names = '']) => names.replaceAll(/type \w+/g, '').match(/\w+/g) ?? [])
   expect([...new Set(imported)].sort(), 'a decision belongs in a library').toEqual([
-    'agentKeys',
     'architectureKey',
     'defaultBrakePolicy',
     'metadataWarnings',

@@ -12,7 +12,6 @@ const readers = {
   'libs/fleet/src/api/handlers.ts': 'shows the leader',
   'libs/fleet/src/api/reboots.ts': 'the leader reboots last',
   'libs/fleet/src/api/scheduling.ts': 'shows the leader',
-  'libs/fleet/src/api/step-requests.ts': 'asks whether an original fleetd leads',
   'libs/fleet/src/leader/leader-election.ts': 'takes the lease of a lost machine',
   'libs/fleet/src/leader/reboots/reboot-coordinator.ts': 'the leader reboots last',
   'libs/fleet/src/observed-cluster.ts': 'updates its revision',

@@ -170,7 +170,7 @@ function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, drain: Drain
 }
 
 function factsOf(cluster: Cluster, machine: FleetKnownMachine): readonly Fact[] {
-  const { id, primaryIp, version, unsupportedKeys = [] } = machine
+  const { id, primaryIp, version } = machine
   const { certificates, engine } = cluster.details
   const certificate = certificates.find(({ machineId }) => machineId === id)
   // A machine reports its own role and address. Its certificate proves them.
@@ -184,7 +184,6 @@ function factsOf(cluster: Cluster, machine: FleetKnownMachine): readonly Fact[] 
     { term: 'Address', text: certificate?.address ?? primaryIp },
     { term: 'Role', text: roles.filter(Boolean).join(', ') },
     { term: 'Version', text: version ?? '' },
-    { term: 'Too old for', text: unsupportedKeys.join(', '), tone: 'waiting' },
     { term: 'Certificate', text: 'none', ...validity },
     { term: 'Joined', text: certificate?.joinedAt?.slice(0, 10) ?? '' },
   ]

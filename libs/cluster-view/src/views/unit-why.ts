@@ -209,8 +209,6 @@ function objectionsOf(
       return one(`It is pinned to ${cluster.withLabels(verdict.required) || 'an empty machine ID'}`)
     case 'home':
       return one(`The data of ${shortUnitName(verdict.unit)} is on ${cluster.withLabels(verdict.machine)}`)
-    case 'unsupported':
-      return one(`fleetd is too old for ${verdict.keys.join('=, ')}=`, cluster.machines.get(id)?.version)
     case 'label':
       return one(`Needs the label ${verdict.missing.join(' and ')}`, 'fleet.conf does not count')
     case 'secret-only':

@@ -58,10 +58,10 @@ export function toFleetSnapshot(
 }
 
 function plannedMachine(machine: MachineDetails): Machine {
-  const { id, metadata, apiMetadata, cordon, state, capacity, unsupportedKeys } = machine
+  const { id, metadata, apiMetadata, cordon, state, capacity } = machine
   const isDrained = cordon === 'draining' || state === 'draining' || state === 'shutting-down'
   const isCordoned = isDrained || cordon !== undefined
-  return { id, metadata, apiMetadata, capacity, unsupportedKeys, isCordoned, isDrained }
+  return { id, metadata, apiMetadata, capacity, isCordoned, isDrained }
 }
 
 type Surroundings = Pick<FleetSnapshot, 'homes' | 'steps' | 'knownMachines'>

@@ -3,7 +3,7 @@ import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { isAwaitedAgent } from '../registry/awaited-agents.ts'
 import { clusterVersionOf, engineVersion, lacksVersion } from '../registry/cluster-version.ts'
-import { type ClusterView, unsupportedAgentKeys } from '../registry/cluster-view.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
 import { mergeMetadata } from '../registry/machine-metadata.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
@@ -30,7 +30,7 @@ export const forgetMachine: RouteHandler<'forgetMachine'> = async (
 
 /**
  * The machines that are registered, recorded or cordoned, or on which a unit is placed, by ID. The last two may have no
- * record, if they left while an older engine was the leader.
+ * record, if they left before the cluster was taken over from fleet 1.0.
  */
 export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
   const { machines, cordons, dynamicMetadata, records } = view
@@ -65,7 +65,6 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       state: stateOf(),
       version,
       versionSkew: versionSkewOf(live ?? record, view),
-      unsupportedKeys: live && unsupportedAgentKeys(live),
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
       capacity: live?.capacity,
       allocated: live && allocated.get(id),

@@ -16,7 +16,7 @@ import { enableFeatures } from './features.ts'
 import { refuseTakenName } from './names.ts'
 import { changedReply, checkPrecondition, isConditional } from './precondition.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
-import { isLedByOriginal, needsUpdateSteps, storeRequest } from './step-requests.ts'
+import { needsUpdateSteps, storeRequest } from './step-requests.ts'
 import {
   checkContentType,
   checkTargetState,
@@ -139,8 +139,7 @@ async function writeUnit(
     warnings: [...warnings.map(renderUnitProblem), ...cycles],
   })
   const staysLaunched = stored !== undefined && unit?.targetState === 'launched' && targetState.value === 'launched'
-  const isStepped = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
-  const isRequested = isStepped && !(await isLedByOriginal(registry, signal))
+  const isRequested = staysLaunched && needsUpdateSteps(stored, unit, { options, isRolling, isUpdatePending })
   const tooEarly = await enableFeatures(context, featuresOfUnits([options]), signal)
   if (tooEarly !== undefined) return err(tooEarly)
   if (isRequested) {

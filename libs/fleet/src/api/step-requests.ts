@@ -5,7 +5,6 @@ import type { UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'
 import { hasEnded } from '@cluster/unit-manager'
 import { type ClusterView, type RegistryUnit, unitCurrentState } from '../registry/cluster-view.ts'
-import { decodeMachine } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -33,8 +32,6 @@ export function needsUpdateSteps(
     ({ machine }) => global || machine === unit.machine,
   )
   if (global !== readRequirements(unit.name, options).global) return false
-  // An original agent reports no readiness. Any agent can pose as one, so beside others it only loses its own step.
-  if (states.length > 0 && states.every(({ report }) => report === undefined)) return false
   const change = classifyUnitChange(unit.options, options)
   // The leader may be about to write the text of the earlier request, so the way back is a request, too.
   if (isUpdatePending && change !== 'settings') return true
@@ -44,14 +41,6 @@ export function needsUpdateSteps(
   if (isIdle || (!global && unit.machine === undefined)) return false
   if (unit.settings?.isOneshot && states.some(isExecuting)) return true
   return unit.settings?.hasBudget === true || (isRolling && states.length > (global ? 1 : 0))
-}
-
-/** Whether an original fleetd holds the engine's lease. It would ignore a request. */
-export async function isLedByOriginal(registry: Registry, signal: AbortSignal): Promise<boolean> {
-  const lease = await registry.engine.readLease(signal)
-  const entry = lease?.machine ? await registry.readMachine(lease.machine, signal) : undefined
-  const machine = entry && decodeMachine(entry.value)
-  return machine?.ok === true && machine.value.agentKeys === undefined
 }
 
 /**

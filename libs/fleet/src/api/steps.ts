@@ -13,7 +13,7 @@ import type { RouteHandler } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
-import { cancelPendingStop, isLedByOriginal, storeRequest } from './step-requests.ts'
+import { cancelPendingStop, storeRequest } from './step-requests.ts'
 import { toBackup } from './transfers.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
 
@@ -121,8 +121,6 @@ export const requestStep: RouteHandler<'requestStep'> = async (context, call) =>
     const { machineId: machine } = input
     const refusal = checkRestart(view, name, machine)
     if (refusal !== undefined) return refusal
-    if (await isLedByOriginal(registry, signal))
-      return errorReply(412, 'the leader is an original fleetd, which takes no steps')
     if (input.isDryRun) return { companions: [] }
     await cancelPendingStop(registry, view, requireReadableUnit(view, name))
     return (await storeRequest(registry, name, { kind: 'restart', machine, isForced })) ?? { companions: [] }

@@ -12,8 +12,8 @@ import { briefUnitReport } from './stored-value.ts'
 /** A key is leased from its first write on, or its first refresh would be a write, which a full store refuses. */
 const leased = (ttlSeconds: number, signal: AbortSignal | undefined) => ({ ttlSeconds, isLeased: true, signal })
 
-/** @param hasLegacyStates whether to also write the `state/UNIT` keys, which old fleet clients read */
-export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: boolean) {
+/** @param isAgent leaves out fleet's `state/UNIT` keys: they name no machine, so an agent may not write them */
+export function createAgentWrites(kv: Kv, keyspace: Keyspace, isAgent: boolean) {
   const keys = createKeyClient(kv, keyspace, 'agent')
   const withoutReport = ({ report: _, ...state }: UnitState): UnitState => state
 
@@ -50,7 +50,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     async publishState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
       // No reader needs both keys, so they share a flush. Both writes end before the next state is written.
       const outcomes = await Promise.allSettled([
-        hasLegacyStates && keys.legacyUnitState(unit).put(withoutReport(state), leased(ttlSeconds, signal)),
+        !isAgent && keys.legacyUnitState(unit).put(withoutReport(state), leased(ttlSeconds, signal)),
         putState(unit, state, ttlSeconds, signal),
       ])
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
@@ -61,7 +61,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
       const own = keys.unitState(unit, state.machine)
       // If another machine has overwritten the legacy `state/N` key, its value stays until it expires. A refresh that
       // fails may be logged like a write, so the key is read first.
-      const holder = hasLegacyStates ? ((await legacy.get(signal))?.machine ?? state.machine) : undefined
+      const holder = isAgent ? undefined : ((await legacy.get(signal))?.machine ?? state.machine)
       if (holder === state.machine && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
         await legacy.put(withoutReport(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }
@@ -69,7 +69,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     },
     /** Deletes this machine's state of the unit, and leaves those of other machines. */
     async removeState(unit: string, machine: string, signal?: AbortSignal): Promise<void> {
-      const legacy = hasLegacyStates ? await kv.get(keyspace.legacyUnitState(unit), signal) : undefined
+      const legacy = isAgent ? undefined : await kv.get(keyspace.legacyUnitState(unit), signal)
       const state = legacy && decodeUnitState(legacy.value)
       if (legacy !== undefined && state?.ok === true && state.value.machine === machine) {
         await keys.legacyUnitState(unit).delete({ onlyIf: { kind: 'value', value: legacy.value }, signal })

@@ -15,7 +15,6 @@ import {
   type Unit,
   withConstraints,
 } from '@cluster/scheduler'
-import { agentKeys } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import {
   type Cordon,
@@ -140,7 +139,6 @@ export function toSchedulerMachine(machine: RegistryMachine): Machine {
     capacity: machine.capacity,
     isCordoned: cordon !== undefined || shutdown !== undefined || isLeavingForReboot,
     isDrained: cordon?.drain === true || shutdown === 'draining' || isLeavingForReboot,
-    unsupportedKeys: unsupportedAgentKeys(machine),
   }
 }
 
@@ -153,12 +151,6 @@ export const rebootingMachines = ({ records, machines }: ClusterView): readonly 
 /** The reboot slot of a machine, also of one that is down. */
 export const rebootSlotOf = ({ records }: Pick<ClusterView, 'records'>, machine: string): RebootSlot | undefined =>
   records.rebootSlots.get('')?.slots.find((slot) => slot.machine === machine)
-
-/** The [X-Fleet] keys that need the agent, and that this machine's fleetd does not implement; `undefined` if none. */
-export function unsupportedAgentKeys(machine: MachineObject): readonly string[] | undefined {
-  const missing = agentKeys.filter((key) => !machine.agentKeys?.includes(key))
-  return missing.length === 0 ? undefined : missing
-}
 
 /** The states of a unit on all registered machines. States from lost machines are ignored. */
 export const unitStatesOnLiveMachines = ({ states, machines }: StatesView, unit: string): readonly UnitState[] =>
@@ -190,8 +182,8 @@ export const machineNamer =
     (machines.get(id) ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
 
 /**
- * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
- * engine that has taken over the lease neither obeys nor deletes it.
+ * The state of the reschedule brake, if it still keeps a unit on a lost machine. A record whose machines are back is
+ * ignored until the leader deletes it.
  */
 export function activeRescheduleBrake(view: ClusterView): RescheduleBrakeState | undefined {
   const { brake } = view

@@ -64,7 +64,7 @@ export type MachineObject = {
   readonly version: string
   /** The highest cluster version that its fleetd implements. See `cluster-version.ts`. */
   readonly clusterVersion?: number | undefined
-  /** Absent if the original fleetd wrote the value. */
+  /** Absent from a key that fleet 1.0 has left behind. */
   readonly hostName?: string | undefined
   /** The machine has `agent_view = slice`: it reads only its own units, which the leader must list for it. */
   readonly seesSlice?: true | undefined
@@ -72,8 +72,6 @@ export type MachineObject = {
   readonly isStale?: true | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
   readonly shutdown?: 'announced' | 'draining' | undefined
-  /** Those of the scheduler's `agentKeys` that its fleetd implements. Absent if it is older than all of them. */
-  readonly agentKeys?: readonly string[] | undefined
   /** What its units may take in all, in the units of `FleetSettings.needs`. Absent if its fleetd does not say. */
   readonly capacity?: Readonly<Record<string, number>> | undefined
   /** Changes with every boot. */
@@ -109,9 +107,9 @@ export type UnitState = {
   readonly machine: string
   /** 40 hex digits. */
   readonly hash: string
-  /** Absent if the original fleetd wrote the value. */
+  /** Absent from a key that fleet 1.0 has left behind, and from `state/N`. */
   readonly report?: AgentUnitReport | undefined
-  /** The boot in which the agent saw this state. Absent if the original fleetd wrote the value. */
+  /** The boot in which the agent saw this state. Absent if `report` is. */
   readonly bootId?: string | undefined
 }
 
@@ -211,7 +209,7 @@ export const decodeJobObject = (value: string): Decoded<JobObject> =>
 
 const sortedObject = <Value>(entries: Iterable<readonly [string, Value]>) => Object.fromEntries(sortedByKey(entries))
 
-/** Encodes the value of `machines/ID/object`, with sorted metadata keys. fleet 1.0 ignores our extra fields. */
+/** Encodes the value of `machines/ID/object`, with sorted metadata keys. The original fleetctl ignores our extra fields. */
 export const encodeMachine = (machine: MachineObject): string =>
   renderGoJson({
     ID: machine.id,
@@ -224,7 +222,6 @@ export const encodeMachine = (machine: MachineObject): string =>
     SeesSlice: machine.seesSlice,
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
-    AgentKeys: machine.agentKeys,
     ClusterVersion: machine.clusterVersion,
     Capacity: machine.capacity,
     BootID: machine.bootId,
@@ -253,7 +250,6 @@ export const machineSchema = caseInsensitiveObjectSchema({
   seesSlice: absentIfInvalid(v.literal(true)),
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
   stale: absentIfInvalid(v.literal(true)),
-  agentKeys: absentIfInvalid(v.array(v.string())),
   clusterVersion: clusterVersionSchema,
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
   bootId: bootIdSchema,
@@ -285,7 +281,7 @@ const machineRecordSchema = caseInsensitiveObjectSchema({
 
 export const machineRecordCodec = jsonCodec<MachineRecord>(machineRecordSchema)
 
-/** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
+/** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleetctl ignores the report. */
 export function encodeUnitState(state: UnitState): string {
   const { loadState, activeState, subState, machine, hash, report, bootId } = state
   const machineState = { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' }

@@ -85,7 +85,7 @@ export const failureOf = (state: UnitState | undefined): UnitFailureReason | und
   state?.report?.reason ?? state?.report?.start?.reason
 
 function hasRunProgram(state: UnitState): boolean {
-  // An original fleetd gives no details.
+  // A state that fleet 1.0 has left behind has no details.
   if (state.report === undefined) return true
   const { start, invocation } = state.report
   if (start?.status === 'succeeded' && start.outcome !== 'skipped') return true

@@ -156,7 +156,7 @@ export const registryKeys = {
     },
     wakes: ['waiting-agent', 'assignments', 'rollout'],
   },
-  /** One state per unit, from the machine that wrote last. Written for old fleet clients; no view shows it. */
+  /** One state per unit, from the machine that wrote last. It is part of fleet's key tree; no view shows it. */
   legacyUnitState: { path: '/state/{unit}', codec: unitState, writers: ['agent'] },
   /** ID of the machine that has launched the unit. */
   heartbeat: {
@@ -262,7 +262,7 @@ export const registryKeys = {
   },
   /**
    * The cluster version: see `cluster-version.ts`. It is written before `engineVersion` is raised above 1, and tells our
-   * versions from those of an unknown engine, to which fleet 1.0 gives way.
+   * versions from those of an unknown engine.
    */
   neededEngineVersion: {
     path: '/engine/needed-version',

@@ -31,8 +31,8 @@ export type Registry = ReturnType<typeof createRegistry>
 
 const machineReadsMax = 8
 
-/** Creates the registry on any store. `hasLegacyStates` also writes the `state/N` keys that old fleet clients read. */
-export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
+/** Creates the registry on any store. `isAgent`: its client has only the rights of an agent. */
+export function createRegistry(kv: Kv, keyspace: Keyspace, { isAgent = false } = {}) {
   const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
   const engine = createEngineWrites(kv, keyspace)
@@ -121,7 +121,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     engine,
     rollout: (view: ClusterView, signal: AbortSignal) => createRolloutWriter(kv, keyspace, engine.keys, view, signal),
     reboots: createRebootStore(kv, keyspace),
-    agent: createAgentWrites(kv, keyspace, hasLegacyStates),
+    agent: createAgentWrites(kv, keyspace, isAgent),
     names: createNameStore(kv, keyspace),
     eventLog: createEventStore(kv, keyspace),
     claims: createAtMostOneClaimWrites(kv, keyspace),

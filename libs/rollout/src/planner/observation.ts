@@ -50,8 +50,6 @@ export type Run = {
   readonly isHeld?: boolean | undefined
   /** It is held for a backup, a move with data or a restore. */
   readonly isPaused?: boolean | undefined
-  /** Its agent is an original fleetd, which knows no text for one machine. */
-  readonly isOriginal?: boolean | undefined
   readonly invocation?: string | undefined
   /** systemd's count of automatic restarts. */
   readonly restarts: number

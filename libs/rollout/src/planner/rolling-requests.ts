@@ -88,11 +88,9 @@ function observeRequests(round: Round, group: string, all: readonly Instance[]):
 }
 
 function covers(round: Round, request: StepRequest, instance: Instance): boolean {
-  const { unit, machine, availability, run } = instance
+  const { unit, machine, availability } = instance
   if (unit.targetState !== 'launched') return false
   if (request.kind === 'update') {
-    // Such a machine gets the text last, with the unit's object.
-    if (unit.requirements.global && run?.isOriginal) return false
     const text = requestedText(round, unit.name)
     return text !== undefined && !isLeaving(round, instance, text)
   }

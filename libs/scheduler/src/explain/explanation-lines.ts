@@ -21,8 +21,6 @@ export function verdictText(verdict: PlacementVerdict): string {
       return `the data of ${verdict.unit} is on ${verdict.machine}`
     case 'port':
       return `port ${verdict.port} is taken by ${verdict.unit}, which is here`
-    case 'unsupported':
-      return `its fleetd is too old for ${verdict.keys.map((key) => `${key}=`).join(', ')}; upgrade it`
     case 'resource':
       return shortageText(verdict)
     case 'max-per':

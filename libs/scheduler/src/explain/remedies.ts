@@ -333,7 +333,6 @@ function ideaFor(
     case 'resource':
     case 'filter':
     case 'home':
-    case 'unsupported':
     case 'avoided':
     case 'replace':
     case 'fits':
@@ -373,7 +372,7 @@ function ideasForNewMachine(unit: Unit, together: readonly Unit[], all: readonly
           .slice(0, originalsMax)
           .map(({ machine }) => machine)
   return originals.flatMap((like) => {
-    const copy = like && { ...like, isCordoned: undefined, isDrained: undefined, unsupportedKeys: undefined }
+    const copy = like && { ...like, isCordoned: undefined, isDrained: undefined }
     const machine = { ...copy, id, metadata: { ...like?.metadata, ...metadata } }
     return enlarge(planner, together, machine).map(({ capacity, size, change }): Idea => {
       const room = machineId === undefined && Object.keys(capacity).length > 0 && { capacity }

@@ -79,8 +79,6 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return { unit: verdict.unit, isStatedBy: ({ sticky }) => sticky === true }
     case 'port':
       return { unit, isStatedBy: ({ ports = [] }) => ports.includes(verdict.port) }
-    case 'unsupported':
-      return { unit, isStatedBy: ({ agentKeys = [] }) => agentKeys.some((key) => verdict.keys.includes(key)) }
     case 'resource':
       return { unit, isStatedBy: ({ needs = {} }) => Object.hasOwn(needs, verdict.resource) }
     case 'max-per':

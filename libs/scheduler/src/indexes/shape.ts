@@ -168,15 +168,9 @@ const keyOfNames = (machineId: string | undefined, machineOf: readonly string[])
 
 /** The home, the keys that need the agent, and required labels. Like the requirements, they decide which machines fit. */
 function keyOfRestrictions({ settings, constraints }: Unit): string {
-  if (
-    constraints?.home === undefined &&
-    !settings?.agentKeys.length &&
-    !settings?.secretOnly &&
-    !settings?.machineLabels
-  )
-    return ''
+  if (constraints?.home === undefined && !settings?.secretOnly && !settings?.machineLabels) return ''
   const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']
-  return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])};${keyOfTexts(settings?.secretOnly ?? [])};${keyOfTexts(settings?.machineLabels ?? [])}`
+  return `;${keyOfTexts(homes)};${keyOfTexts(settings?.secretOnly ?? [])};${keyOfTexts(settings?.machineLabels ?? [])}`
 }
 
 function keyOfMaxPer(group: string | undefined, { settings }: Unit): string {

@@ -54,8 +54,6 @@ export type PlanViolation = {
     | 'home'
     /** A task takes a held unit off its drained machine, and no move asks for that. */
     | 'held'
-    /** The machine's fleetd does not implement the key `other`. */
-    | 'unsupported'
     /** The machine lacks a pair of `MachineLabel=`, which is `other`. */
     | 'label'
     /** The machine may not get the unit's secrets. */
@@ -377,9 +375,6 @@ function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViola
   const { machineId, metadata } = unit.requirements
   return [
     ...(isAllowedByHome(unit, machine.id) ? [] : broken('home', 'that is not its home')),
-    ...(unit.settings?.agentKeys ?? [])
-      .filter((key) => machine.unsupportedKeys?.includes(key))
-      .flatMap((key) => broken('unsupported', `that fleetd does not implement ${key}=`, key)),
     ...(machineId === undefined || matchesMachineId(machineId, machine.id)
       ? []
       : broken('machine-id', `it requires machine ${machineId}`)),

@@ -193,15 +193,6 @@ describe('a move', () => {
   })
 })
 
-it.each([
-  ['Port=auto', undefined],
-  ['StartAfter=db.service', undefined],
-  ['HealthCheck=none; DrainSec=0; Sticky=yes; Spread=machine', 'old'],
-])('a unit with %s is placed on an older fleetd only if it needs no help from it', (lines, machine) => {
-  const old = { id: 'old', metadata: {}, unsupportedKeys: ['DrainSec', 'HealthCheck', 'Port', 'StartAfter'] }
-  expect(placed([old], [unit('web', lines)])).toEqual({ web: machine })
-})
-
 describe('SecretOnly=', () => {
   const claiming = { id: 'a', metadata: { role: 'db' } }
   const labelled = { ...claiming, id: 'b', apiMetadata: { role: 'db' } }

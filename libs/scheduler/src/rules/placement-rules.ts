@@ -55,7 +55,7 @@ const isArriving = ({ entry, machine }: Trial): boolean => !entry.isGlobal && en
 /** What a unit may have that a filter is about, as bits. Most units have few, and are not put to the other filters. */
 const traits = {
   constraints: 1,
-  machineKeys: 2,
+  labels: 2,
   machineId: 4,
   metadata: 8,
   machineOf: 16,
@@ -65,9 +65,7 @@ const traits = {
 
 const traitsOf = ({ unit: { constraints, settings }, shape }: UnitEntry): number =>
   (constraints ? traits.constraints : 0) |
-  (settings && (settings.agentKeys.length > 0 || settings.machineLabels || settings.secretOnly)
-    ? traits.machineKeys
-    : 0) |
+  (settings && (settings.machineLabels || settings.secretOnly) ? traits.labels : 0) |
   (shape.machineId === undefined ? 0 : traits.machineId) |
   (shape.metadata ? traits.metadata : 0) |
   (shape.machineOf.length > 0 ? traits.machineOf : 0) |
@@ -90,20 +88,6 @@ const homeFilter: PlacementFilter = {
 export const homeVerdict = ({ constraints }: Unit): PlacementVerdict | undefined =>
   constraints?.home && { kind: 'home', ...constraints.home }
 
-/** The keys of the unit that the machine's fleetd does not implement. */
-export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: Machine): readonly string[] =>
-  settings?.agentKeys.filter((key) => unsupportedKeys.includes(key)) ?? []
-
-const agentFilter: PlacementFilter = {
-  trait: traits.machineKeys,
-  evicts: true,
-  passes: ({ unit, machine }) =>
-    unit.settings === undefined ||
-    machine.unsupportedKeys === undefined ||
-    unsupportedKeysOf(unit, machine).length === 0,
-  explain: ({ unit, machine }) => [{ kind: 'unsupported', keys: unsupportedKeysOf(unit, machine) }],
-}
-
 const machineIdFilter: PlacementFilter = {
   trait: traits.machineId,
   evicts: true,
@@ -122,7 +106,7 @@ const metadataFilter: PlacementFilter = {
 }
 
 const labelFilter: PlacementFilter = {
-  trait: traits.machineKeys,
+  trait: traits.labels,
   evicts: true,
   passes: ({ unit, machine }) => hasRequiredLabels(unit.settings, machine),
   explain: ({ unit, machine }) =>
@@ -189,7 +173,6 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
   machineIdFilter,
   metadataFilter,
   labelFilter,
-  agentFilter,
   machineOfFilter,
   conflictsFilter,
   resourcesFilter,

@@ -5,7 +5,7 @@
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { InstanceGroup, MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { hasRequiredLabels } from './api-metadata.ts'
-import { isPlain, lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
+import { isPlain, lastResortScores, trialOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
 import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resources.ts'
 import type { Score } from './rule.ts'
@@ -86,9 +86,7 @@ function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
 function obstaclesFor({ rankOnly, domains }: ClusterModel, together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
   if (together.length === 1 && !together.some(hasPorts)) return undefined
   const ports = together.flatMap(expectedPorts)
-  const needy = together
-    .slice(1)
-    .filter(({ unit: { settings } }) => settings?.agentKeys.length || settings?.machineLabels || settings?.maxPer)
+  const needy = together.slice(1).filter(({ unit: { settings } }) => settings?.machineLabels || settings?.maxPer)
   const coming = together.filter(({ isGlobal, liveMachine }) => !isGlobal && liveMachine === undefined)
   const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)), rankOnly)
   const [needsNow, needsLater] = [needsOf(coming.filter(({ isWanted }) => isWanted)), needsOf(coming)]
@@ -103,9 +101,7 @@ function obstaclesFor({ rankOnly, domains }: ClusterModel, together: readonly Un
       Number(
         needy.some(
           (follower) =>
-            unsupportedKeysOf(follower.unit, host.machine).length > 0 ||
-            !hasRequiredLabels(follower.unit.settings, host.machine) ||
-            !domains.admits(follower, host.machine),
+            !hasRequiredLabels(follower.unit.settings, host.machine) || !domains.admits(follower, host.machine),
         ) || isPortTaken(host),
       ) +
     Number(!hasRoom(host, needsLater))

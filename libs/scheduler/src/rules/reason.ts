@@ -76,8 +76,6 @@ function describeInability(unit: string, machine: string, verdict: PlacementVerd
       return unable(`the data of Unit(${verdict.unit}) is on Machine(${verdict.machine})`)
     case 'port':
       return unable(`port ${verdict.port} is taken by locally-scheduled Unit(${verdict.unit})`)
-    case 'unsupported':
-      return unable(`its fleetd does not implement ${verdict.keys.join(', ')}`)
     case 'resource':
       return unable(shortageText(verdict))
     case 'max-per':

@@ -28,8 +28,6 @@ export type PlacementVerdict =
   | { readonly kind: 'home'; readonly machine: string; readonly unit: string }
   /** `unit`, which is on the machine, has the same fixed port. */
   | { readonly kind: 'port'; readonly port: string; readonly unit: string }
-  /** The machine's fleetd is too old for these [X-Fleet] keys of the unit. */
-  | { readonly kind: 'unsupported'; readonly keys: readonly string[] }
   /** The machine has too little of a resource. */
   | ({ readonly kind: 'resource' } & Shortage)
   /** `MaxPer=` admits no further instance of the unit's group. */

@@ -499,8 +499,8 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'agent-sees-everything',
     about: 'an agent follows the whole registry by default',
     file: 'libs/fleet/src/fleet.ts',
-    find: 'isAgent && !mayHaveOriginalLeader',
-    replace: 'isAgent && mayHaveOriginalLeader',
+    find: "agentView === 'auto' ? isAgent :",
+    replace: "agentView === 'auto' ? false :",
     promise: [
       'docs/decisions/021-machines-that-see-their-slice.md',
       'With slices, the work grows with the number of units only',

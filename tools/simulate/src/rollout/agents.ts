@@ -6,7 +6,6 @@
 import type { ClusterView, RegistryUnit } from '@cluster/fleet'
 import { type AgentUnitReport, isUnitReady } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
-import { agentKeys } from '@cluster/scheduler/internal'
 import { keyspace, type Process, type SimMachine, textOn, versionOf, type World } from './world.ts'
 
 export type Agent = ReturnType<typeof createAgent>
@@ -152,7 +151,7 @@ export function createAgent(world: World, machine: SimMachine) {
     register(): void {
       if (!machine.isOn || !world.store.isUp || machine.isConnected) return
       const object = { publicIp: '', metadata: {}, version: '', hostName: id }
-      void registry.agent.keys.machine(id).put({ ...object, id, engineDisabled: false, agentKeys })
+      void registry.agent.keys.machine(id).put({ ...object, id, engineDisabled: false })
       void registry.engine.keys.machineRecord(id).put(object)
       for (const name of world.view().states.keys())
         if (!processes.has(name)) world.write(keyspace.unitState(name, id), undefined)

@@ -86,7 +86,7 @@ export function createWorld(seed: number) {
     entries,
     write,
     connect,
-    registry: createRegistry(connect(), keyspace, { hasLegacyStates: false }),
+    registry: createRegistry(connect(), keyspace, { isAgent: true }),
     machines: [] as SimMachine[],
     revisions: new Map<string, Revision>(),
     store: { isUp: true },

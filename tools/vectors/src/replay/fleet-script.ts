@@ -284,10 +284,10 @@ const anyMachine = (key: string, value: string, alive: ReadonlySet<string>): str
     ? value.replace(/[0-9a-f]{32}/, (id) => (alive.has(id) ? '{{any}}' : id))
     : value
 
-/** A value without the fields that fleet does not write: a unit state's from `bootId` on, and a machine's from `AgentKeys` on. */
+/** A value without the fields that fleet does not write: a unit state's from `bootId` on, and a machine's from `ClusterVersion` on. */
 export const withoutAddedFields = (value: string): string =>
   value.replace(
-    /,(?:"bootId":"[^"]*","report":\{.*\}|"AgentKeys":\[[^\]]*\](?:,"ClusterVersion":\d+)?(?:,"Capacity":\{[^}]*\})?(?:,"(?:BootID|Recipient)":"[^"]*")*)(?=\}$)/,
+    /,(?:"bootId":"[^"]*","report":\{.*\}|"ClusterVersion":\d+(?:,"Capacity":\{[^}]*\})?(?:,"(?:BootID|Recipient)":"[^"]*")*)(?=\}$)/,
     '',
   )
 

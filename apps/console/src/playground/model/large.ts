@@ -5,7 +5,6 @@
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { defaultPrefix, engineVersion } from '@cluster/fleet/internal'
 import type { AgentUnitReport } from '@cluster/fleet-api/browser'
-import { agentKeys } from '@cluster/scheduler/internal'
 import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file'
 import { service } from './shop.ts'
 import { capacityOf, type Host, type HostSpec, machineIdOf, type World } from './world.ts'
@@ -85,7 +84,7 @@ const inBackground = (write: Promise<void>): void => void write.catch(() => unde
 
 function createStubs({ store, clock, hosts, signal }: World) {
   const keyspace = createKeyspace(defaultPrefix)
-  const registry = createRegistry(store, keyspace, { hasLegacyStates: false })
+  const registry = createRegistry(store, keyspace, { isAgent: true })
   const { keys } = registry.agent
   const byId = new Map<string, Host>()
   const runs = new Map<string, Run>()
@@ -149,7 +148,6 @@ function createStubs({ store, clock, hosts, signal }: World) {
         version: '1.0.0',
         clusterVersion: engineVersion,
         engineDisabled: true,
-        agentKeys,
       }
       const placed = (): string[] => [...(unitsOn.get(id) ?? [])]
       const host: Host = {

@@ -58,7 +58,7 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     // After a power cut, a unit is inactive until its next start. That says nothing about how its run has ended.
     const wasRunning =
       before !== undefined && before.state.bootId === state.bootId && !hasEnded(before.state.activeState)
-    const isStop = report.hasEnded !== true && (job?.kind === 'stop' || state.report === undefined)
+    const isStop = report.hasEnded !== true && job?.kind === 'stop'
     if (wasRunning || (isNewRun && invocation !== undefined)) {
       const kind = activeState === 'failed' ? 'failed' : isStop ? 'stopped' : 'succeeded'
       events.push({ fact: { kind: report.wasStopped ? 'stopped' : kind } })

@@ -66,7 +66,7 @@ export function createRescheduleBrakeTracker(policy: RescheduleBrakePolicy | 'of
   let records: ClusterView['records']['machineRecord'] | undefined
   /**
    * Machines whose record has vanished, because an operator has revoked or forgotten them. A record that was never there
-   * proves nothing: an older engine writes none.
+   * proves nothing: a registry that was taken over from fleet 1.0 has none.
    */
   const forgotten = new Set<string>()
   /**

@@ -154,8 +154,7 @@ function carryOut(
     }
     case 'join': {
       const { az } = what
-      const agentKeys = az === 'x' ? ['DrainSec', 'HealthCheck', 'Port'] : undefined
-      const object = { id: what.id, publicIp: '', metadata: { az }, engineDisabled: false, version: '', agentKeys }
+      const object = { id: what.id, publicIp: '', metadata: { az }, engineDisabled: false, version: '' }
       write(keyspace.machine(what.id), encodeMachine(object))
       break
     }

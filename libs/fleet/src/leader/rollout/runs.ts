@@ -88,7 +88,6 @@ function readRun(state: UnitState): Run {
     isStartQueued:
       (job?.result === 'running' && ['start', 'restart'].includes(job.kind) && state.activeState !== 'activating') ||
       undefined,
-    isOriginal: state.report === undefined || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
     restarts,

@@ -1,5 +1,4 @@
 import { defaultPolicy } from '@cluster/scheduler'
-import { agentKeys } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
 import { boundText, type Keys, machineTextKeys, unitKeys, viewOf } from '../../../test/secret-views.ts'
 import { encodeMachine, encodeUnitState, machineRecordCodec } from '../../registry/codec.ts'
@@ -11,7 +10,6 @@ const machine = (id: string, role: string) => ({
   metadata: { role },
   engineDisabled: false,
   version: '1',
-  agentKeys,
 })
 const machines: Keys = {
   'machines/m1/object': encodeMachine(machine('m1', 'db')),
