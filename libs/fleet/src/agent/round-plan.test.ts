@@ -82,6 +82,13 @@ it.each(['stop', 'unload'] as const)('an order does not restart a unit whose %s 
   expect(plan({}, { ...restartOrder, tasks: [{ kind, unit: db, reason: '' }] }).steps).toMatchObject([{ kind }])
 })
 
+it('a stop order stays due while the unit restarts for a new text', () => {
+  const orders = [{ kind: 'stop' as const, unit: db, id: '1' }]
+  const restart = { kind: 'restart' as const, unit: db, reason: '' }
+  expect(plan({}, { orders, tasks: [restart] }).steps).toEqual([restart])
+  expect(plan({}, { orders }).steps).toMatchObject([{ kind: 'stop', order: '1' }])
+})
+
 const keeping = (unit: string, line = '', more = {}): Keys => ({
   ...unitKeys(unit, `${service}StateDirectory=db\n[X-Fleet]\nSticky=yes\n${line}\n`),
   [`unit-data/${unit}`]: JSON.stringify({ current: ['state:db'], ...more }),

@@ -165,6 +165,8 @@ function withOrders(tasks: readonly UnitTask[], orders: readonly PendingUnitComm
     if (order === undefined || task.kind === 'load' || task.kind === 'unload') return [task]
     if (task.kind === 'reload-unit' && (order.kind === 'restart' || order.kind === 'stop')) return []
     done.add(task.unit)
+    // A restart for a new text does not carry out a stop, so the order stays due for the next round.
+    if (task.kind === 'restart' && order.kind === 'stop') return [task]
     return [{ ...task, order: order.id }]
   })
   const leaving = new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unload' ? [unit] : [])))
