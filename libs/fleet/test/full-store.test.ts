@@ -89,3 +89,16 @@ it('a machine that was cut off cannot register again, but its units keep their p
   expect(await observe()).toMatchObject({ machines: 2, places: before.places })
   expect(cluster.machine(2).systemd.upNames()).toHaveLength(1)
 })
+
+it('the text of a destroyed unit is removed although the engine cannot place a waiting unit', async () => {
+  const { cluster, disk, start } = await openCluster()
+  const texts = async () => (await cluster.store.range('/_coreos.com/fleet/unit')).entries.length
+  await start('waiting.service', 'Conflicts=a.service b.service c.service')
+  await start('old.service', 'Global=true')
+  await cluster.settle()
+  const before = await texts()
+  disk.isFull = true
+  for (const unit of ['a.service', 'old.service']) await cluster.wait(cluster.client.deleteUnit(unit))
+  await cluster.clock.advance(11 * 60_000)
+  expect([await texts(), cluster.runsOn('waiting.service')]).toEqual([before - 1, []])
+})

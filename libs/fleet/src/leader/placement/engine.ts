@@ -55,6 +55,8 @@ export function createEngine(
     logBrake(verdict, view)
     const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
     lastVerdict = { atMs: startedMs, withheld }
+    // Before all other writes: a full store refuses those, and only deletions make room.
+    for (const garbage of garbageCollector.due(view, startedMs)) await removeGarbage(leader, garbage)
     // Before the plan, because a task may take a unit off the machine that has to be recorded.
     const { hasChangedHomes } = await storeDataRecords(
       leader,
@@ -81,7 +83,6 @@ export function createEngine(
     }
     conflictedBefore = conflicted
     await publishBrake(leader, view, verdict, placed.on)
-    for (const garbage of garbageCollector.due(view, clock.monotonicMs())) await removeGarbage(leader, garbage)
     events.engineRound({ seconds: (clock.monotonicMs() - startedMs) / 1000, tasks: tasks.length })
     return Math.min(config.engineIntervalMs, absent.lookAgainInMs)
   }
