@@ -32,8 +32,22 @@ const command = (...words: readonly (string | undefined)[]): string => ['fleetct
 
 export const backupCommand = (unit: string): string => command('data backup', shellQuoted(unit))
 
-export const restoreCommand = (unit: string, machine?: string): string =>
-  command('data restore', shellQuoted(unit), machine)
+export const restoreCommand = (unit: string, machine?: string, snapshot?: Snapshot): string =>
+  command('data restore', shellQuoted(unit), machine, snapshot && `--snapshot ${shortSnapshotId(snapshot)}`)
+
+/** The snapshot with which a restore can be tried again; `undefined` for a move, or if the repository lacks it. */
+export const snapshotToRetry = (transfer: DataTransfer | undefined): Snapshot | undefined =>
+  transfer?.kind === 'restore' && transfer.failure?.kind !== 'no-snapshot' ? transfer.snapshot : undefined
+
+/** The snapshot that an unfinished restore has asked for, or else the last good backup. */
+const snapshotToRestore = (backup: FleetBackup): Snapshot | undefined =>
+  snapshotToRetry(findActiveTransfer(backup) ?? findFailedRestore(backup)) ?? backup.latest
+
+/** The command that restores a set. It repeats the operator's choice of a snapshot while that restore is unfinished. */
+export function restoreCommandFor(backup: FleetBackup, machine?: string): string {
+  const snapshot = snapshotToRestore(backup)
+  return restoreCommand(backup.unit, machine, snapshot?.id === backup.latest?.id ? undefined : snapshot)
+}
 
 export const withDataCommand = (unit: string, machine?: string): string =>
   command('move', shellQuoted(unit), machine, '--with-data')
@@ -46,9 +60,10 @@ export function findWayWithData(backup: FleetBackup | undefined, isHomeUp: boole
   if (backup === undefined) return undefined
   if (isHomeUp)
     return { kind: 'with-data', text: 'move it with its data', command: withDataCommand(backup.unit, machine) } as const
-  if (backup.latest === undefined) return undefined
-  const text = `restore its backup of ${formatUtcMinute(backup.latest.atMs)}`
-  return { kind: 'restore', text, command: restoreCommand(backup.unit, machine) } as const
+  const snapshot = snapshotToRestore(backup)
+  if (snapshot === undefined) return undefined
+  const text = `restore its backup of ${formatUtcMinute(snapshot.atMs)}`
+  return { kind: 'restore', text, command: restoreCommandFor(backup, machine) } as const
 }
 
 /** A size as `Memory=` writes it: `1.5G`. Below 1K: `512B`. */

@@ -12,6 +12,7 @@ import {
   formatBytes,
   restoreCommand,
   shortSnapshotId,
+  snapshotToRetry,
   withDataCommand,
 } from './backups.ts'
 import type { TransferOutcome } from './transfer.ts'
@@ -83,11 +84,12 @@ export function renderBackupOutcome(outcome: BackupOutcome): Lines {
 /** Why a transfer has failed, where its units are now, and what to do. */
 export function renderFailedTransfer(unit: string, transfer: DataTransfer): Lines {
   const { kind, from, to, failure, keepsStopped } = transfer
-  const retry = kind === 'move' && !keepsStopped ? withDataCommand : restoreCommand
   const isMachineAtFault = failure?.kind === 'machine-lost' || failure?.kind === 'no-longer-fits'
-  const snapshot =
-    kind === 'restore' && transfer.snapshot && !keepsStopped ? ` --snapshot ${shortSnapshotId(transfer.snapshot)}` : ''
-  const command = `${retry(unit, isMachineAtFault || to === from ? undefined : to)}${failure?.kind === 'no-snapshot' ? '' : snapshot}`
+  const machine = isMachineAtFault || to === from ? undefined : to
+  const command =
+    kind === 'move' && !keepsStopped
+      ? withDataCommand(unit, machine)
+      : restoreCommand(unit, machine, snapshotToRetry(transfer))
   return [
     `the ${kind} of ${unit} has failed: ${failure?.text}`,
     keepsStopped

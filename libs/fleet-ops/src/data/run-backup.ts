@@ -17,7 +17,7 @@ import {
   findActiveTransfer,
   findBackup,
   findFailedRestore,
-  restoreCommand,
+  restoreCommandFor,
 } from './backups.ts'
 
 type Limit = { readonly timeoutMs?: number | undefined }
@@ -70,7 +70,7 @@ export async function* runBackup(
     const backup = findBackup(await fleet.listHomes(signal), job)
     const state = states.find(({ machineId }) => machineId === stored?.machineId)
     if (backup === undefined) return failed('it no longer has Backup=')
-    if (findFailedRestore(backup)) return failed('it has no complete data', `restore it: ${restoreCommand(unit)}`)
+    if (findFailedRestore(backup)) return failed('it has no complete data', `restore it: ${restoreCommandFor(backup)}`)
     const isRunning = state !== undefined && isActiveOrChanging(state)
     const transfer = findActiveTransfer(backup)
     if (transfer && !isRunning && run?.check === undefined)

@@ -8,7 +8,7 @@ import {
   findActiveTransfer,
   findBackupFailure,
   findFailedRestore,
-  restoreCommand,
+  restoreCommandFor,
 } from '../data/backups.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -104,7 +104,7 @@ export function backupProblem(
       {
         text: 'mend the cause; see',
         command: `fleetctl data list ${shellQuoted(about)}`,
-        lastResort: again(restoreCommand(about)),
+        lastResort: again(restoreCommandFor(backup)),
       },
       ...(failure?.hint ? [failure.hint] : []),
     )
@@ -118,7 +118,7 @@ export function backupProblem(
     const text = subjectText('restore', about, `stays stopped, because its restore waits: ${failure.text}`, {
       text: 'start that machine; see',
       command: `fleetctl data list ${shellQuoted(about)}`,
-      lastResort: { text: 'to restore it on another one', command: restoreCommand(about) },
+      lastResort: { text: 'to restore it on another one', command: restoreCommandFor(backup) },
     })
     return { code: 'restore-failed', about, failure, ...text }
   }
