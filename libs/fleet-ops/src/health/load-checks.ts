@@ -14,7 +14,8 @@ import { machineProblem } from './problem-text.ts'
 export const overcommitProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
   knownMachines.flatMap(({ id, capacity, allocated }): readonly ClusterProblem[] => {
     const excesses = capacity === undefined ? [] : findExcesses(capacity, allocated, fleetRankOnly)
-    return excesses.length === 0 ? [] : [machineProblem({ code: 'overcommitted', about: id, excesses })]
+    const isOnlyMachine = knownMachines.length === 1
+    return excesses.length === 0 ? [] : [machineProblem({ code: 'overcommitted', about: id, excesses, isOnlyMachine })]
   })
 
 /** Machines with an instance above its `MaxPer=`, after a change of a label or a limit. Nothing is evicted for that. */

@@ -153,7 +153,10 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
         return `${resource} ${amount(allocated)} of ${amount(capacity)}, ${amount(allocated - capacity)} too much`
       })
       const message = `${id} is overcommitted: its units need ${shortages.join('; ')}`
-      const advice = 'they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'
+      const ways = 'add one, or lower Memory= or Resource= of a unit'
+      if (found.isOnlyMachine)
+        return problemText('machine', message, { text: `there is no other machine: ${ways}` }, 'they keep running')
+      const advice = `they keep running; if no other machine has room, ${ways}`
       return problemText('machine', message, fleetctl('rebalance'), advice)
     }
     case 'over-limit': {
@@ -245,7 +248,7 @@ export const certificateProblem = renderedBy((found: CertificateFinding) => {
       return problemText('certificate', message, readLog(id))
     }
     case 'certificate-not-renewed':
-      return ofCertificate(`was not renewed, and ends at ${end}`, readLog(id))
+      return ofCertificate(`was not renewed, and is not valid after ${end}`, readLog(id))
     case 'certificate-expired': {
       const remedy = fleetctl('token create', 'paste the line of this command on the machine')
       return ofCertificate(`has expired at ${end}`, remedy)

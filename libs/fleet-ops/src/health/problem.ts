@@ -79,7 +79,10 @@ export type MachineFinding =
   | About<'members-unreached', { members: readonly string[]; ports: readonly number[]; reached: readonly string[] }>
   | About<'awaited' | 'revoked' | 'cordoned' | 'shutting-down'>
   | About<'draining', { isDrained: boolean }>
-  | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
+  | About<
+      'overcommitted',
+      { excesses: readonly { resource: string; allocated: number; capacity: number }[]; isOnlyMachine: boolean }
+    >
   | About<'over-limit', { unit: string; reached: ReachedLimit }>
   | About<'no-address' | 'overlay-needs-ipv4'>
   | About<'address-lost', { address: string | undefined }>

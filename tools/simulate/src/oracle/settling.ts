@@ -127,12 +127,10 @@ const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|e
 
 /**
  * The operator corrects no cause that a refusal names: neither the files of a halted update, nor the labels without
- * which the revision of a rollback fits on no machine. Nor does the operator add a machine, which the advice for an
- * overcommitted one asks for if no other has room.
+ * which the revision of a rollback fits on no machine.
  */
 async function isRightlyRefused(operator: Operator, line: string): Promise<boolean> {
   const [name, ...words] = splitWords(line)
-  if (name === 'rebalance') return operator.machines.length === 1
   if (name === 'rollback') {
     const isAccepted = async (...flags: string[]) =>
       (await operator.wait(operator.query([name, '--dry-run', ...flags, ...words]))).exit === 0
