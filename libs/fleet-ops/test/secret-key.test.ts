@@ -26,6 +26,10 @@ it('the wait for a new key goes on while fleetd restarts', async () => {
   expect(await waitThrough([2, outage, outage, 1, 0])).toEqual({ left: 0, seconds: 1 })
 })
 
+it('the wait for a new key retries its first request', async () => {
+  expect(await waitThrough([outage, 0])).toEqual({ left: 0, seconds: 0 })
+})
+
 it('the wait for a new key ends a minute after the last progress', async () => {
   expect(await waitThrough([...Array(40).fill(2), 1])).toEqual({ left: 1, seconds: 70 })
 })

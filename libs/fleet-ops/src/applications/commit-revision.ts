@@ -1,12 +1,11 @@
 /** Uploads the files of a revision that the cluster lacks, and commits it. */
 import type { ApplicationPlan } from '@cluster/fleet-api/browser'
-import { systemClock } from '@cluster/prelude/system'
 import type { ApplyOptions, LargeFile, Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
 import { encodeBase64, type SecretValues, stageSecrets } from './secret-values.ts'
 import { type UploadProgress, uploadLargeFiles } from './upload-large-files.ts'
-import { isRetryableUploadError, uploadRetry } from './upload-retry.ts'
+import { retryUpload } from './upload-retry.ts'
 
 /** A revision and the bytes of its files by SHA-256, as `buildRevision` of `@cluster/rollout` returns them. */
 export type RevisionContent = {
@@ -72,29 +71,13 @@ export async function commitRevision(
 
 async function uploadMissingBlobs(context: OpsContext, blobs: RevisionContent['blobs']): Promise<void> {
   const { fleet, signal } = context
-  const missing = new Set(await withRetries(context, () => fleet.findMissingBlobs([...blobs.keys()], signal)))
+  const missing = new Set(await retryUpload(context, () => fleet.findMissingBlobs([...blobs.keys()], signal)))
   const queue = [...blobs].filter(([sha256]) => missing.has(sha256)).values()
   const upload = async (): Promise<void> => {
     for (const [sha256, bytes] of queue)
-      await withRetries(context, () => fleet.putBlob(sha256, encodeBase64(bytes), signal))
+      await retryUpload(context, () => fleet.putBlob(sha256, encodeBase64(bytes), signal))
   }
   await Promise.all(Array.from({ length: uploadsAtOnce }, upload))
-}
-
-/** A request fails when a member's disk stalls or the store elects a leader, although the next one would succeed. */
-async function withRetries<Value>(
-  { clock = systemClock, signal }: OpsContext,
-  send: () => Promise<Value>,
-): Promise<Value> {
-  for (let failures = 0; ; ) {
-    try {
-      return await send()
-    } catch (error) {
-      if (!isRetryableUploadError(error) || ++failures > uploadRetry.failuresMax) throw error
-    }
-    await clock.sleep(uploadRetry.pauseMs, signal)
-    signal?.throwIfAborted()
-  }
 }
 
 /** Downloads a file of a revision; `undefined` if the cluster no longer has it. @throws FleetApiError */

@@ -2,6 +2,7 @@
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { OpsContext } from '../context.ts'
+import { retryUpload } from './upload-retry.ts'
 
 /** Values by the names of their secrets. Text is encoded as UTF-8. */
 export type SecretValues = Readonly<Record<string, string | Uint8Array>>
@@ -23,7 +24,7 @@ async function send({ fleet, signal }: OpsContext, application: string, values: 
 
 /** Stores values that take effect only if a commit names their versions. @throws FleetApiError */
 export async function stageSecrets(context: OpsContext, application: string, values: SecretValues) {
-  const staged = await send(context, application, values)
+  const staged = await retryUpload(context, () => send(context, application, values))
   return staged.length === 0 ? undefined : staged.map(({ name, version }) => ({ name, version }))
 }
 

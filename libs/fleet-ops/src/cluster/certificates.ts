@@ -1,7 +1,7 @@
 /** Operations on the cluster's CA: finding machines by their certificates, revoking, renewing and rotating. */
 import { type FleetAuthority, type FleetCertificate, isTransientError } from '@cluster/fleet-api/browser'
 import { ok, type Result } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { assert } from '@cluster/prelude/internal'
 import type { OpsContext } from '../context.ts'
 import { poll, runOperation } from '../wait/poll.ts'
 import { findMachine, findMachines } from './find-machine.ts'
@@ -13,17 +13,18 @@ export type CertifiedMachines = { readonly certificates: readonly FleetCertifica
 
 /** Repeats an idempotent request that fleetd could not serve, as while the members change their certificates. */
 async function retryWhileUnavailable<Value>(context: OpsContext, request: () => Promise<Value>): Promise<Value> {
-  const { clock = systemClock, signal } = context
-  const deadlineMs = clock.monotonicMs() + 20_000
-  for (;;) {
-    try {
-      return await request()
-    } catch (error) {
-      if (!isTransientError(error) || error.code === 'fleet-api/unreachable') throw error
-      if (clock.monotonicMs() > deadlineMs) throw error
-      await clock.sleep(1000, signal)
-    }
-  }
+  const polling = poll<Value>(context, {
+    async *attempt() {
+      yield await request()
+      return true
+    },
+    isRetryable: (error) => isTransientError(error) && error.code !== 'fleet-api/unreachable',
+    firstPauseMs: 1000,
+    outageMsMax: 20_000,
+  })
+  const reply = await polling.next()
+  assert(reply.done !== true, 'without a timeout, the poll ends only after a reply')
+  return reply.value
 }
 
 /** Lists the certificates with their machines. It retries for 20 s while members change theirs. @throws FleetApiError */

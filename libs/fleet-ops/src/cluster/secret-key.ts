@@ -18,6 +18,7 @@ export async function* waitForReencryption(
 ): AsyncGenerator<number, number> {
   let left = Infinity
   let best = { left, atMs: 0 }
+  let lastError: unknown
   yield* poll<number>(context, {
     async *attempt(elapsedMs) {
       const { secrets } = await context.fleet.listSecrets(context.signal)
@@ -27,11 +28,15 @@ export async function* waitForReencryption(
       yield left
       return false
     },
-    // Without a first answer, there is no number to return at the timeout.
-    isRetryable: (error) => left !== Infinity && isTransientError(error),
+    isRetryable(error) {
+      lastError = error
+      return isTransientError(error)
+    },
     firstPauseMs: 250,
     pauseMsMax: 250,
     timeoutMs,
   })
+  // Without a first answer, there is no number to return at the timeout.
+  if (left === Infinity) throw lastError
   return left
 }
