@@ -33,6 +33,14 @@ it('predicts that a reboot waits while another member of the store is down', asy
   expect(await faulty.cluster.client.listReboots()).toMatchObject([{ waitsFor: { kind: 'store-member-unhealthy' } }])
 })
 
+it('predicts no wait for the reboot of the machine whose own member is down', async () => {
+  await using faulty = await openFaultyCluster()
+  Object.assign(faulty.members[2] ?? {}, { isBroken: true })
+  const waits = async (name: string): Promise<boolean> =>
+    JSON.parse((await faulty.fleetctlOn(0, ['reboot', '--dry-run', '--json', name])).stdout).expected.waitsForStore
+  expect([await waits('m2'), await waits('m3')]).toEqual([true, false])
+})
+
 it('shows why a reboot waits, and its remedy reboots the machine', async () => {
   await using faulty = await openFaultyCluster()
   const pinned = service('[X-Fleet]', `MachineID=${testMachineId(3)}`, 'MaxUnavailable=1')

@@ -84,6 +84,7 @@ export {
 export { changedSources, foreignUnitRefusals, sharedResourceRefusals, unitsThatRestart } from './plan.ts'
 export { activeRecords } from './planner/plan-application.ts'
 export { isSlotOf, rebootQueue, rebootSlotStates, rebootSources } from './reboot/reboot.ts'
+export { storeObjection } from './reboot/store-health.ts'
 export { currentOrNextWindow } from './reboot/window.ts'
 export { createPredecessorFinder, homeUnitOf, isHomeUnit } from './renames.ts'
 export { type FileSet, fileSetDirectory, isLargeFile, type LargeFileEntry, revisionLimits } from './revision.ts'

@@ -1,6 +1,8 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
 import { canAcknowledge } from '@cluster/fleet-api/browser'
+import { storeObjection } from '@cluster/rollout/internal'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
+import { findStoreMembers } from '../cluster/store-members.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'
 import { isQuorumLost, storeEffect } from './losses.ts'
@@ -8,7 +10,7 @@ import { predictMoves } from './predict-moves.ts'
 
 /**
  * `down`: the units that cannot leave, and are down while their machine reboots. `jobs`: those that are running there. `store`: the worst effect on it.
- * `waitsForStore`: the leader gives no slot while a member of the store is down. Only the first `drainsMax` machines are drained, because each costs a pass over all units.
+ * `waitsForStore`: the leader gives no slot while another member of the store is down. Only the first `drainsMax` machines are drained, because each costs a pass over all units.
  */
 export function predictReboots(
   cluster: ClusterMirror,
@@ -18,9 +20,8 @@ export function predictReboots(
   const drains = machineIds.slice(0, drainsMax).map((id) => predictMoves(cluster, { drained: [id], isForced }))
   const stores = machineIds.flatMap((id) => storeEffect(cluster, [id]) ?? [])
   const store = stores.find(isQuorumLost) ?? stores[0]
-  const isDegraded = typeof cluster.store === 'object' && !cluster.store.members.every(canAcknowledge)
   return {
-    waitsForStore: isDegraded && (!isForced || isQuorumLost(store)),
+    waitsForStore: waitsForStore(cluster, machineIds, isForced),
     moves: drains.flatMap(({ moves }) => moves),
     held: drains.flatMap(({ held }) => held),
     down: drains.flatMap(({ unplaced }) => unplaced.map(({ unit }) => unit)).sort(compareNames),
@@ -29,4 +30,19 @@ export function predictReboots(
       .map(({ name: unit, machineId: machine }) => ({ kind: 'job' as const, unit, machine, isEnded: isForced })),
     store,
   }
+}
+
+/** Asks the leader's rule about each machine, for the time when no other one holds a slot. */
+function waitsForStore({ store, knownMachines }: ClusterMirror, machineIds: readonly string[], isForced: boolean) {
+  if (typeof store !== 'object' || store.members.every(canAcknowledge)) return false
+  return machineIds.some((machine) => {
+    const own = findStoreMembers(machine, store, knownMachines)
+    const members = store.members.map((member) => ({
+      name: member.name,
+      machines: own.includes(member) ? [machine] : [],
+      votes: member.votes,
+      isHealthy: canAcknowledge(member),
+    }))
+    return storeObjection(members, { machine, holders: [], isForced }) !== undefined
+  })
 }
