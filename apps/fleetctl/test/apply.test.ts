@@ -283,6 +283,7 @@ describe('apply', () => {
       { exit: 0, stdout: expect.stringContaining('to continue: fleetctl promote shop/') },
       ['web@1 second', 'web@2 web'],
     ])
+    expect((await type(world, 'diff shop/')).stdout).toContain('Revision 2 is paused after its canary')
     expect([(await type(world, 'promote --yes shop/')).exit, running(world)]).toEqual([
       0,
       ['web@1 second', 'web@2 second'],

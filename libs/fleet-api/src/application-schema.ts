@@ -235,6 +235,8 @@ export const plan = wireObject({
   uploads: v.optional(v.array(v.object({ path: text, sha256: text, sizeBytes: count }))),
   /** Of a rollback: the secrets that have changed since the revision that it returns to, and keep their present value. */
   keptSecrets: optionalTexts,
+  /** The revision `basedOn` is paused after its canary, and waits for `promote`. */
+  isPaused: flag,
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
   refusals: v.array(

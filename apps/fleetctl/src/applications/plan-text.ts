@@ -18,7 +18,14 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
-  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderUploads(plan)}${renderKeptSecrets(plan)}${renderVersionRaise(plan)}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderPause(plan)}${renderUploads(plan)}${renderKeptSecrets(plan)}${renderVersionRaise(plan)}`
+}
+
+function renderPause({ application, basedOn, revision, isPaused }: ApplicationPlan): string {
+  if (!isPaused) return ''
+  const next =
+    revision === basedOn ? `to continue: fleetctl promote ${application}/` : `revision ${revision} replaces it`
+  return `Revision ${basedOn} is paused after its canary; ${next}\n`
 }
 
 function renderUploads({ uploads }: ApplicationPlan): string {

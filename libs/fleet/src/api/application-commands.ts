@@ -554,6 +554,7 @@ function toReply({ stored, view, proposal, plan, features, uploads, images }: Pl
     uploads,
     images,
     keptSecrets: proposal.keptSecrets,
+    isPaused: stored.application?.state === 'paused' || undefined,
     versionRaise: planVersionRaise(view, features),
   }
 }
