@@ -18,6 +18,7 @@ import {
   createStartOutcomeChecker,
   findUnitsStillToMove,
   isMoveUnderWay,
+  isStopInForce,
   judgeRebalanceMove,
   judgeReboot,
   stepWaitsOf,
@@ -135,7 +136,7 @@ export function replaced(name: string, hash: string): EffectCheck {
 
 export const stopped = (before: Cluster, name: string, order: string | undefined): EffectCheck =>
   whileInForce(
-    ({ units }) => units.get(name)?.targetState !== 'launched',
+    ({ units }) => isStopInForce('loaded', units.get(name)?.targetState),
     ({ units, states, upMachines }, { elapsedMs }) => {
       const unit = units.get(name)
       const own = states.get(name) ?? []

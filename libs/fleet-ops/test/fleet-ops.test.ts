@@ -135,6 +135,16 @@ describe('start', () => {
   })
 })
 
+it('stop rejects when another client starts the unit again', async () => {
+  const { cluster, fleet, wait } = await setUp()
+  await wait(fleet.start('web', service('/bin/web')))
+  for (const { systemd } of cluster.machines) systemd.slowStop('web.service')
+  const stopping = expect(fleet.stop('web')).rejects.toMatchObject({ code: 'fleet-ops/withdrawn' })
+  await cluster.clock.advance(500)
+  await wait(cluster.client.setTargetState('web.service', 'launched'))
+  await wait(stopping)
+})
+
 it('stop resolves when the unit has stopped, and again when there is nothing to stop', async () => {
   const { cluster, fleet, wait } = await setUp()
   await wait(fleet.start('web', service('/bin/web')))

@@ -11,7 +11,7 @@ import type { OperationEvents, StopEvent } from '../events.ts'
 import { createThrottledPlacementQuery, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
 import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
 import { isActiveOrChanging, type UnitWithStates } from '../wait/unit-status.ts'
-import { createWithdrawalCheck } from '../wait/withdrawal.ts'
+import { createWithdrawalCheck, isStopInForce } from '../wait/withdrawal.ts'
 
 /** The options of `stopUnits`. */
 export type StopOptions = {
@@ -137,7 +137,7 @@ async function* waitForStop(
       const { currentState, machineId, targetState = 'inactive' } = status.unit ?? {}
       const outcome = checkStopOutcome(expected, status, elapsedMs)
       if (outcome === undefined) {
-        if (isWithdrawn(targetState === expected.targetState || targetState === 'inactive', elapsedMs)) {
+        if (isWithdrawn(isStopInForce(expected.targetState, targetState), elapsedMs)) {
           ends.set(unit, 'withdrawn')
           return { isDone: true, events: [{ kind: 'stop-withdrawn', unit, targetState }] }
         }

@@ -14,3 +14,7 @@ export function createWithdrawalCheck(): (isInForce: boolean, elapsedMs: number)
     return !isInForce && (wasInForce || elapsedMs >= staleTargetMsMax)
   }
 }
+
+/** Whether a unit's target state still asks for a stop or an unload. An unload, or the unit's removal, includes a stop. */
+export const isStopInForce = (requested: string, targetState = 'inactive'): boolean =>
+  targetState === requested || targetState === 'inactive'
