@@ -41,7 +41,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
   },
   host: {
     machineId: async () => (await computer()).readOwnMachineId(),
-    bootId: async () => (await computer()).readOwnBootId(),
+    bootId: async () => (await import('./machines/host-units.ts')).readBootId().catch(() => ''),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     openTerminal: async () => (await import('./machines/local-terminal.ts')).openLocalTerminal(),

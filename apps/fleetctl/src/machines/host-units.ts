@@ -1,2 +1,2 @@
-/** A separate module that is imported lazily, so that only `fleetctl adopt` loads these systemd functions. */
-export { readHostUnits, takeOverHostUnit } from '@cluster/systemd'
+/** A separate module that is imported lazily, so that only `fleetctl adopt` and `reboot` load these systemd functions. */
+export { readBootId, readHostUnits, takeOverHostUnit } from '@cluster/systemd'

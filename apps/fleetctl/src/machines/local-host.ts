@@ -50,6 +50,3 @@ export function mapSupervisorDirsByMachine(folders: readonly string[]): Readonly
   const entries = folders.map((folder) => [readMachineId(folder) ?? '', folder] as const)
   return new Map(entries.filter(([id]) => id !== ''))
 }
-
-export const readOwnBootId = (): string =>
-  tryOrUndefined(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'))?.replaceAll(/[-\n]/g, '') ?? ''
