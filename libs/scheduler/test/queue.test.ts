@@ -17,6 +17,7 @@ import {
   withConstraints,
 } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
+import { createRequirementsInterner } from '../src/indexes/shape.ts'
 
 const runner = (id: string, slots = 1, metadata = {}): Machine => ({ id, metadata, capacity: { slots } })
 const job = (name: string, priority = 0, spec: UnitRequirementsSpec = {}, machine?: string): Unit =>
@@ -170,6 +171,15 @@ describe('maxPer', () => {
   ])('judges an instance that differs from the one before it in $differs by its own limits', ({ next, machine }) => {
     const units = [replica(1, 'a1'), replica(2), job('db@3', 0, { maxPer: { rack: 1 }, ...next })]
     expect(placesOf({ machines: machines.slice(0, 2), units })['db@3']).toBe(machine)
+  })
+
+  it('spreads an instance by its own first key, although the one before it has the same limits in another order', () => {
+    const interner = createRequirementsInterner(false, [])
+    const firstKeys = [
+      { rack: 1, zone: 2 },
+      { zone: 2, rack: 1 },
+    ].map((maxPer) => interner.acquire(job('db@1', 0, { maxPer }), () => undefined, []).maxPer?.limits[0]?.key)
+    expect(firstKeys).toEqual(['rack', 'zone'])
   })
 
   it('takes the end of a name for a suffix only if it is the type of a unit', () => {

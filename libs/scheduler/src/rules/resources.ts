@@ -49,10 +49,6 @@ export function hardNeeds(needs: Amounts | undefined, rankOnly: readonly string[
     const amount = addAmounts(0, needs[resource] ?? 0)
     if (amount > 0 && !rankOnly.includes(resource)) hard.push({ resource, amount })
   }
-  // For the usual two amounts, `sort` would take longer than all the rest.
-  const [first, second] = hard
-  if (first === undefined || second === undefined) return hard
-  if (hard.length === 2) return byResource(first, second) < 0 ? hard : [second, first]
   return hard.sort(byResource)
 }
 

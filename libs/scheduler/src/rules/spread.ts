@@ -8,7 +8,6 @@ const suffixes = new Set(fleetUnitTypes.map((type) => `.${type}`))
 export const groupNameOf = ({ name, group }: Pick<Unit, 'name' | 'group'>): string | undefined => {
   const at = name.indexOf('@')
   if (group !== undefined || at < 0) return group
-  if (name.endsWith('.service')) return `${name.slice(0, at + 1)}.service`
   const suffix = name.slice(Math.max(at, name.lastIndexOf('.')))
   return name.slice(0, at + 1) + (suffixes.has(suffix) ? suffix : '')
 }
