@@ -222,10 +222,10 @@ export const agentUnitReportSchema = wireObject({
     'The ID of the last order that the agent took; job is of this order or later',
     optionalString,
   ),
-  isUnlaunched: withWireName(
-    'unlaunched',
+  isStoppedByTarget: withWireName(
+    'stoppedByTarget',
     v.optional(v.literal(true)),
-    'With a stop job and an order: no order keeps the unit stopped, so it starts once its target state is launched',
+    'The target state has stopped the unit, and not the last order. It starts again when its target state is launched',
   ),
   isOutdated: withWireName(
     'outdated',

@@ -190,7 +190,7 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
 
 /** `order` stays in the report, so it may be an old restart of a unit that its target state has stopped since. */
 const isStoppedByOrder = (report: State['report']): boolean =>
-  report?.job?.kind === 'stop' && report.order !== undefined && !report.isUnlaunched
+  report?.job?.kind === 'stop' && report.order !== undefined && !report.isStoppedByTarget
 
 const isSkipped = (report: State['report']): boolean =>
   report?.reason?.kind === 'condition' || report?.start?.outcome === 'skipped'

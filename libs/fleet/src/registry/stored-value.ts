@@ -137,7 +137,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
     isInspecting: report.isInspecting,
-    isUnlaunched: report.isUnlaunched,
+    isStoppedByTarget: report.isStoppedByTarget,
     isOutdated: report.isOutdated,
     machineText: lineOf(report.machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),

@@ -17,7 +17,7 @@ it.each<[string, AgentUnitReport, Run['status']]>([
   ['inactive', because('stopped'), 'stopped'],
   ['inactive', { reason: { kind: 'stopped', text: '', about: 'db.service' } }, 'unready'],
   ['inactive', { ...stopJob, order: '1' }, 'stopped'],
-  ['inactive', { ...stopJob, order: '1', isUnlaunched: true }, 'unready'],
+  ['inactive', { ...stopJob, order: '1', isStoppedByTarget: true }, 'unready'],
   ['inactive', stopJob, 'unready'],
   ['inactive', { start: { status: 'succeeded', outcome: 'ended' } }, 'succeeded'],
   ['failed', { start: { status: 'succeeded', outcome: 'ended' }, ...because('exited') }, 'failed'],
