@@ -305,14 +305,17 @@ it('all clients know that a spare cannot have the only machine that a waiting mo
   })
 })
 
-it('all clients know that a conflict evicts a unit and its companion without regard to a budget', async () => {
+it.each([
+  ['Conflicts=web@*.service', []],
+  ['Port=8080', ['Port=8080']],
+])('all clients know that %s evicts a unit and its companion without regard to a budget', async (line, more) => {
   await using clients = await openFourClients({ machines: 4, members: 0, hasBrake: true })
-  const web = ['MaxUnavailable=1', 'MaxSurge=0']
+  const web = ['MaxUnavailable=1', 'MaxSurge=0', ...more]
   await deploy(clients, { web, hasSidecar: true, hasCrashLoop: true, plain: [] })
   const text = service('[X-Fleet]', 'Sticky=yes', 'MachineMetadata=zone=z1 disk=ssd')
   await clients.api.putUnit('u0.service', { text, targetState: 'launched' })
   await clients.pass(4)
-  const { moves, held } = await checkWhatIf(clients, 'edit', 'u0', 'Conflicts=web@*.service')
+  const { moves, held } = await checkWhatIf(clients, 'edit', 'u0', line)
   expect([moves.map(({ unit }) => unit).sort(), held]).toEqual([['side@2.service', 'web@2.service'], []])
 })
 

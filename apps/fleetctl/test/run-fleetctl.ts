@@ -20,7 +20,7 @@ export type Computer = {
   readonly programs: string[][]
   runProgram: (argv: readonly string[], signal: AbortSignal) => Promise<number> | number | undefined
   machineId: string | undefined
-  /** Of this computer's systemd. */
+  /** The units of this computer's systemd. */
   readonly ownUnits: HostUnit[]
   /** Folders of process managers on this computer, by machine ID, and what they have logged. */
   readonly processMachines: Map<string, string>

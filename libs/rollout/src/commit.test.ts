@@ -322,6 +322,16 @@ describe('a rollback of units with data', () => {
   })
 })
 
+it('a rollback leaves a restart that has failed on probation, also after apply --retry', () => {
+  const shop = createShop()
+  shop.deploy(content(web(1)))
+  for (const options of [{ isRestart: true }, { isRetry: true }]) {
+    shop.commit(shop.propose(content(web(1)), options).proposal)
+    shop.end('done', { outcome: 'done', failure })
+    expect(shop.rollback(1).cause).toMatchObject({ kind: 'rollback', to: 1 })
+  }
+})
+
 describe('an application with a good revision', () => {
   function deployed(...groups: RevisionGroup[]) {
     const shop = createShop()

@@ -67,7 +67,7 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     if (!destinations.has(unit) && !run.attempt.newlyUnplaced.includes(unit)) unplaced.push({ unit, stays: true })
 
   const inConflict = findBudgetedUnitsInConflict(cluster, run.attempt)
-  const needsStep = (unit: string): boolean =>
+  const movesInStep = (unit: string): boolean =>
     budgetedCompanions(cluster, unit).some(({ name }) => !inConflict.has(name))
   const moves: PredictedMove[] = []
   const held: HeldMove[] = []
@@ -80,7 +80,7 @@ export function predictMoves(cluster: ClusterMirror, scenario: WhatIfScenario): 
     const isPlanned = cluster.machines.has(from) && !lost.includes(from)
     if (outage) held.push({ ...move, by: { kind: outage } })
     else if (brake !== undefined && unplanned.includes(from)) held.push({ ...ofLoss, by: { kind: 'brake' } })
-    else if (!isPlanned || !needsStep(unit)) moves.push(ofLoss)
+    else if (!isPlanned || !movesInStep(unit)) moves.push(ofLoss)
     else stepped.push(run.stepOf(unit)?.to === undefined ? { ...move, dependsOn: 'steps' } : move)
   }
   const budgetOf =
