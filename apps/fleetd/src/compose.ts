@@ -140,10 +140,6 @@ async function startFleetd(
   )
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
-  if (isAgent && splitApiPrefix(config.etcdServers).api === 'v3')
-    log.warn('this agent uses the v3 API, but a fleetd with store_dir keeps its cluster in the v2 keys', {
-      hint: 'to join such a cluster, remove v3+ from etcd_servers',
-    })
   // First, because the CA forgets that the store is a restored one.
   const historyPorts = await history?.attach(store)
   const certified = await trust?.attach(store)

@@ -44,7 +44,7 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
 /** How long the store may take to open before fleetd looks for a reason, and how often it looks again. */
 const explainEveryMs = 3000
 
-/** Agents may write through v3 but may not compact, so the store does. Kubernetes keeps its history as long. */
+/** The history of v3 shares its quota with the registry, so the store compacts it. Kubernetes keeps its history as long. */
 const v3RetentionMs = 300_000
 
 /**

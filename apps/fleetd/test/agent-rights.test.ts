@@ -1,18 +1,9 @@
-/** An agent's certificate has the same limits in both APIs of the store, and our daemons need no more in v3. */
+/** What the store lets the certificate of an agent do, through real clients. */
 import { request } from 'node:https'
-import { createFlannel, createMemorySubnetFile } from '@cluster/flannel'
+import { text } from 'node:stream/consumers'
 import { type Kv, type PutOptions, toRevision } from '@cluster/kv'
-import { isClusterError, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
-import { createFakeSystemd, startTestDaemon } from '@cluster/testing'
-import { createModelKernel } from '@cluster/testing/model-kernel'
-import {
-  createApiRequest,
-  parseUnitOptions,
-  readApiResponse,
-  sleepServiceText,
-} from '@cluster/testing/support/api-cluster'
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
+import { isClusterError } from '@cluster/prelude'
+import { afterAll, describe, expect, it } from 'vitest'
 import { agentAddress, agentId, fleet, memberId, openAgentStore, overlay } from './agent-store.ts'
 
 const network = JSON.stringify({ Network: '10.5.0.0/16', Backend: { Type: 'vxlan' } })
@@ -23,15 +14,11 @@ const refreshing = (ttlSeconds: number): PutOptions => ({
   isRefresh: true,
   onlyIf: { kind: 'value', value: '{}' },
 })
-const patiently = { timeout: 20_000 }
 
-describe('both APIs give an agent the same verdict', async () => {
+describe('the verdict on a request of an agent', async () => {
   const store = await openAgentStore()
   afterAll(() => store[Symbol.asyncDispose]())
-  const apis = (['v2', 'v3'] as const).map((api) => ({
-    member: store.connect('member', api),
-    agent: store.connect('agent', api),
-  }))
+  const [member, agent] = [store.connect('member'), store.connect('agent')]
   const existing = {
     [`${overlay}/config`]: network,
     [`${fleet}/job/here.service/object`]: '{}',
@@ -42,7 +29,7 @@ describe('both APIs give an agent the same verdict', async () => {
     [subnet(1)]: lease(agentAddress, memberId),
     [subnet(2)]: lease(agentAddress),
   }
-  for (const { member } of apis) for (const [key, value] of Object.entries(existing)) await member.put(key, value)
+  for (const [key, value] of Object.entries(existing)) await member.put(key, value)
 
   type Action = (kv: Kv) => Promise<{ readonly ok: boolean }>
   const put =
@@ -113,8 +100,7 @@ describe('both APIs give an agent the same verdict', async () => {
     ['the end of a shared directory', 'denied', (kv) => kv.deletePrefix('/services/web').then(() => ({ ok: true }))],
     ['any other key', 'denied', put('/app/a', 'x')],
   ])('%s: %s', async (_, verdict, act) => {
-    const verdicts = apis.map(({ agent }) => verdictOf(act(agent)))
-    expect(await Promise.all(verdicts)).toEqual([verdict, verdict])
+    expect(await verdictOf(act(agent))).toBe(verdict)
   })
 
   it.each([
@@ -124,15 +110,15 @@ describe('both APIs give an agent the same verdict', async () => {
     [`${fleet}-authority`, 'denied'],
     ['/_coreos.com', 'denied'],
   ])('a listing of %s: %s', async (key, verdict) => {
-    for (const { agent } of apis) expect(await verdictOf(agent.range(key).then(() => ({ ok: true })))).toBe(verdict)
+    expect(await verdictOf(agent.range(key).then(() => ({ ok: true })))).toBe(verdict)
   })
 
-  it('and audit a refusal', async () => {
-    for (const { agent } of apis) await verdictOf(agent.delete('/audited'))
-    expect(store.refusals).toEqual(expect.arrayContaining(['/v2/keys/audited', '/v3/keys/audited']))
+  it('is audited if it is a refusal', async () => {
+    await verdictOf(agent.delete('/audited'))
+    expect(store.refusals).toEqual(expect.arrayContaining(['/v2/keys/audited']))
   })
 
-  it('also with a password, while auth is disabled', async () => {
+  it('is the same with a password, while auth is disabled', async () => {
     const answered = new Promise((resolve, reject) =>
       request(`${store.url}/v2/keys/app`, { ...store.tls.agent, method: 'PUT', auth: 'root:any' }, (answer) =>
         resolve(answer.resume().statusCode),
@@ -143,32 +129,59 @@ describe('both APIs give an agent the same verdict', async () => {
     expect(await answered).toBe(401)
   })
 
-  it('and write its own ID into its subnet lease', async () => {
-    for (const { member } of apis)
-      expect(JSON.parse((await member.get(subnet(4)))?.value ?? '').MachineID).toBe(agentId)
+  it('writes its own ID into its subnet lease', async () => {
+    expect(JSON.parse((await member.get(subnet(4)))?.value ?? '').MachineID).toBe(agentId)
   })
 
-  it('and end its shared keys at the same size', async () => {
-    const fill = async (kv: Kv): Promise<number> => {
-      let count = 0
-      while (count < 100 && (await verdictOf(kv.put(`/services/${count}`, 'x'.repeat(16_384)))) === 'done') count++
-      return count
-    }
-    expect(await Promise.all(apis.map(({ agent }) => fill(agent)))).toEqual([62, 62])
+  it('limits the size of its shared keys', async () => {
+    let count = 0
+    while (count < 100 && (await verdictOf(agent.put(`/services/${count}`, 'x'.repeat(16_384)))) === 'done') count++
+    expect(count).toBe(62)
   })
+})
+
+describe('a write of the v3 API', async () => {
+  const store = await openAgentStore()
+  afterAll(() => store[Symbol.asyncDispose]())
+  const refusal = 'a client with limited rights may use only the v2 API'
+  // In v2, the agent may write this key.
+  const sharedKey = '/services/web'
+  const key = btoa(sharedKey)
+  const post = (role: 'member' | 'agent', path: string, body: object): Promise<string> =>
+    new Promise((resolve, reject) =>
+      request(`${store.url}/v3/${path}`, { ...store.tls[role], method: 'POST' }, (answer) => resolve(text(answer)))
+        .on('error', reject)
+        .end(JSON.stringify(body)),
+    )
 
   it.each([
-    [`${fleet}/cordon/${agentId}`, 200],
-    [`${fleet}/cordon/${memberId}`, 403],
-  ])('also through the JSON gateway: %s', async (key, status) => {
-    const answered = new Promise((resolve, reject) =>
-      request(`${store.url}/v3/kv/put`, { ...store.tls.agent, method: 'POST' }, (answer) =>
-        resolve(answer.resume().statusCode),
-      )
-        .on('error', reject)
-        .end(JSON.stringify({ key: btoa(key) })),
-    )
-    expect(await answered).toBe(status)
+    ['kv/put', { key }],
+    ['kv/deleterange', { key }],
+    ['kv/txn', { failure: [{ requestTxn: { success: [{ requestPut: { key } }] } }] }],
+    ['kv/compaction', { revision: 1 }],
+    ['lease/grant', { ID: 1, TTL: 60 }],
+    ['lease/keepalive', { ID: 1 }],
+    ['lease/revoke', { ID: 1 }],
+    ['lock/lock', { name: key }],
+    ['lock/unlock', { key }],
+    ['election/campaign', { name: btoa('election') }],
+  ])('through the JSON gateway is refused to an agent, and audited: %s', async (path, body) => {
+    const [index, audited] = [store.logIndex(), store.refusals.length]
+    expect(await post('agent', path, body)).toContain(refusal)
+    expect([store.refusals.slice(audited), store.logIndex()]).toEqual([['/v3'], index])
+    expect(await post('member', path, body)).not.toContain('error')
+  })
+
+  it('through gRPC is refused to an agent', async () => {
+    const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]
+    await member.put(sharedKey, 'member')
+    const writes = [
+      agent.put(sharedKey, 'agent'),
+      agent.put(sharedKey, 'agent', { ttlSeconds: 60 }),
+      agent.delete(sharedKey),
+    ]
+    expect(await Promise.all(writes.map(verdictOf))).toEqual(['denied', 'denied', 'denied'])
+    expect(await member.get(sharedKey)).toMatchObject({ value: 'member' })
   })
 })
 
@@ -178,50 +191,28 @@ const verdictOf = (write: Promise<{ readonly ok: boolean }>): Promise<string> =>
     (error: unknown) => (isClusterError(error, 'kv/refused') ? 'denied' : Promise.reject(error)),
   )
 
-it('the quota of v3 counts what was written before the first request of an agent', async () => {
+it('heartbeats append nothing to the log, and notice a change of the key', async () => {
   await using store = await openAgentStore()
-  const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]
-  await member.put(`${overlay}/config`, network)
-  for (const number of [1, 2, 3, 4]) await member.put(subnet(number), lease(agentAddress, agentId))
-  const take = () =>
-    verdictOf(agent.put(subnet(5), lease(agentAddress), { ttlSeconds: 60, onlyIf: { kind: 'absent' } }))
-  expect(await take()).toBe('denied')
-  await member.delete(subnet(1))
-  await expect.poll(take).toBe('done')
+  const [member, agent] = [store.connect('member'), store.connect('agent')]
+  const key = `${fleet}/job/here.service/job-state`
+  const refresh = () =>
+    verdictOf(agent.put(key, agentId, { ttlSeconds: 100, isRefresh: true, onlyIf: { kind: 'value', value: agentId } }))
+  await member.put(`${fleet}/job/here.service/object`, '{}')
+  await member.put(`${fleet}/job/here.service/target`, agentId)
+  await agent.put(key, agentId, { ttlSeconds: 100, isLeased: true })
+  const index = store.logIndex()
+  expect([await refresh(), await refresh(), await refresh(), store.logIndex()]).toEqual(['done', 'done', 'done', index])
+  expect((await member.get(key))?.ttlSeconds).toSatisfy((seconds: number) => seconds > 0 && seconds <= 100)
+  await member.put(key, agentId, { ttlSeconds: 100 })
+  expect([await refresh(), await refresh()]).toEqual(['done', 'done'])
+  await member.delete(key)
+  expect(await refresh()).toBe('conflict')
+  expect(store.refusals).not.toContain(`/v2/keys${key}`)
 })
-
-it.each(['v2', 'v3'] as const)(
-  '%s: heartbeats append nothing to the log, and notice a change of the key',
-  async (api) => {
-    await using store = await openAgentStore()
-    const [member, agent] = [store.connect('member', api), store.connect('agent', api)]
-    const key = `${fleet}/job/here.service/job-state`
-    const refresh = () =>
-      verdictOf(
-        agent.put(key, agentId, { ttlSeconds: 100, isRefresh: true, onlyIf: { kind: 'value', value: agentId } }),
-      )
-    await member.put(`${fleet}/job/here.service/object`, '{}')
-    await member.put(`${fleet}/job/here.service/target`, agentId)
-    await agent.put(key, agentId, { ttlSeconds: 100, isLeased: true })
-    const index = store.logIndex()
-    expect([await refresh(), await refresh(), await refresh(), store.logIndex()]).toEqual([
-      'done',
-      'done',
-      'done',
-      index,
-    ])
-    expect((await member.get(key))?.ttlSeconds).toSatisfy((seconds: number) => seconds > 0 && seconds <= 100)
-    await member.put(key, agentId, { ttlSeconds: 100 })
-    expect([await refresh(), await refresh()]).toEqual(['done', 'done'])
-    await member.delete(key)
-    expect(await refresh()).toBe('conflict')
-    expect(store.refusals).not.toContain(`/${api}/keys${key}`)
-  },
-)
 
 it('a refresh with a stale revision appends nothing to the log, also for a key that the agent may only read', async () => {
   await using store = await openAgentStore()
-  const [member, agent] = [store.connect('member', 'v2'), store.connect('agent', 'v2')]
+  const [member, agent] = [store.connect('member'), store.connect('agent')]
   const [key, missing] = [`${fleet}/job/a.service/target`, `${fleet}/job/b.service/target`]
   const [first, second] = [await member.put(key, 'other'), await member.put(key, 'other')]
   const refresh = (at: string, written: typeof first) => {
@@ -234,92 +225,9 @@ it('a refresh with a stale revision appends nothing to the log, also for a key t
   expect(store.logIndex()).toBe(index)
 })
 
-it('a reply to a request for a log expires, and the keys that shared its lease stay', async () => {
+it("an agent cannot give a lease another machine's hardware address", async () => {
   await using store = await openAgentStore()
-  const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]
-  const [presence, reply] = [`${fleet}/machines/${agentId}/object`, `${fleet}-answers/asked`]
-  const refresh = () => agent.put(presence, '{}', refreshing(4))
-  await member.put(`${fleet}/log/${agentId}/asked`, '{}')
-  await agent.put(presence, '{}', { ttlSeconds: 4 })
-  await agent.put(reply, '{}', { ttlSeconds: 4 })
-  await expect.poll(() => refresh().then(() => member.get(reply)), { ...patiently, interval: 300 }).toBeUndefined()
-  // The key was never created again.
-  expect(await member.get(presence)).toMatchObject({ createdRevision: 3 })
-})
-
-it('fleetd and flanneld run on v3 with the certificate of an agent', async () => {
-  await using store = await openAgentStore()
-  const [member, agent] = [store.connect('member', 'v3'), store.connect('agent', 'v3')]
-  const systemd = createFakeSystemd()
-  const start = async (id: string, kv: Kv, units: typeof systemd) =>
-    await startTestDaemon({
-      kv,
-      units: units.open(),
-      clock: systemClock,
-      machine: { id },
-      config: { isAgent: id === agentId },
-      readLog: async function* ({ unit }) {
-        yield { timeMs: 1, message: `hello from ${id}`, unit, pid: 1 }
-      },
-    })
-  const [leader, worker] = [await start(memberId, member, createFakeSystemd()), await start(agentId, agent, systemd)]
-  const ask = async (method: string, path: string, body?: object) =>
-    await readApiResponse(await leader.fleet.api(createApiRequest(method, `/fleet/v1/${path}`, body)))
-  const stored = async (key: string) => (await member.get(`${fleet}/${key}`))?.value
-
-  await member.put(`${overlay}/config`, network)
-  await member.put(subnet(1), lease(agentAddress, 'predecessor'), { ttlSeconds: 3600 })
-  const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
-  const initial = {
-    links: [eth0],
-    addresses: [{ device: 'eth0', address: `${agentAddress}/24` }],
-    routes: [],
-    neighbours: [],
-    forwarding: [],
-  }
-  const flannel = createFlannel({
-    kv: store.connect('agent', 'v3'),
-    prefix: overlay,
-    kernel: createModelKernel({ initial }),
-    subnetFile: createMemorySubnetFile(),
-    findExternal: async () => ({ device: 'eth0', mtu: 1500, interfaceAddress: agentAddress, publicIp: agentAddress }),
-    clock: systemClock,
-    random: seededRandom(1),
-    log: silentLogger,
-    meter: silentMeter,
-  })
-  const stopping = new AbortController()
-  onTestFinished(() => stopping.abort())
-  const running = flannel.run(stopping.signal)
-  await expect.poll(() => flannel.status().ready, patiently).toBe(true)
-  const { entries } = await member.range(`${overlay}/subnets`)
-  expect(entries.map(({ value }) => JSON.parse(value).MachineID).sort()).toEqual([agentId, 'predecessor'])
-
-  await expect.poll(() => leader.fleet.isServing() && worker.fleet.isServing(), patiently).toBe(true)
-  for (const [unit, ...more] of [['web.service'], ['job.service'], ['one.service', 'AtMostOne=true']]) {
-    const options = parseUnitOptions(sleepServiceText(`MachineID=${agentId}`, ...more))
-    await ask('PUT', `units/${unit}`, { options, desiredState: 'launched' })
-  }
-  await expect.poll(() => systemd.upNames().length, patiently).toBe(3)
-  await expect.poll(() => stored('job/web.service/job-state'), patiently).toBe(agentId)
-  expect((await ask('GET', 'units/web.service/log')).text).toContain(`hello from ${agentId}`)
-  systemd.finish('job.service')
-  await expect.poll(() => stored('job/job.service/ended'), patiently).toContain(agentId)
-  await ask('DELETE', 'units/web.service')
-  await expect.poll(() => stored(`states/web.service/${agentId}`), patiently).toBeUndefined()
-
-  stopping.abort()
-  await Promise.all([running, worker.close()])
-  await leader.close()
-  // Each client finds out once that it may not read the ancestors of a key.
-  expect(new Set(store.refusals)).toEqual(
-    new Set(['/v3/keys/_coreos.com', '/v3/keys/coreos.com', `/v3/keys${subnet(1)}`]),
-  )
-}, 60_000)
-
-it.each(['v2', 'v3'] as const)("an agent cannot give a lease another machine's hardware address: %s", async (api) => {
-  await using store = await openAgentStore()
-  const [member, agent] = [store.connect('member', api), store.connect('agent', api)]
+  const [member, agent] = [store.connect('member'), store.connect('agent')]
   const vxlan = (address: string, data: object, owner?: string): string =>
     JSON.stringify({ PublicIP: address, BackendType: 'vxlan', BackendData: data, MachineID: owner })
   const write = async (number: number, data: object) => {

@@ -45,7 +45,7 @@ export async function openAgentStore() {
     tls,
     refusals,
     logIndex: () => store.dump().index,
-    connect(role: keyof typeof tls, api: 'v2' | 'v3') {
+    connect(role: keyof typeof tls, api: 'v2' | 'v3' = 'v2') {
       const kv = connectEtcd({ endpoints: [`${api}+${store.url}`], tls: tls[role], requestTimeoutMs: 20_000 })
       clients.push(kv)
       return kv

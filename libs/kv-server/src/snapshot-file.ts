@@ -32,7 +32,7 @@ export function* encodeSnapshotFile(
     const [summary, auth] = [{ revision: mvcc.revision, keys: mvcc.stats.keys }, createV3AuthReader(store)()]
     const bucketsWith = (tree: typeof sentTree): BucketEntries => ({
       ...toEtcdBuckets({ history, auth, index, term }),
-      ...(content === 'all' && toOwnBuckets(summary, tree, history.leases())),
+      ...(content === 'all' && toOwnBuckets(summary, tree)),
     })
     while (history.prepare() === 'more') yield noChunk
     const { metaPages, sizeBytes } = yield* measure(bucketsWith(measuredTree))

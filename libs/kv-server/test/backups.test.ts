@@ -100,10 +100,8 @@ describe('a snapshot of kvd', () => {
   function createStores(): StoresAtEntry {
     const stores = load(etcdSnapshot)
     stores.store.apply(setCommand('/1/key', 'v2'), at)
-    stores.mvcc.apply({ kind: 'lease-grant', id: -1n, ttlSeconds: 9, owner: 'agent' }, at)
     return stores
   }
-  const ownPartsOf = ({ store, mvcc }: StoresAtEntry) => [store.valueOf('/1/key'), mvcc.leases.get(-1n)?.owner]
 
   it('has the state of its first chunk, whatever is written and compacted until its last', () => {
     const stores = createStores()
@@ -122,7 +120,7 @@ describe('a snapshot of kvd', () => {
       return bytes
     })
     const loaded = load(Buffer.concat(chunks))
-    expect([digestOf(loaded), ...ownPartsOf(loaded)]).toEqual([expected, 'v2', 'agent'])
+    expect([digestOf(loaded), loaded.store.valueOf('/1/key')]).toEqual([expected, 'v2'])
     expect(stores.mvcc.reclaim()).not.toBe('blocked')
   })
 
@@ -130,7 +128,7 @@ describe('a snapshot of kvd', () => {
     const path = join(layDownFiles(), 'exported.db')
     writeEtcdSnapshot(path, createStores())
     using exported = openSnapshot(path)
-    expect(ownPartsOf(exported.load())).toEqual([undefined, undefined])
+    expect(exported.load().store.valueOf('/1/key')).toBeUndefined()
   })
 
   it('does not bring back its v2 keys after an etcd has served from it', () => {

@@ -1,7 +1,6 @@
 /** Authorizes the store requests of clients that have an agent certificate, with the rules and the quota of `@cluster/auth`. */
 import {
   type AgentAuthContext,
-  type AgentStorageQuota,
   type AgentStorePermission,
   authorizeAgentRequest,
   createAgentStorageQuota,
@@ -37,54 +36,15 @@ type StoreReader = {
   readonly valueAt: (key: ByteString) => ByteString | undefined
   readonly childrenAt: (key: ByteString) => readonly ByteString[] | undefined
   readonly memberUrls: () => readonly string[]
-} & (
-  | { readonly api: 'v2' }
-  | {
-      readonly api: 'v3'
-      readonly follow: (
-        directory: ByteString,
-        observe: (key: ByteString, value: ByteString | undefined) => void,
-      ) => void
-    }
-)
+}
 
 /** Returns the rule that denies a request, another value to store, or undefined to allow the request as it is. */
 type Authorize = (request: StoreRequest, store: StoreReader) => string | { readonly value: ByteString } | undefined
 
 /** Creates the store's authorization hook, which restricts only agents. */
 export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, clock, audit }: AgentAuthorizerOptions) {
-  const createQuota = () =>
-    createAgentStorageQuota(rights, { fleet: fleetPrefix, overlay: overlayPrefix, readLeaseOwner })
-  const quota = createQuota()
-  let v3Quota: AgentStorageQuota | undefined
+  const quota = createAgentStorageQuota(rights, { fleet: fleetPrefix, overlay: overlayPrefix, readLeaseOwner })
   const [fleet, overlay] = [byteStringOf(fleetPrefix), byteStringOf(overlayPrefix)]
-
-  /** The APIs have separate keys, and so separate quotas. Most clusters never use v3, so its keys are counted on demand. */
-  function quotaOf(store: StoreReader): AgentStorageQuota {
-    if (store.api === 'v2') return quota
-    if (v3Quota !== undefined) return v3Quota
-    v3Quota = createQuota()
-    const { directories, observe } = v3Quota
-    for (const directory of directories) {
-      store.follow(byteStringOf(directory), (key, value) =>
-        observe(decodeUtf8ByteString(key), value && decodeUtf8ByteString(value)),
-      )
-    }
-    return v3Quota
-  }
-
-  let v3LeaseKeys: Set<ByteString> | undefined
-  /** The keys of all leases. v3 has no directories, so its keys are followed. */
-  function leaseKeysOf(store: StoreReader): readonly ByteString[] {
-    const subnets = `${overlay}/subnets`
-    if (store.api === 'v2') return (store.childrenAt(subnets) ?? []).map((name) => `${subnets}/${name}`)
-    if (v3LeaseKeys === undefined) {
-      const keys = new Set<ByteString>()
-      store.follow(subnets, (key, value) => (value === undefined ? keys.delete(key) : keys.add(key)))
-      v3LeaseKeys = keys
-    }
-    return [...v3LeaseKeys]
-  }
 
   /**
    * Whether a write claims the hardware address in another machine's lease. Peers give such an address to the older key,
@@ -99,8 +59,9 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
     const [mac, before] = [readVtepMac(lease.backendData), replaces === undefined ? undefined : parseLease(replaces)]
     if (mac === undefined || (before?.publicIp === lease.publicIp && readVtepMac(before.backendData) === mac))
       return false
-    return leaseKeysOf(store).some((key) => {
-      const value = store.valueAt(key)
+    const subnets = `${overlay}/subnets`
+    return (store.childrenAt(subnets) ?? []).some((name) => {
+      const value = store.valueAt(`${subnets}/${name}`)
       // Parsing every lease would be slow, and neither flannel nor this gate writes an address with escapes.
       if (value === undefined || !value.toLowerCase().includes(mac)) return false
       const other = parseLease(value)
@@ -115,7 +76,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
     const machine = role.holder
     return (request, store) => {
       const refuse = (rule: string): string => {
-        const path = decodeUtf8ByteString(request.kind === 'route' ? request.path : `/${store.api}/keys${request.key}`)
+        const path = decodeUtf8ByteString(request.kind === 'route' ? request.path : `/v2/keys${request.key}`)
         audit?.({ user: `fleetd on ${machine}`, address: peer.address, method, path, status: 401, rule })
         return rule
       }
@@ -134,13 +95,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
       if (lease !== undefined && takesForeignMac(lease, request.replaces, machine, store))
         return refuse('the hardware address is in the lease of another machine')
       const value = lease === undefined ? decodeUtf8ByteString(request.value) : encodeOwnedLease(lease, machine)
-      const room = quotaOf(store).admit(
-        machine,
-        decodeUtf8ByteString(request.key),
-        value,
-        clock.monotonicMs(),
-        store.childrenAt,
-      )
+      const room = quota.admit(machine, decodeUtf8ByteString(request.key), value, clock.monotonicMs(), store.childrenAt)
       if (room.kind === 'deny') return refuse(room.rule)
       return lease && { value: byteStringOf(value) }
     }
@@ -149,7 +104,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
   return {
     /** The `gate` option of `@cluster/kv-server`. */
     gate,
-    /** Keeps the quota up to date with the store's v2 keys, until the signal aborts. Run it beside the store. */
+    /** Keeps the quota up to date with the store's keys, until the signal aborts. Run it beside the store. */
     async trackUsage(kv: Kv, signal: AbortSignal): Promise<void> {
       allowManyListeners(signal)
       const track = async (directory: string): Promise<void> => {

@@ -173,14 +173,13 @@ it('gives the certificate of an agent no way to rule the others', async () => {
   expect(await knock('m4', trust, Object.keys(expected))).toEqual(Object.values(expected))
 })
 
-it('gives the certificate of an agent the same limits in the v3 API', async () => {
+it('refuses the certificate of an agent the v3 API', async () => {
   const tls = `--cacert ${trust}/ca.crt --cert ${trust}/machine.crt --key ${trust}/machine.key`
   const kvctl = (words: string) => type('m4', `kvctl v3 --endpoints https://${addressOf('m1')}:2379 ${tls} ${words}`)
   const registry = '/_coreos.com/fleet'
-  expect(await kvctl('put /services/web m4')).toBe('OK\n')
-  expect(await kvctl('get /services/web --print-value-only')).toBe('m4\n')
-  expect(await kvctl('del /services/web')).toBe('1\n')
   for (const words of [
+    'put /services/web m4',
+    'get /services/web',
     `put ${registry}/job/evil.service/object x`,
     `del ${registry}/machines/${idOf('m2')}/object`,
     `put ${registry}/lease/engine-leader x`,

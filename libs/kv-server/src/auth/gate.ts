@@ -8,36 +8,25 @@ import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/
 import type { ByteString } from '@cluster/prelude'
 import { readMembers } from '../membership.ts'
 
-/** Receives a key's current value; undefined if the key is gone. */
-export type KeyObserver = (key: ByteString, value: ByteString | undefined) => void
-
-/** What an access check may read: the keys of the API that the request uses. Keys and values are byte strings. */
+/** What an access check may read. Keys and values are byte strings. */
 export type StoreReader = {
   readonly valueAt: (key: ByteString) => ByteString | undefined
   /** The names in a directory; undefined if the key is not one. */
   readonly childrenAt: (key: ByteString) => readonly ByteString[] | undefined
   /** The peer URLs of all members. */
   readonly memberUrls: () => readonly string[]
-} & (
-  | { readonly api: 'v2' }
-  | {
-      readonly api: 'v3'
-      /** Reports each key below a directory at once, and each change soon after it, for as long as the store is open. */
-      readonly follow: (directory: ByteString, observe: KeyObserver) => void
-    }
-)
+}
 
 /**
  * Gives the access check for one client, or undefined if it is unrestricted. The check returns the reason for denying a
  * request, undefined to allow it, or for a put the value to store instead. While auth is enabled, a `/v2/keys` request
- * with a password has its user's rights instead.
+ * with a password has its user's rights instead. A client that has a check is refused the whole v3 API.
  */
 export type ClientAccessFilter = (
   client: Pick<Exchange, 'peer' | 'method'>,
 ) => ((request: StoreRequest, store: StoreReader) => string | { readonly value: ByteString } | undefined) | undefined
 
 export const createStoreReader = (store: Store): StoreReader => ({
-  api: 'v2',
   valueAt: (key) => store.valueOf(`/1${key}`),
   childrenAt: (key) => store.childrenOf(`/1${key}`),
   memberUrls: () => readMembers(store).flatMap(({ peerUrls }) => peerUrls),

@@ -23,7 +23,6 @@ import { toByteString } from '../v3/kv-codec.ts'
 import { bigEndian, leaseKey } from './bolt-keys.ts'
 import { type BoltBuckets, type BoltEntry, openBoltBuckets } from './bolt-reader.ts'
 import type { BucketEntries } from './bolt-writer.ts'
-import { readLeaseOwners } from './own-buckets.ts'
 
 /** The v3 state as of one entry of the log. etcd 3.4 does not record the term, which is then 0. */
 export type EtcdBackend = {
@@ -69,14 +68,10 @@ export function readEtcdBackend(file: InputFile): EtcdBackend {
     const buckets = openBoltBuckets(file)
     const meta = readNumbers(buckets('meta'))
     const mvcc = createMvccStore({ codec: createBufferLatin1Codec() })
-    const owners = readLeaseOwners(buckets)
     mvcc.load({
       // etcd finishes a scheduled compaction when it starts.
       compactRevision: Math.max(meta('finishedCompactRev') ?? -1, meta('scheduledCompactRev') ?? -1),
-      leases: Array.from(buckets('lease'), ({ key, value }) => ({
-        ...lease.decode(value),
-        owner: owners.get(key.toString('hex')),
-      })),
+      leases: Array.from(buckets('lease'), ({ value }) => lease.decode(value)),
       versions: readVersions(file.path, buckets('key')),
     })
     for (const { key } of buckets('alarm')) {

@@ -1,15 +1,13 @@
 /**
- * The buckets that a snapshot of kvd has beyond etcd's: a summary, the v2 tree, and the owners of leases. etcd ignores
- * them and keeps them, so they count only in a file that no etcd has served from.
+ * The buckets that a snapshot of kvd has beyond etcd's: a summary and the v2 tree. etcd ignores them
+ * and keeps them, so they count only in a file that no etcd has served from.
  *
  * @see docs/formats/saved-snapshot.md
  */
 import { createSnapshotRestorer, type SnapshotChunkIterator, type Store } from '@cluster/kv-store/v2'
-import type { Lease } from '@cluster/kv-store/v3'
-import type { ByteString } from '@cluster/prelude'
 import * as v from 'valibot'
 import { damagedBackup } from '../input-file.ts'
-import { bigEndian, leaseKey } from './bolt-keys.ts'
+import { bigEndian } from './bolt-keys.ts'
 import type { BoltBuckets, BoltEntry } from './bolt-reader.ts'
 import type { BucketEntries } from './bolt-writer.ts'
 
@@ -19,21 +17,10 @@ const summarySchema = v.pipe(v.string(), v.parseJson(), v.object({ revision: cou
 /** The revision and the number of keys of the v3 API, which are otherwise known only once the whole file is loaded. */
 export type SnapshotSummary = v.InferOutput<typeof summarySchema>
 
-/** @param leases in the order of `leaseKey` */
-export const toOwnBuckets = (
-  summary: SnapshotSummary,
-  tree: SnapshotChunkIterator,
-  leases: readonly Pick<Lease, 'id' | 'owner'>[],
-): BucketEntries => ({
+export const toOwnBuckets = (summary: SnapshotSummary, tree: SnapshotChunkIterator): BucketEntries => ({
   kvd: [{ key: Buffer.from('summary'), value: Buffer.from(JSON.stringify(summary)) }],
-  kvd_lease_owners: toOwnerEntries(leases),
   kvd_v2: toPartEntries(tree),
 })
-
-function* toOwnerEntries(leases: readonly Pick<Lease, 'id' | 'owner'>[]) {
-  for (const { id, owner } of leases)
-    if (owner !== undefined) yield { key: leaseKey(id), value: Buffer.from(owner, 'latin1') }
-}
 
 function* toPartEntries(tree: SnapshotChunkIterator) {
   // Each part is copied, because the next one reuses its buffer.
@@ -54,15 +41,6 @@ export function readSummary(path: string, buckets: BoltBuckets): SnapshotSummary
   if (parsed?.success === false) throw damagedBackup(path, 'its summary is invalid')
   return parsed?.output
 }
-
-/** By the key of the lease, in hex. */
-export const readLeaseOwners = (buckets: BoltBuckets): ReadonlyMap<string, ByteString> =>
-  new Map(
-    Array.from(readOwnBucket(buckets, 'kvd_lease_owners'), ({ key, value }) => [
-      key.toString('hex'),
-      value.toString('latin1'),
-    ]),
-  )
 
 /** Undefined for a file of etcd. @throws KvStoreError */
 export function readTree(buckets: BoltBuckets): Store | undefined {

@@ -3,11 +3,10 @@ import { type EtcdMethodName, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
 import type { KeyRange } from '@cluster/kv-store/v3'
 import { getOrCreate } from '@cluster/prelude/internal'
-import type { ClientAccessFilter, StoreReader } from '../auth/gate.ts'
+import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
 import { isRoot, type V3AuthState } from '../auth/v3-state.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { AccessRequest } from './access-request.ts'
-import { toGateRequests } from './gate.ts'
 import { permits, type Rights, rightsOf } from './permissions.ts'
 import { type Tokens, tokenOf } from './tokens.ts'
 
@@ -28,7 +27,6 @@ export interface AccessControl {
 export type AccessControlOptions = {
   readonly replica: Replica
   readonly gate: ClientAccessFilter | undefined
-  readonly reader: StoreReader
   readonly v2Auth: { readonly isEnabled: boolean }
   readonly readState: () => V3AuthState
   readonly tokens: Tokens
@@ -57,18 +55,14 @@ const onlyV2AuthError = (): GrpcError => {
   return new GrpcError('grpc/permission-denied', details, { details })
 }
 
-/**
- * Checks the gate's limits, and then the user's roles. Calls within the process may do everything. The gate's decision on
- * a write needs more than the request, and is made in `limited-writes.ts`.
- */
-export function createAccessControl({
-  replica,
-  gate,
-  reader,
-  v2Auth,
-  readState,
-  tokens,
-}: AccessControlOptions): AccessControl {
+/** The gate decides on requests of v2 only, so its limits would not hold here. */
+const limitedClientError = (): GrpcError => {
+  const details = 'etcdserver: permission denied: a client with limited rights may use only the v2 API'
+  return new GrpcError('grpc/permission-denied', details, { details })
+}
+
+/** Refuses every client that the gate limits, and checks the roles of the others. Calls within the process may do everything. */
+export function createAccessControl({ replica, gate, v2Auth, readState, tokens }: AccessControlOptions): AccessControl {
   const identified = new WeakSet<ServerCall>()
   const rightsByState = new WeakMap<V3AuthState, Map<string, Rights>>()
 
@@ -86,8 +80,11 @@ export function createAccessControl({
     const { peer } = call
     if (peer === undefined) return undefined
     const limits = gate?.({ peer, method: 'POST' })
-    if (limits && toGateRequests(request).some((one) => limits(one, reader) !== undefined))
-      return etcdError('permissionDenied')
+    if (limits !== undefined) {
+      // The gate is told, so that it can audit the refusal. Its verdict changes nothing.
+      limits({ kind: 'route', method: 'POST', path: '/v3' }, createStoreReader(replica.store))
+      return limitedClientError()
+    }
     const state = readState()
     if (state.tokenKey === undefined) return v2Auth.isEnabled ? onlyV2AuthError() : undefined
     if (request.kind === 'method' && openMethods.includes(request.name)) return undefined

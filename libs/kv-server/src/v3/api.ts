@@ -27,18 +27,13 @@ import { healthService } from './health.ts'
 import { createJwtTokens } from './jwt-tokens.ts'
 import { createKvService } from './kv.ts'
 import { createLeaseService } from './lease.ts'
-import { withLimitedWrites } from './limited-writes.ts'
 import { createMaintenanceService } from './maintenance.ts'
 import { createOpenStreams, requiresLeader } from './open-streams.ts'
 import { messageBytesMaxOf } from './settings.ts'
-import { createV3StoreReader } from './store-reader.ts'
 import { createTokens, type Tokens } from './tokens.ts'
 import { createWatchService } from './watch.ts'
 
-export type V3ApiOptions = Omit<
-  V3Dependencies & AccessControlOptions & AuthServiceOptions,
-  'access' | 'tokens' | 'reader'
->
+export type V3ApiOptions = Omit<V3Dependencies & AccessControlOptions & AuthServiceOptions, 'access' | 'tokens'>
 
 export type V3Api = {
   /** The handler of a gRPC path, such as `/etcdserverpb.KV/Range`. */
@@ -59,9 +54,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const nowMs = (): number => options.replica.nowMs()
   const tokens: Tokens =
     jwt === undefined ? createTokens(nowMs, tokenTtlMs) : createJwtTokens(nowMs, jwt, createCallQueue(options.timers))
-  const reader = createV3StoreReader(options.replica, options.timers)
-  const unlimited = createV3Context({ ...options, access: createAccessControl({ ...options, tokens, reader }) })
-  const context = options.gate === undefined ? unlimited : withLimitedWrites(unlimited, options.gate, reader)
+  const context = createV3Context({ ...options, access: createAccessControl({ ...options, tokens }) })
   const findHandler: V3Api['findHandler'] = (path) => handlers.get(path)
   const services: Service = {
     ...createKvService(context),

@@ -40,7 +40,7 @@ const auth: V3AuthState = {
 }
 const put = (key: string, lease = 0n) => ({ kind: 'put', key, value: Buffer.from('v'), lease }) as const
 const commands: MvccCommand[] = [
-  { kind: 'lease-grant', id: -1n, ttlSeconds: 9, owner: 'agent \xff' },
+  { kind: 'lease-grant', id: -1n, ttlSeconds: 9 },
   { kind: 'lease-grant', id: 7n, ttlSeconds: 300 },
   put('z', -1n),
   put('\xff'),
@@ -122,9 +122,8 @@ it('a snapshot of kvd has its summary, owners, token key and a tree of several p
     { revision: 5, keys: 3, sizeBytes: file.length },
     createHash('sha256').update(file.subarray(0, -32)).digest(),
   ])
-  const { store, mvcc, index, term } = load()
+  const { store, index, term } = load()
   expect([index, term, createV3AuthReader(store)()]).toEqual([1000, 6, auth])
-  expect(Array.from(mvcc.leases.values(), ({ owner }) => owner)).toEqual([undefined, 'agent \xff'])
   expect([...'abc'].every((key) => store.valueOf(`/1/${key}`) === key.repeat(200_000))).toBe(true)
 })
 
@@ -176,20 +175,19 @@ describe('an import', () => {
   it('of a backend without an index or a term begins a log that is not empty', () =>
     expect(load(boltFile({}))).toMatchObject({ index: 2, term: 1 }))
 
-  it("ignores kvd's summary and owners once an etcd has served from the file", () => {
+  it("ignores kvd's summary once an etcd has served from the file", () => {
     const own = {
       kvd: [entry('summary', Buffer.from('{"revision":2,"keys":1}'))],
-      kvd_lease_owners: [entry(uint64(7), Buffer.from('agent'))],
     }
     const seenWith = (cluster: ReturnType<typeof entry>[]) => {
       const file = boltFile({ ...buckets, ...own, cluster })
       const saved = Buffer.concat([file, createHash('sha256').update(file).digest()])
-      const { revision, keys, load } = readSnapshot(memoryFile(saved))
-      return [revision, keys, load().mvcc.leases.get(7n)?.owner]
+      const { revision, keys } = readSnapshot(memoryFile(saved))
+      return [revision, keys]
     }
     expect([seenWith([]), seenWith([entry('clusterVersion')])]).toEqual([
-      [2, 1, 'agent'],
-      [5, 3, undefined],
+      [2, 1],
+      [5, 3],
     ])
   })
 

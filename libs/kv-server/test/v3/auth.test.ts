@@ -1,6 +1,6 @@
-/** What the recorded scripts cannot show: several members, the gate, the two APIs together, and the log's content. */
+/** What the recorded scripts cannot show: several members, the two APIs together, and the log's content. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto'
-import { createEtcdApi, type EtcdApi, etcdMethods } from '@cluster/etcd-api'
+import { createEtcdApi, type EtcdApi } from '@cluster/etcd-api'
 import { createLocalChannel } from '@cluster/grpc'
 import type { HttpPeer } from '@cluster/http'
 import { silentLogger, silentMeter } from '@cluster/prelude'
@@ -13,7 +13,6 @@ import { createAuthRecords } from '../../src/auth/records.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
 import { createJwtCodec, type JwtOptions } from '../../src/jwt.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
-import { toGateRequests } from '../../src/v3/gate.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { createTokens } from '../../src/v3/tokens.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
@@ -341,41 +340,6 @@ it("lets only v3's root change members through v2 while v2 has no authentication
     })
   const logins = [undefined, 'u:secret', 'root:wrong', 'root:secret']
   expect(await Promise.all(logins.map(decide))).toEqual(['refused', 'refused', 'refused', 'allowed'])
-})
-
-describe('a client that the gate limits', () => {
-  it.each([
-    ['/a/b', '', '/a/b'],
-    ['/a/', '/a0', '/a'],
-    ['/a/b/c\0', '/a0', '/a'],
-    ['/a/b', '/a/d', '/a'],
-    ['/a', '/a0', '/'],
-    ['/a/', '/b0', '/'],
-    ['/a/', '\0', '/'],
-  ])('reads from %j to %j only with the right to %j', (key, rangeEnd, directory) => {
-    expect(toGateRequests({ kind: 'range', key, rangeEnd })).toEqual([{ kind: 'read', key: directory }])
-  })
-
-  it('keeps its limits as root, and has only the methods for keys and leases', async () => {
-    const { logIn } = await open({ gate: () => (request) => (request.kind === 'read' ? undefined : 'no') })
-    const client = await logIn('root')
-    await client.txn({ success: [{ requestRange: { key: bytes('/a') } }] })
-    await expect(client.put({ key: bytes('/a') })).rejects.toMatchObject(denied)
-    const nested = { failure: [{ requestTxn: { success: [{ requestPut: { key: bytes('/a') } }] } }] }
-    await expect(client.txn(nested)).rejects.toMatchObject(denied)
-    const unrestricted = Object.keys(etcdMethods).filter(
-      (name) => toGateRequests({ kind: 'method', name } as never).length === 0,
-    )
-    expect(unrestricted.sort().join(' ')).toBe(
-      'deleteRange leaseGrant leaseKeepAlive leaseRevoke leaseTimeToLive put range txn watch',
-    )
-  })
-
-  it('also needs the rights of its user', async () => {
-    const { local, clientOf } = await open({ gate: () => () => undefined })
-    const client = clientOf(peer, (await local.authenticate({ name: 'u', password: 'secret' })).token)
-    await expect(client.put({ key: bytes('/a') })).rejects.toMatchObject(denied)
-  })
 })
 
 it('refuses a read whose right is revoked while the member catches up', async () => {

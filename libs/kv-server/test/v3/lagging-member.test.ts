@@ -123,17 +123,14 @@ async function cancelDuringReadIndex(replica: MemoryReplica, call: (signal: Abor
   await settle()
 }
 
-it.each<[string, string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>]>([
-  ['a put', 'admin', (api, signal) => api.put({ key }, { signal })],
-  ['a transaction', 'admin', (api, signal) => api.txn({ success: [{ requestPut: { key } }] }, { signal })],
-  ['a put of a limited client', 'agent', (api, signal) => api.put({ key: bytes('/a') }, { signal })],
-  ['a grant of a limited client', 'agent', (api, signal) => api.leaseGrant({ ttl: 60 }, { signal })],
-  ['a new role', 'admin', (api, signal) => api.roleAdd({ name: 'r' }, { signal })],
-  ['a new learner', 'admin', (api, signal) => api.memberAdd(learner, { signal })],
-])('%s is not proposed if its call ends while the member waits for a read index', async (_, name, write) => {
-  const gate = () => (name === 'agent' ? () => undefined : undefined)
-  const { apiOf, replica } = open({ gate })
-  const [api, before] = [apiOf(peerNamed(name)), replica.appliedIndex]
+it.each<[string, (api: EtcdApi, signal: AbortSignal) => Promise<unknown>]>([
+  ['a put', (api, signal) => api.put({ key }, { signal })],
+  ['a transaction', (api, signal) => api.txn({ success: [{ requestPut: { key } }] }, { signal })],
+  ['a new role', (api, signal) => api.roleAdd({ name: 'r' }, { signal })],
+  ['a new learner', (api, signal) => api.memberAdd(learner, { signal })],
+])('%s is not proposed if its call ends while the member waits for a read index', async (_, write) => {
+  const { apiOf, replica } = open()
+  const [api, before] = [apiOf(peerNamed('admin')), replica.appliedIndex]
   // The replica in memory has no peers, and would refuse a new member.
   replica.changeMembers = async () => replica.sync()
   await cancelDuringReadIndex(replica, (signal) => write(api, signal))

@@ -166,6 +166,22 @@ it.each(titled(rows))('%s needs this right: %s', async (_, right, _source, row) 
     expect(await refusalOf(row, peerNamed(user)), user).not.toMatch(/permission denied|user name is empty/)
 })
 
+it.each(titled(rows))('%s (%s) is refused to a client that the gate limits', async (_, _right, _source, row) => {
+  // The gate allows `root` every request, but still has a check for it.
+  const { api, refusalOf, replica } = openMember({
+    gate: ({ peer }) => (peer.kind === 'tcp' && peer.certificate?.commonName === 'root' ? () => undefined : undefined),
+  })
+  const expectRefusal = async (): Promise<void> => {
+    const { appliedIndex } = replica
+    expect(await refusalOf(row, peerNamed('root'))).toContain('permission denied: a client with limited rights')
+    expect(replica.appliedIndex).toBe(appliedIndex)
+  }
+  await expectRefusal()
+  await api.authDisable({})
+  await expectRefusal()
+  expect(await refusalOf(row, peerNamed('admin'))).not.toContain('permission denied')
+})
+
 it('a member without a majority answers exactly the calls that are local', async () => {
   const { refusalOf, replica } = openMember()
   replica.failure = 'timeout'
@@ -251,19 +267,6 @@ describe('before its handler,', () => {
       'range memberList status snapshot healthCheck healthWatch',
     )
     await automatic.put({ key })
-  })
-
-  it.each([
-    ['nothing', 'leaseGrant leaseTimeToLive'],
-    ['/status', 'leaseGrant leaseTimeToLive status'],
-    ['/v2/members', 'leaseGrant leaseTimeToLive memberList'],
-    ['/health', 'leaseGrant leaseTimeToLive healthCheck healthWatch'],
-  ])('root behind a gate that allows %s may call: %s', async (path, methods) => {
-    const { methodsWithout } = openMember({
-      gate: () => (request) =>
-        request.kind === 'route' && request.method === 'GET' && request.path === path ? undefined : 'no',
-    })
-    expect(await methodsWithout('permission denied', peerNamed('root'))).toBe(methods)
   })
 })
 

@@ -48,7 +48,6 @@ export const isEncodedMvccCommand = (bytes: Uint8Array): boolean => bytes[0] ===
 /** An upper bound for the encoded size of a command, in bytes. */
 export function encodedSizeMax(command: MvccCommand): number {
   if (command.kind === 'put') return fixedBytesMax + command.key.length + command.value.length
-  if (command.kind === 'lease-grant') return fixedBytesMax + (command.owner?.length ?? 0)
   if (command.kind === 'lease-renew') return fixedBytesMax + 10 * command.ids.length
   if (command.kind !== 'txn') return 'key' in command ? rangeSizeMax(command) : fixedBytesMax
   let size = fixedBytesMax
@@ -85,10 +84,7 @@ function writeCommand(writer: ByteWriter, command: MvccCommand, codec: Latin1Cod
       return writer
     case 'put':
       writer.byteString(command.key, codec).lengthPrefixed(command.value)
-      writer.byte(
-        flagsOf(command.prevKv, command.ignoreValue, command.ignoreLease, command.leaseTtlSeconds !== undefined),
-      )
-      if (command.leaseTtlSeconds !== undefined) writeNumber(writer, command.leaseTtlSeconds)
+      writer.byte(flagsOf(command.prevKv, command.ignoreValue, command.ignoreLease))
       return command.lease ? writeId(writer, command.lease) : writer.byte(0)
     case 'delete-range':
       return writeRange(writer, command, codec).byte(flagsOf(command.prevKv))
@@ -99,8 +95,7 @@ function writeCommand(writer: ByteWriter, command: MvccCommand, codec: Latin1Cod
     case 'compact':
       return writeNumber(writer, command.revision)
     case 'lease-grant':
-      writeNumber(writeId(writer, command.id), command.ttlSeconds)
-      return command.owner === undefined ? writer : writer.byteString(command.owner, codec)
+      return writeNumber(writeId(writer, command.id), command.ttlSeconds)
     case 'lease-revoke':
       return writeId(writer, command.id)
     case 'lease-renew':
@@ -191,8 +186,7 @@ function readCommand(reader: ByteReader, codec: Latin1Codec, depth: number): Mvc
     case 'put': {
       const [key, value, flags] = [reader.byteString(codec), reader.lengthPrefixed(), reader.byte()]
       const [prevKv, ignoreValue, ignoreLease] = [(flags & 1) !== 0, (flags & 2) !== 0, (flags & 4) !== 0]
-      const leaseTtlSeconds = (flags & 8) === 0 ? undefined : readNumber(reader)
-      return { kind, key, value, lease: reader.int64(), leaseTtlSeconds, prevKv, ignoreValue, ignoreLease }
+      return { kind, key, value, lease: reader.int64(), prevKv, ignoreValue, ignoreLease }
     }
     case 'delete-range':
       return { kind, ...readRange(reader, codec), prevKv: reader.byte() !== 0 }
@@ -208,10 +202,8 @@ function readCommand(reader: ByteReader, codec: Latin1Codec, depth: number): Mvc
     }
     case 'compact':
       return { kind, revision: readNumber(reader) }
-    case 'lease-grant': {
-      const [id, ttlSeconds] = [reader.int64(), readNumber(reader)]
-      return { kind, id, ttlSeconds, owner: reader.left > 0 ? reader.byteString(codec) : undefined }
-    }
+    case 'lease-grant':
+      return { kind, id: reader.int64(), ttlSeconds: readNumber(reader) }
     case 'lease-revoke':
       return { kind, id: reader.int64() }
     case 'lease-renew':

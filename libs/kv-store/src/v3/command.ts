@@ -42,8 +42,6 @@ export type PutRequest = {
   readonly key: ByteString
   readonly value: Uint8Array
   readonly lease?: LeaseId | undefined
-  /** If set, a lease with another TTL counts as not found: it has ended, and its ID was granted again. */
-  readonly leaseTtlSeconds?: number | undefined
   readonly prevKv?: boolean | undefined
   readonly ignoreValue?: boolean | undefined
   readonly ignoreLease?: boolean | undefined
@@ -77,13 +75,8 @@ export type Alarm = { readonly memberId: string; readonly type: (typeof alarmTyp
 export type MvccCommand =
   | Operation
   | { readonly kind: 'compact'; readonly revision: number }
-  /** The caller chooses the ID, and raises the TTL to the server's minimum. The store only records `owner`. */
-  | {
-      readonly kind: 'lease-grant'
-      readonly id: LeaseId
-      readonly ttlSeconds: number
-      readonly owner?: ByteString | undefined
-    }
+  /** The caller chooses the ID, and raises the TTL to the server's minimum. */
+  | { readonly kind: 'lease-grant'; readonly id: LeaseId; readonly ttlSeconds: number }
   | { readonly kind: 'lease-revoke'; readonly id: LeaseId }
   | { readonly kind: 'lease-renew'; readonly ids: readonly LeaseId[] }
   /**

@@ -5,7 +5,6 @@ import type { LeaseId } from './command.ts'
 type HeldLease = {
   readonly id: LeaseId
   readonly ttlSeconds: number
-  readonly owner: ByteString | undefined
   readonly keys: Set<ByteString>
   deadlineMs: number
   heapIndex: number
@@ -22,8 +21,8 @@ export class Leases {
     return this.#heap[0]
   }
 
-  add(id: LeaseId, ttlSeconds: number, deadlineMs: number, owner?: ByteString): void {
-    const lease = { id, ttlSeconds, owner, keys: new Set<ByteString>(), deadlineMs, heapIndex: this.#heap.length }
+  add(id: LeaseId, ttlSeconds: number, deadlineMs: number): void {
+    const lease = { id, ttlSeconds, keys: new Set<ByteString>(), deadlineMs, heapIndex: this.#heap.length }
     this.byId.set(id, lease)
     this.#heap.push(lease)
     this.#settle(lease)

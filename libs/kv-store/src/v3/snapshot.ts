@@ -13,8 +13,8 @@ import type { MvccContent } from './store-port.ts'
 import { mvccLimits } from './validate.ts'
 
 const formatVersion = 1
-const recordTag = { header: 1, alarm: 2, lease: 3, keyValue: 4, end: 5, ownedLease: 6 } as const
-/** No record is longer, apart from its KeyValue or its owner. */
+const recordTag = { header: 1, alarm: 2, lease: 3, keyValue: 4, end: 5 } as const
+/** No record is longer, apart from its KeyValue. */
 const recordBytesMax = 64
 
 /** Whether a part of a member's snapshot belongs to the MVCC store. */
@@ -44,11 +44,10 @@ export function* writeSnapshot(state: State): Generator<Uint8Array, void> {
       if (isFull(0)) yield* nextPart(0)
       writeAlarm(writer.byte(recordTag.alarm), alarm)
     }
-    for (const [at, { id, ttlSeconds, owner }] of held.entries()) {
-      if (isFull(owner?.length ?? 0)) yield* nextPart(owner?.length ?? 0)
-      writer.byte(owner === undefined ? recordTag.lease : recordTag.ownedLease).int64(id)
+    for (const [at, { id, ttlSeconds }] of held.entries()) {
+      if (isFull(0)) yield* nextPart(0)
+      writer.byte(recordTag.lease).int64(id)
       writer.varint(ttlSeconds).varint(deadlinesMs[at] ?? 0)
-      if (owner !== undefined) writer.byteString(owner, options.codec)
     }
     for (const slice of keptVersions(state, compactRevision, revision)) {
       for (const encoded of slice) {
@@ -132,12 +131,11 @@ export class SnapshotReader {
     }
     check(reader.varint() === this.#sequence++, 'its parts are out of order')
     while (reader.left > 0) {
-      const written = reader.byte()
-      const tag = written === recordTag.ownedLease ? recordTag.lease : written
+      const tag = reader.byte()
       const isInOrder = this.#tag === 0 ? tag === recordTag.header : tag > recordTag.header && tag >= this.#tag
       check(isInOrder && tag <= recordTag.end && this.#tag !== recordTag.end, 'a record is unknown or out of order')
       this.#tag = tag
-      this.#readRecord(written, reader)
+      this.#readRecord(tag, reader)
       check(!reader.isBroken, 'a record is cut off')
     }
   }
@@ -158,11 +156,10 @@ export class SnapshotReader {
       state.leases.term = reader.varint()
       check(state.compactRevision <= this.#revision, 'it is compacted beyond its revision')
     } else if (tag === recordTag.alarm) state.alarms = [...state.alarms, readAlarm(reader)]
-    else if (tag === recordTag.lease || tag === recordTag.ownedLease) {
+    else if (tag === recordTag.lease) {
       const [id, ttlSeconds, deadlineMs] = [reader.int64(), reader.varint(), reader.varint()]
       checkLease(state, id, ttlSeconds)
-      const owner = tag === recordTag.ownedLease ? reader.byteString(state.options.codec) : undefined
-      state.leases.add(id, ttlSeconds, deadlineMs, owner)
+      state.leases.add(id, ttlSeconds, deadlineMs)
     } else if (tag === recordTag.keyValue) this.#addVersion(reader.lengthPrefixed())
   }
 
@@ -184,9 +181,9 @@ export class SnapshotReader {
 /** Fills a new state from the content of another store. Versions that are compacted are left to `reclaim`. */
 export function loadContent(state: State, { compactRevision, leases, versions }: MvccContent): State {
   check(compactRevision <= revisionMax, 'its compacted revision is invalid')
-  for (const { id, ttlSeconds, owner } of leases) {
+  for (const { id, ttlSeconds } of leases) {
     checkLease(state, id, ttlSeconds)
-    state.leases.add(id, Math.max(ttlSeconds, 1), 0, owner)
+    state.leases.add(id, Math.max(ttlSeconds, 1), 0)
   }
   for (const { key, ...fields } of versions) {
     checkVersion(key, fields, revisionMax)

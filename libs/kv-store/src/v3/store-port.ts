@@ -19,8 +19,6 @@ export type CommandTermAndTime = { readonly term: number; readonly timeMs: numbe
 export type Lease = {
   readonly id: LeaseId
   readonly ttlSeconds: number
-  /** The client that the grant named, if any. */
-  readonly owner?: ByteString | undefined
   /** In cluster time. The lease ends with the first `lease-expire` after it. */
   readonly deadlineMs: number
   readonly keys: ReadonlySet<ByteString>
@@ -74,7 +72,7 @@ export type MvccContent = {
   /** -1 if the store was never compacted. */
   readonly compactRevision: number
   /** Each gets its full TTL from the first leader. */
-  readonly leases: Iterable<Pick<Lease, 'id' | 'ttlSeconds'> & Partial<Pick<Lease, 'owner'>>>
+  readonly leases: Iterable<Pick<Lease, 'id' | 'ttlSeconds'>>
   /** By ascending `modRevision`. A deletion has the `version` 0. */
   readonly versions: Iterable<KeyValue>
 }

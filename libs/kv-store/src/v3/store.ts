@@ -142,7 +142,7 @@ function apply(state: State, hub: WatcherHub, command: MvccCommand, at: CommandT
       if (leases.byId.has(command.id)) return refuse('lease-exists')
       if (leases.byId.size === 0) leases.term = at.term
       const ttlSeconds = Math.max(command.ttlSeconds, 1)
-      leases.add(command.id, ttlSeconds, deadlineOf(ttlSeconds, at.timeMs), command.owner)
+      leases.add(command.id, ttlSeconds, deadlineOf(ttlSeconds, at.timeMs))
       return { kind: command.kind, revision: state.revision }
     }
     case 'lease-revoke':

@@ -134,11 +134,8 @@ function checkChosen(state: State, chosen: readonly Single[]): MvccErrorCode | u
   return code
 }
 
-function checkLease(state: State, { lease, leaseTtlSeconds }: PutRequest): MvccErrorCode | undefined {
-  if (!lease) return undefined
-  const found = state.leases.byId.get(lease)
-  return found && found.ttlSeconds === (leaseTtlSeconds ?? found.ttlSeconds) ? undefined : 'lease-not-found'
-}
+const checkLease = (state: State, { lease }: PutRequest): MvccErrorCode | undefined =>
+  !lease || state.leases.byId.has(lease) ? undefined : 'lease-not-found'
 
 const checkExists = (state: State, put: PutRequest): MvccErrorCode | undefined =>
   (put.ignoreValue || put.ignoreLease) && state.get(put.key) === 0 ? 'key-not-found' : undefined

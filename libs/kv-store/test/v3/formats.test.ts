@@ -39,7 +39,6 @@ describe('a command', () => {
     [put('a', { prevKv: true, lease: -1n }), `01 0161 0101 01 ${minusOne}`],
     [put('a', { ignoreValue: true }), '01 0161 0101 02 00'],
     [put('a', { ignoreLease: true }), '01 0161 0101 04 00'],
-    [put('a', { leaseTtlSeconds: 9, lease: 7n }), '01 0161 0101 08 09 07'],
     [{ ...del('a', 'b'), prevKv: true }, '02 0161 0162 01'],
     [txn([del('a')], [del('b')]), '03 00 01 0201610000 01 0201620000'],
     [
@@ -50,7 +49,7 @@ describe('a command', () => {
     [comparing({ key: 'a', result: 'less', target: 'lease', operand: 7n }), '03 01 0161 00 0204 07 0000'],
     [comparing({ key: 'a', result: 'not-equal', target: 'version', operand: 7 }), '03 01 0161 00 0300 07 0000'],
     [compact(-1), `04 ${minusOne}`],
-    [{ ...grant(7n, 300), owner: 'a' }, '05 07 ac02 0161'],
+    [grant(7n, 300), '05 07 ac02'],
     [{ kind: 'lease-revoke', id: 7n }, '06 07'],
     [{ kind: 'lease-renew', ids: [7n, 8n] }, '07 02 07 08'],
     [{ kind: 'lease-expire', term: 7 }, '08 07'],
@@ -83,7 +82,7 @@ describe('a command', () => {
     }),
     put: fields({
       kind: one('put'),
-      ...{ key, value, lease: id, leaseTtlSeconds: fc.oneof(one(undefined, 0), number) },
+      ...{ key, value, lease: id },
       ...{ prevKv: flag, ignoreValue: flag, ignoreLease: flag },
     }),
     delete: fields({ kind: one('delete-range'), ...range, prevKv: flag }),
@@ -97,7 +96,7 @@ describe('a command', () => {
     ...singles,
     txn: txnOf(txnOf()),
     compact: fields({ kind: one('compact'), revision: number }),
-    grant: fields({ kind: one('lease-grant'), id, ttlSeconds: number, owner: fc.option(key, { nil: undefined }) }),
+    grant: fields({ kind: one('lease-grant'), id, ttlSeconds: number }),
     revoke: fields({ kind: one('lease-revoke'), id }),
     renew: fields({ kind: one('lease-renew'), ids: fc.oneof(fc.array(id), fc.constant(Array(200).fill(-1n))) }),
     expire: fields({ kind: one('lease-expire'), term: fc.maxSafeNat() }),
@@ -142,13 +141,13 @@ describe('a snapshot', () => {
     '8301 00',
     '01 06 06 03',
     '02 02 00 02 01 01',
-    '03 09 01 e907 06 08 02 d10f 0178',
+    '03 09 01 e907 03 08 02 d10f',
     ...versions.map((one) => `04 ${hex(Uint8Array.of(packed(one).length / 2))} ${one}`),
     '05',
   )
   function createFull(): MvccStore {
     const store = createMvccStore()
-    for (const lease of [grant(9n, 1), { ...grant(8n, 2), owner: 'x' }]) store.apply(lease, { term: 3, timeMs: 1 })
+    for (const lease of [grant(9n, 1), grant(8n, 2)]) store.apply(lease, { term: 3, timeMs: 1 })
     applyAll(store, put('b'), put('a', { lease: 9n }), put('c'), del('c'), compact(5), put('b'))
     return applyAll(store, alarm('2', 'no-space'), alarm('1', 'corrupt'))
   }

@@ -104,19 +104,19 @@ describe('a lease', () => {
     expect(Array.from(store.leases.values(), ({ deadlineMs }) => deadlineMs)).toEqual([67_000, 63_000])
   })
 
-  it('that is imported has its owner and its keys, and gets its TTL from the first leader', () => {
+  it('that is imported has its keys, and gets its TTL from the first leader', () => {
     const store = createMvccStore()
     const version = { key: 'a', createRevision: 2, modRevision: 2, version: 1, value: new Uint8Array(), lease: 1n }
     const leases = [
-      { id: 1n, ttlSeconds: 9e9, owner: 'agent' },
+      { id: 1n, ttlSeconds: 9e9 },
       { id: 2n, ttlSeconds: 0 },
     ]
     store.load({ compactRevision: 7, leases, versions: [version] })
     expect([store.revision, store.nextDeadlineMs(1), ...store.leases.values()]).toMatchObject([
       7,
       0,
-      { ttlSeconds: 9e9, owner: 'agent', deadlineMs: 0, keys: new Set(['a']) },
-      { ttlSeconds: 1, owner: undefined, deadlineMs: 0 },
+      { ttlSeconds: 9e9, deadlineMs: 0, keys: new Set(['a']) },
+      { ttlSeconds: 1, deadlineMs: 0 },
     ])
     expireAt(store, 5000)
     expect([store.leases.size, store.nextDeadlineMs(1)]).toEqual([2, 6000])

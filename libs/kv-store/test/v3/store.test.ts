@@ -173,21 +173,6 @@ describe('leases', () => {
     expect([store.stats.keys, store.nextDeadlineMs(2)]).toEqual([0, undefined])
   })
 
-  it('keep their owner through the log and a snapshot', () => {
-    const owners = ['agent \xff', undefined, 'x'.repeat(300_000), '']
-    const grants = owners.map(
-      (owner, id) => ({ kind: 'lease-grant', id: BigInt(id + 1), ttlSeconds: 5, owner }) as const,
-    )
-    const store = restore(createMvccStore(), partsOf(storeAfter(...grants.map((one) => decodeCommand(encode(one))))))
-    expect([...store.leases.values()].map(({ owner }) => owner)).toEqual(owners)
-  })
-
-  it('take a key that asks for a TTL only if they have that TTL', () => {
-    const outcomeOf = (leaseTtlSeconds: number) =>
-      leased().apply(decodeCommand(encode(put('b', { lease: 1n, leaseTtlSeconds }))), at)
-    expect([outcomeOf(10), outcomeOf(5)]).toMatchObject([{ kind: 'put' }, { code: 'lease-not-found' }])
-  })
-
   it.each([
     [-1n, 'greater'],
     [0n, 'equal'],
