@@ -141,7 +141,7 @@ const keepKey = 'Keep the key of its backups on another computer: fleetctl backu
 export const describeOutcome = (outcome: Outcome, successorLine?: string): readonly string[] =>
   match(outcome)
     .with({ kind: 'founded' }, ({ address }) => [
-      `This is the first machine of a new cluster, at ${address}. Start it, and print the line for the next two:`,
+      `This is the first machine of a new cluster, at ${address}. Start it. To add two more, print their line:`,
       '  systemctl enable --now fleetd',
       '  fleetctl token create --store',
       keepKey,

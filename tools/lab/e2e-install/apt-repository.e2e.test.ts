@@ -58,7 +58,7 @@ it('the tarball of fleetctl runs on a machine without Node and without the packa
 it('apt installs from the repository, refuses it when it is tampered with, and upgrades from it', async () => {
   const { lab, type, sh } = guideLab
   await type('m1', 'apt:install')
-  await sh('m1', 'systemctl enable --now kvd fleetd')
+  await sh('m1', 'fleetctl cluster init; systemctl enable --now fleetd')
   await type('m1', 'one:start')
   const { invocationId } = await readUnitState(lab, 'm1', 'hello.service')
   await publish('admin', '--version', '0.2.0')

@@ -131,7 +131,7 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
     result: /fleetd\[/,
     undo: 'systemctl kill --signal CONT fleetd || true',
   },
-  'no-cluster': { cause: 'true', hint: /systemctl enable .*/, result: 'gone' },
+  'no-cluster': { cause: 'true', hint: /fleetctl cluster init/, result: 'gone', undo: 'rm -rf /var/lib/fleet/*' },
   'local-store': {
     cause: 'systemctl start kvd; systemctl kill --signal STOP kvd',
     hint: /journalctl .*/,

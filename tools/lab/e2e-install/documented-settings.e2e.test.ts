@@ -11,7 +11,8 @@ const follow = (page: string, name: string, variables: string): Promise<string> 
 
 beforeAll(async () => {
   guideLab = await openGuideLab(1, ['0.1.0'])
-  await guideLab.type('m1', 'one:install')
+  await guideLab.type('m1', 'each:install')
+  await sh('systemctl enable --now kvd fleetd')
 })
 afterAll(() => guideLab[Symbol.asyncDispose]())
 

@@ -1,4 +1,4 @@
-/** Access control of the local store on a packaged machine, also when another user takes its port. */
+/** Access control of a local kvd on a packaged machine, also when another user takes its port. */
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it } from 'vitest'
 import { until } from '../src/until.ts'
@@ -18,7 +18,7 @@ it('only root and the group fleet reach the local store, and a user who takes it
   // fleetd starts first, and finds the store when that follows.
   await type('m1', 'each:install')
   await run('systemctl start fleetd')
-  await type('m1', 'one:install')
+  await run('systemctl enable --now kvd fleetd')
   expect(await type('m1', 'one:start')).toMatch(/hello\.service\s.*active\s+running/)
   expect(await run('cat /proc/net/tcp /proc/net/tcp6')).not.toContain(':094B ')
   expect(await run('kvctl cluster-health')).toContain('cluster is healthy')

@@ -39,7 +39,7 @@ const moveTo = (machine: string, from: number, to: number): Promise<string> =>
     `ip address del 172.30.0.${from}/24 dev host0; ip address add 172.30.0.${to}/24 dev host0; ip route replace default via 172.30.0.1`,
   )
 
-it('a single machine grows into a cluster, and keeps its units and its keys', async () => {
+it('a single machine on its own kvd grows into a cluster, and keeps its units and its keys', async () => {
   await sh('m1', 'systemctl enable --now kvd fleetd; kvctl set /app/color blue')
   await startWebUnits(cluster, 'm1', 1)
   await undisturbed(['m1'], async () => {

@@ -10,6 +10,7 @@ it('one machine: install, start a unit, remove, purge', async () => {
   await type('m1', 'one:install')
   expect(await type('m1', 'one:start')).toMatch(/hello\.service\s.*active\s+running/)
   expect(await lab.run('m1', ['systemctl', 'is-system-running'])).toBe('running\n')
+  expect(await guideLab.sh('m1', 'fleetctl token create --store')).toContain('fleetctl cluster join --store')
   expect(await lab.run('m1', ['dpkg', '--status', 'cluster'])).toContain('dbus-system-bus')
 
   const page = await guideLab.sh(
@@ -40,9 +41,8 @@ it('one machine: install, start a unit, remove, purge', async () => {
   await lab.run('m1', ['apt-get', 'remove', '-y', 'cluster'])
   expect(await lab.run('m1', ['find', '/run/systemd/system', '-name', 'hello.service'])).toBe('')
   expect(await readUnitState(lab, 'm1', 'hello.service')).toMatchObject({ activeState: 'inactive' })
-  expect(await lab.run('m1', ['ls', '/etc/fleet', '/var/lib/kvd'])).toBe(
-    '/etc/fleet:\nfleet.conf\n\n/var/lib/kvd:\ndata\n',
-  )
+  expect(await lab.run('m1', ['ls', '/etc/fleet'])).toBe('fleet.conf\n')
+  expect((await lab.run('m1', ['ls', '/var/lib/fleet'])).split('\n')).toEqual(expect.arrayContaining(['store', 'trust']))
   await lab.run('m1', ['apt-get', 'purge', '-y', 'cluster'])
   const places = ['/etc/fleet', '/etc/kvd', '/var/lib/kvd', '/var/lib/fleet', '/var/cache/cluster', '/usr/lib/cluster']
   expect((await lab.exec('m1', ['ls', '-d', ...places])).stdout).toBe('')

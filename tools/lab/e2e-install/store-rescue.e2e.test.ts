@@ -12,7 +12,9 @@ it('kvctl restores, recovers and resets the password of a packaged kvd, and its 
   const follow = (name: string, more = '') => sh('m1', `${variables} ${more}\n${procedures.get(`procedure:${name}`)}`)
   const invocation = () => sh('m1', 'systemctl show --property=InvocationID hello.service')
 
-  for (const block of ['each:install', 'one:install', 'one:start']) await type('m1', block)
+  await type('m1', 'each:install')
+  await sh('m1', 'systemctl enable --now kvd fleetd')
+  await type('m1', 'one:start')
   const before = await invocation()
 
   await sh('m1', 'kvctl set /a saved')

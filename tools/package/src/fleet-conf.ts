@@ -4,6 +4,7 @@ import { type Flag, flagName } from '@cluster/cli'
 export const renderFleetConf = (options: Readonly<Record<string, Flag>>): string =>
   [
     '# Configuration of fleetd. A line that begins with # shows the default.',
+    '# "fleetctl cluster init" and "fleetctl cluster join" add the settings that make this machine part of a cluster.',
     '# After a change: systemctl restart fleetd. Units keep running.',
     ...Object.entries(options).map(
       ([name, { help, defaultText }]) =>
