@@ -153,7 +153,6 @@ async function startFleetd(
       import('./health-metrics.ts').then(({ createHealthMetrics }) => createHealthMetrics(cachedClient, clock))
     return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
   }
-  const isSystemManager = config.unitManager !== 'process' && !config.systemdUser
   const dialerModule = trust && (await import('./member-dialer.ts'))
   const dialer = await dialerModule?.openMemberDialer(config, store, { machine: id, sourceAddress }, wiring)
   const fileSets = config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory
@@ -200,9 +199,10 @@ async function startFleetd(
     secretSetStorage: createSecretSetDirectory(
       config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
     ),
-    dataJobs: isSystemManager
-      ? createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')])
-      : undefined,
+    dataJobs:
+      config.unitManager === 'systemd'
+        ? createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')])
+        : undefined,
     ...(historyPorts ?? { storeId: store.id }),
     store: store.members,
     remoteStore: store.remoteMembers,
@@ -216,7 +216,7 @@ async function startFleetd(
     streamPorts:
       config.unitManager === 'process'
         ? createProcessStreamPorts(config.processDir, units)
-        : isSystemManager && 'openSession' in units
+        : 'openSession' in units
           ? { ...units, scanLog: scanJournal }
           : undefined,
     memberDialer: dialer,
@@ -283,11 +283,9 @@ const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): 
 /** The package creates this file while it is being removed. fleetd then hands its units over as in a shutdown. */
 const removalMarkPath = (config: FleetdConfig): string => join(dirname(recordPath(config)), 'removing')
 
-/** Only the machine's own fleetd, which runs the system's units, writes the file that the machine's name server reads. */
+/** Only a fleetd that runs its units with systemd writes the file that the machine's name server reads. */
 const zonePath = (config: FleetdConfig): string =>
-  config.unitManager === 'process' || config.systemdUser
-    ? join(dirname(recordPath(config)), 'names.json')
-    : zoneFilePath
+  config.unitManager === 'process' ? join(dirname(recordPath(config)), 'names.json') : zoneFilePath
 
 function openUnits(
   config: FleetdConfig,
@@ -300,7 +298,6 @@ function openUnits(
   }
   return openDbusUnitManager({
     unitsDirectory: config.unitsDirectory,
-    busAddress: config.systemdUser ? userBus(process.environment) : undefined,
     log,
     clock: systemClock,
   })
@@ -402,13 +399,6 @@ const publishedAddress = ({ reportedIp, localIp, overlayNeedsIpv4 }: MachineAddr
   overlayNeedsIpv4,
 })
 
-const userBus = (environment: FleetdEnvironment['environment']): string =>
-  environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`
-
-/** The history must last as long as the logs. The units of a user's systemd get no secrets. */
-function openSecretHistoryFile({ unitManager, processDir, systemdUser }: FleetdConfig) {
-  if (unitManager !== 'process' && systemdUser) return undefined
-  return createPrivateDurableFile(
-    join(unitManager === 'process' ? processDir : dirname(zoneFilePath), 'secret-history.json'),
-  )
-}
+/** The history must last as long as the logs. */
+const openSecretHistoryFile = ({ unitManager, processDir }: FleetdConfig) =>
+  createPrivateDurableFile(join(unitManager === 'process' ? processDir : dirname(zoneFilePath), 'secret-history.json'))

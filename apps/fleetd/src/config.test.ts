@@ -131,6 +131,17 @@ describe('the configuration', () => {
     await expect(read(argv)).rejects.toThrow(words)
   })
 
+  it.each([['systemd-user', 'unit_manager = process']])(
+    'refuses --%s with a remedy, unless it is off',
+    async (flag, remedy) => {
+      await expect(read([`--${flag}`])).rejects.toThrow(remedy)
+      await check([`--${flag}=false`])
+      const help = await readConfig(configDeclaration, { argv: ['--help'], environment: {} })
+      expect(JSON.stringify(help)).toContain('--store-dir')
+      expect(JSON.stringify(help)).not.toContain(flag)
+    },
+  )
+
   it('warns about options that have no effect', async () => {
     expect(ineffectiveOptionWarnings(await read([]))).toEqual([])
     expect(ineffectiveOptionWarnings(await read(['--enable-grpc', '--verify-units']))).toHaveLength(2)
@@ -158,7 +169,6 @@ describe('the configuration', () => {
 
   it.each([
     [['--unit-manager=process', '--units-directory=/x'], 'units_directory'],
-    [['--unit-manager=process', '--systemd-user'], 'systemd_user'],
     [['--process-dir=/x'], 'process_dir'],
     [['--process-environment=A=1'], 'process_environment'],
     [['--api-cafile=ca.crt', '--listen=unix:///run/a.sock,127.0.0.1:49153'], 'api_cafile'],
@@ -193,7 +203,6 @@ describe('reboots', () => {
 
   it.each([
     [['--unit-manager=process'], 0, 'without systemd'],
-    [['--systemd-user'], 0, "a user's systemd"],
     [['--reboot=when-required'], 1000, 'root'],
     [['--reboot=off'], 0, 'reboot = off'],
   ])('with %j and the user %i, fleetd has no way to reboot its host', async (argv, userId, reason) => {

@@ -42,6 +42,14 @@ const unitManagers = ['systemd', 'process'] as const
 /** The overlay types, which flannel calls backends. */
 const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 
+/** A switch that selected a way to run fleetd. An old file may still turn it off; turning it on is an error. */
+const removedSwitch = (remedy: string) =>
+  booleanFlag({
+    help: 'removed',
+    hidden: true,
+    validate: (isOn) => (isOn ? `this option is removed; ${remedy}` : undefined),
+  })
+
 const options = {
   verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
   etcdServers: quotedListFlag({
@@ -168,7 +176,7 @@ const options = {
   }),
   processEnvironment: mapFlag({ help: 'environment variables for all units with unit_manager = process' }),
   unitsDirectory: pathFlag({ help: 'directory for unit files', default: `${defaultUnitsDirectory}/` }),
-  systemdUser: booleanFlag({ help: "use the user's systemd instead of the system's" }),
+  systemdUser: removedSwitch('to run units without root, set unit_manager = process'),
   verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work' }),
   authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work' }),
   listen: quotedListFlag({
@@ -372,9 +380,7 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
   const isProcess = config.unitManager === 'process'
   const given = [
     config.disableWatches && 'disable_watches: fleetd always watches the store',
-    config.reboot === 'when-required' &&
-      (isProcess || config.systemdUser) &&
-      'reboot: fleetd reboots only with the systemd of the system',
+    config.reboot === 'when-required' && isProcess && 'reboot: fleetd does not reboot with unit_manager = process',
     config.rebootWindow !== '' &&
       config.reboot !== 'when-required' &&
       config.fleetlockListen === '' &&
@@ -385,7 +391,6 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
       'reserve_memory: not taken from the memory that resources names',
     config.verifyUnits && 'verify_units: signed units no longer exist since fleet 0.11',
     config.authorizedKeysFile !== '' && 'authorized_keys_file: signed units no longer exist since fleet 0.11',
-    isProcess && config.systemdUser && 'systemd_user: not used with unit_manager = process',
     isProcess &&
       config.unitsDirectory !== options.unitsDirectory.default &&
       'units_directory: unit_manager = process keeps unit files in process_dir',

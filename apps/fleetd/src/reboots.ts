@@ -12,13 +12,12 @@ export function chooseBootId({ RUNTIME_DIRECTORY }: Readonly<Record<string, stri
   return RUNTIME_DIRECTORY ? readBootId(`${RUNTIME_DIRECTORY}/boot-id`).catch(() => readBootId()) : readBootId()
 }
 
-/** Only a fleetd that runs the units of the system's systemd, as root, ever reboots its host. */
+/** Only a fleetd that runs its units with systemd, as root, ever reboots its host. */
 export function chooseRebooter(
-  { reboot, unitManager, systemdUser }: Pick<FleetdConfig, 'reboot' | 'unitManager' | 'systemdUser'>,
+  { reboot, unitManager }: Pick<FleetdConfig, 'reboot' | 'unitManager'>,
   userId: number | undefined,
 ): MachineRebooter {
   if (unitManager === 'process') return { refusal: 'it runs units without systemd (unit_manager = process)' }
-  if (systemdUser) return { refusal: "it uses a user's systemd (systemd_user)" }
   if (userId !== 0) return { refusal: 'it does not run as root' }
   if (reboot === 'off') return { refusal: 'its fleet.conf has reboot = off' }
   return { reboot: startRebootTarget, isRequired: isRebootRequired }

@@ -6,7 +6,8 @@ import { type ConfigDeclaration, configKeyToFlag, snakeCase } from './config-dec
 const indent = ' '.repeat(6)
 
 export function renderHelp({ name, summary, options, environmentPrefix, defaultFile }: ConfigDeclaration): string {
-  const flags = Object.entries(options).map(([optionName, option]) => {
+  const shown = Object.entries(options).filter(([, { hidden }]) => !hidden)
+  const flags = shown.map(([optionName, option]) => {
     const key = snakeCase(optionName)
     const initial = option.isSecret || option.defaultText === '' ? 'none' : option.defaultText
     return (

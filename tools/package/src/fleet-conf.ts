@@ -6,10 +6,12 @@ export const renderFleetConf = (options: Readonly<Record<string, Flag>>): string
     '# Configuration of fleetd. A line that begins with # shows the default.',
     '# "fleetctl cluster init" and "fleetctl cluster join" add the settings that make this machine part of a cluster.',
     '# After a change: systemctl restart fleetd. Units keep running.',
-    ...Object.entries(options).map(
-      ([name, { help, defaultText }]) =>
-        `\n# ${help}\n#${flagName(name).replaceAll('-', '_')} = ${quoted(defaultText)}`,
-    ),
+    ...Object.entries(options)
+      .filter(([, { hidden }]) => !hidden)
+      .map(
+        ([name, { help, defaultText }]) =>
+          `\n# ${help}\n#${flagName(name).replaceAll('-', '_')} = ${quoted(defaultText)}`,
+      ),
     '',
   ].join('\n')
 

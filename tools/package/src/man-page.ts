@@ -81,12 +81,14 @@ export const settingsBlock = (
   otherNames: (flag: string) => Pick<Setting, 'variable' | 'key'>,
 ): ManBlock => ({
   kind: 'settings',
-  settings: Object.entries(options).map(([name, { help, defaultText, isSecret, placeholder, isSwitch }]) => ({
-    flag: `--${flagName(name)}${isSwitch ? '' : ` ${placeholder}`}`,
-    ...otherNames(flagName(name)),
-    help,
-    defaultText: isSecret ? '' : defaultText,
-  })),
+  settings: Object.entries(options)
+    .filter(([, { hidden }]) => !hidden)
+    .map(([name, { help, defaultText, isSecret, placeholder, isSwitch }]) => ({
+      flag: `--${flagName(name)}${isSwitch ? '' : ` ${placeholder}`}`,
+      ...otherNames(flagName(name)),
+      help,
+      defaultText: isSecret ? '' : defaultText,
+    })),
 })
 
 /** Day of the release: `2026-12-24`. */
