@@ -75,7 +75,7 @@ const neverAsking: Readonly<Record<string, readonly string[]>> = {
     ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i', 'data list', 'top'],
   ],
   'it adds something or changes a setting, and all units keep running': [
-    ...['submit', 'reload', 'secret recover', 'names setup', 'store add', 'token create'],
+    ...['submit', 'reload', 'secret recover', 'names setup', 'token create'],
     ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use', 'image save'],
     ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
   ],

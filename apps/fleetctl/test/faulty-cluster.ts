@@ -51,7 +51,6 @@ export async function openFaultyCluster() {
     }))
   const store = {
     list,
-    add: () => Promise.reject(new Error('the model adds no members')),
     remove: async (id: string) =>
       void members.splice(
         members.findIndex(({ index }) => `e${index}` === id),

@@ -32,7 +32,6 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
   cordon: ({ machineId, drain }) => `CORDON ${machineId} ${drain}`,
   uncordon: (machineId) => `UNCORDON ${machineId}`,
   releaseBrake: () => 'DELETE brake',
-  addStoreMember: (url) => `ADD ${url}`,
   removeStoreMember: (id, query) => `REMOVE ${id}${query?.isForced ? ' by force' : ''}`,
 }
 

@@ -22,12 +22,11 @@ beforeEach(async () => {
   // The test cluster's store has no members.
   world.api.overrides = {
     store: async () => healthy,
-    addStoreMember: async () => 'done',
     removeStoreMember: async () => 'done',
   }
 })
 const store = async (...words: readonly string[]) => await fleetctlIn(world, ['store', ...words], { isTerminal: true })
-const changes = (): readonly string[] => world.api.requests.filter((request) => /^(ADD|REMOVE)/.test(request))
+const changes = (): readonly string[] => world.api.requests.filter((request) => /^REMOVE/.test(request))
 
 /** What the store is like at one look after the other; it stays as it is at the last. */
 function looks(...states: readonly FleetStoreMembership[]): void {
@@ -68,63 +67,8 @@ describe('store status', () => {
     const { exit, stdout } = await store()
     expect([exit, stdout]).toEqual([
       0,
-      expect.stringContaining('With 2 more, it tolerates one: fleetctl store add MACHINE'),
+      expect.stringContaining('With 2 more, it tolerates one: fleetctl token create --store'),
     ])
-  })
-})
-
-describe('store add', () => {
-  const before: FleetStoreMembership = { mayFail: 0, members: [member(1), member(2)] }
-  const late = (more: Partial<FleetStoreMember>): FleetStoreMembership => ({
-    mayFail: 0,
-    members: [...before.members, member(3, { votes: false, ...more })],
-  })
-  const whole: FleetStoreMembership = { mayFail: 1, members: [member(1), member(2), member(3)] }
-
-  it.each(['3c', '10.77.0.13', 'm3', 'https://10.77.0.13:2380', '10.77.0.13:2380'])(
-    'takes %s, and ends when the member is a voter',
-    async (name) => {
-      looks(before, late({ name: '', behind: undefined }), late({ name: '', behind: 5000 }), late({ behind: 0 }), whole)
-      const { exit, stdout, stderr } = await store('add', name)
-      expect([exit, stderr, stdout]).toEqual([
-        0,
-        '',
-        'https://10.77.0.13:2380 may join the store. Waiting for its fleetd.\n' +
-          'It runs, and gets the data.\n' +
-          'The store tolerates 1 member failure.\n',
-      ])
-      expect(changes()).toEqual(['ADD https://10.77.0.13:2380'])
-    },
-  )
-
-  it('says what the other machine needs when it does not start; after Ctrl-C it goes on where it was', async () => {
-    looks(before, late({ name: '', behind: undefined }))
-    const broken = await fleetctlIn(world, ['store', 'add', '10.77.0.13'], { interruptAfterMs: 20_000 })
-    expect(broken.exit).toBe(130)
-    expect(broken.stdout).toContain('peers = "https://10.77.0.11:2380,https://10.77.0.12:2380,https://10.77.0.13:2380"')
-    expect(broken.stderr).toContain('take that back: fleetctl store remove https://10.77.0.13:2380')
-    looks(late({ name: '', behind: undefined }), whole)
-    expect((await store('add', '10.77.0.13')).exit).toBe(0)
-    expect(changes()).toHaveLength(1)
-  })
-
-  it.each(['fd00::4', '[fd00::4]', '[fd00::4]:2380'])('takes the address %s', async (address) => {
-    looks(before, { mayFail: 1, members: [...before.members, member(3, { peerUrls: ['https://[fd00::4]:2380'] })] })
-    expect((await store('add', address)).exit).toBe(0)
-    expect(changes()).toEqual(['ADD https://[fd00::4]:2380'])
-  })
-
-  it.each(['10.77.0.256', '10.77.0.14:99999'])('does not take %s for the first member', async (address) =>
-    expect(await store('add', address)).toMatchObject({
-      exit: 1,
-      stderr: `Nothing done: ${address} is not an address\n`,
-    }),
-  )
-
-  it('does nothing for an unknown machine', async () => {
-    const { exit, stderr } = await store('add', 'nobody')
-    expect([exit, stderr]).toEqual([1, expect.stringContaining('Nothing done: there is no machine nobody')])
-    expect(changes()).toEqual([])
   })
 })
 
@@ -144,9 +88,9 @@ describe('store remove', () => {
       expect([exit, stdout]).toEqual([
         0,
         'https://10.77.0.13:2380 is no longer a member of the store.\n' +
-          'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n' +
+          'Its fleetd goes on through the other members. To make it a member again, run there: fleetctl cluster rejoin\n' +
           'The store tolerates no member failure.\n' +
-          'With 1 more, it tolerates one: fleetctl store add MACHINE\n',
+          'With 1 more, it tolerates one: fleetctl token create --store\n',
       ])
       expect(changes()).toEqual(['REMOVE 33'])
     },

@@ -10,6 +10,7 @@ import { createFakeSystemd, testMachineId } from '@cluster/testing'
 import { afterAll, expect, it, vi } from 'vitest'
 import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig, rescheduleBrakePolicy } from './config.ts'
+import { hasAgentRole } from './machine-role.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetd-compose-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -89,16 +90,31 @@ it('the values of secrets go to the ramfs', async () => {
   expect(create.mock.lastCall).toEqual(['/run/fleet/secrets'])
 })
 
-it.each([
-  ['agent', true],
-  ['member', false],
-] as const)('the certificate profile %s limits fleet to the rights of an agent: %s', async (profile, isAgent) => {
+async function certificateOf(profile: 'agent' | 'member') {
   const [authority, key] = [await createAuthority({ subject: 'ca' }), await createKey()]
   const { pem } = await issueCertificate(authority, { profile, subject: testMachineId(0), names: ['10.0.0.11'], key })
   const [etcdCertfile, etcdKeyfile] = [join(folder, 'machine.crt'), join(folder, 'machine.key')]
   writeFileSync(etcdCertfile, pem)
   writeFileSync(etcdKeyfile, renderKey(key), { mode: 0o600 })
-  expect((await fleetOptions({ etcdCertfile, etcdKeyfile, disableEngine: true })).config).toMatchObject({ isAgent })
+  return { etcdCertfile, etcdKeyfile }
+}
+
+it.each([
+  ['agent', folder, true],
+  ['member', folder, false],
+  ['agent', '', false],
+] as const)('the profile of the certificate and trust_dir decide on the role: %#', async (profile, trustDir, isAgent) =>
+  expect(await hasAgentRole({ ...defaults, ...(await certificateOf(profile)), trustDir })).toBe(isAgent),
+)
+
+it.each<[string, Partial<FleetdConfig>, string]>([
+  ['that is configured by hand', { disableEngine: true }, 'fleetctl token create'],
+  ['on the v3 API', { trustDir: folder, etcdServers: ['v3+https://10.0.0.1:2379'] }, 'remove v3+'],
+])('an agent %s is refused with a remedy', async (_, settings, remedy) => {
+  await expect(hasAgentRole({ ...defaults, ...(await certificateOf('agent')), ...settings })).rejects.toMatchObject({
+    code: 'daemon/bad-config',
+    hint: expect.stringContaining(remedy),
+  })
 })
 
 it('a configured address is published as it is, with the name, metadata and capacity', async () => {

@@ -131,16 +131,17 @@ describe('the configuration', () => {
     await expect(read(argv)).rejects.toThrow(words)
   })
 
-  it.each([['systemd-user', 'unit_manager = process']])(
-    'refuses --%s with a remedy, unless it is off',
-    async (flag, remedy) => {
-      await expect(read([`--${flag}`])).rejects.toThrow(remedy)
-      await check([`--${flag}=false`])
-      const help = await readConfig(configDeclaration, { argv: ['--help'], environment: {} })
-      expect(JSON.stringify(help)).toContain('--store-dir')
-      expect(JSON.stringify(help)).not.toContain(flag)
-    },
-  )
+  it.each([
+    ['systemd-user', 'unit_manager = process'],
+    ['store-joins', 'fleetctl token create --store'],
+    ['store-force-new-cluster', 'fleetctl cluster recover'],
+  ])('refuses --%s with a remedy, unless it is off', async (flag, remedy) => {
+    await expect(read([`--${flag}`])).rejects.toThrow(remedy)
+    await check([`--${flag}=false`])
+    const help = await readConfig(configDeclaration, { argv: ['--help'], environment: {} })
+    expect(JSON.stringify(help)).toContain('--store-dir')
+    expect(JSON.stringify(help)).not.toContain(flag)
+  })
 
   it('warns about options that have no effect', async () => {
     expect(ineffectiveOptionWarnings(await read([]))).toEqual([])
@@ -165,6 +166,12 @@ describe('the configuration', () => {
     )
     await expect(check(['--store-listen=127.0.0.1:2379'])).rejects.toThrow('store_listen needs store_dir')
     await expect(check(['--peers=127.0.0.1:2380'])).rejects.toThrow('peers needs store_dir')
+  })
+
+  it('refuses members of a store that have not joined by a token', async () => {
+    const member = ['--store-dir=/s', '--peers=https://10.0.0.1:2380']
+    await check([...member, '--trust-dir=/t'])
+    await expect(check(member)).rejects.toMatchObject({ hint: expect.stringContaining('fleetctl cluster init') })
   })
 
   it.each([

@@ -78,15 +78,11 @@ const options = {
     default: localStoreSockets.fleetd,
   }),
   peers: quotedListFlag({
-    help: 'fleetd that keep the store together, as HOST:PORT or https://HOST:PORT; the same list on each of them',
+    help: 'with trust_dir: the members when this machine joined, as https://HOST:PORT; "fleetctl cluster" writes it',
   }),
-  peerAddress: stringFlag({ help: 'which of peers this fleetd is; default: the one with an address of this machine' }),
-  storeJoins: booleanFlag({
-    help: 'the other peers have a store already: with an empty store_dir, wait for them and never start a new one',
-  }),
-  storeForceNewCluster: booleanFlag({
-    help: 'continue alone with the data in store_dir, when most peers are permanently lost or it is a backup; for one start only',
-  }),
+  peerAddress: stringFlag({ help: 'which of peers this fleetd is; "fleetctl cluster" writes it' }),
+  storeJoins: removedSwitch('to add a member, paste the line of "fleetctl token create --store" there'),
+  storeForceNewCluster: removedSwitch('to go on with this member alone, run "fleetctl cluster recover"'),
   etcdKeyPrefix: stringFlag({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
   etcdRequestTimeout: numberFlag({
     help: 'seconds to wait for an answer of the store',
@@ -318,19 +314,12 @@ export const configDeclaration: ConfigDeclaration<typeof options> = {
  * @throws DaemonError `daemon/bad-config`
  */
 export function checkConfig({ values, sources }: Pick<Configuration<typeof options>, 'values' | 'sources'>): void {
-  const { storeDir, storeListen, storeForceNewCluster, peers, trustDir, joinListen } = values
+  const { storeDir, storeListen, peers, trustDir, joinListen } = values
   const at = (option: keyof FleetdConfig): string => describeFlagSource(sources[option])
   if (joinListen !== '' && (trustDir === '' || storeListen === '')) {
     const hint = 'let "fleetctl cluster init" write the configuration, or remove join_listen'
     throw badConfigError(
       `${at('joinListen')}: join_listen needs ${trustDir === '' ? 'trust_dir' : 'store_listen'}`,
-      hint,
-    )
-  }
-  if (storeForceNewCluster && sources.storeForceNewCluster.kind === 'file') {
-    const hint = 'remove the line, and set FLEET_STORE_FORCE_NEW_CLUSTER=true for one start'
-    throw badConfigError(
-      `${at('storeForceNewCluster')}: store_force_new_cluster would drop all peers at each start`,
       hint,
     )
   }
@@ -342,6 +331,10 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
   }
   if (storeDir === '' && peers.length > 0) {
     throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
+  }
+  if (trustDir === '' && peers.length > 0) {
+    const hint = 'remove peers and store_dir, then run "fleetctl cluster init" on one machine, and let the others join'
+    throw badConfigError(`${at('peers')}: peers needs trust_dir: members of a store are not configured by hand`, hint)
   }
   if (storeDir !== '' && sources.etcdServers.kind !== 'default') {
     const hint = 'use either store_dir (the store runs inside fleetd) or etcd_servers (it runs elsewhere)'

@@ -1,5 +1,5 @@
 /** The wiring of the fallback, with a fake local replica, and another member of which only the client port answers. */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createProcessMetrics, readConfig } from '@cluster/daemon'
@@ -34,6 +34,7 @@ async function prepare() {
   const disk = { hasRoom: true }
   const replica = { url: 'local', members: { list }, hasRoom: () => disk.hasRoom, revision: () => 7, close: vi.fn() }
   openStore.mockResolvedValue(replica)
+  writeFileSync(filesBesideStore(join(folder, 'store')).request, 'bootstrap')
   const environment = { FLEET_STORE_DIR: join(folder, 'store'), FLEET_PEERS: ownPeer, FLEET_PEER_ADDRESS: ownPeer }
   const read = await readConfig({ ...configDeclaration, defaultFile: '/nonexistent' }, { argv: [], environment })
   if (read.kind !== 'run') throw new Error('the configuration is not read')
@@ -83,7 +84,7 @@ it('agents reach only the configured shared prefixes', async () => {
   await (await prepare()).open({ agentSharedPrefixes: ['/mine'] })
   const peer = { kind: 'tcp', certificate: { role: { role: 'agent', holder: 'b' } } }
   const authorize = openStore.mock.lastCall?.[0].gate({ peer, method: 'GET' })
-  const refusalOf = (key: string) => authorize({ kind: 'read', key }, { api: 'v2' })
+  const refusalOf = (key: string) => authorize({ kind: 'read', key }, {})
   expect(refusalOf('/mine/a')).toBeUndefined()
   expect(refusalOf('/services/a')).toBeDefined()
 })
@@ -115,19 +116,16 @@ it("the daemon's signal ends a start that has not finished", async () => {
 })
 
 it.each([
-  ['with certificates', (folder: string) => ({ trustDir: folder })],
-  ['with store_joins', () => ({ storeJoins: true })],
+  ['without the request to bootstrap', (folder: string) => rmSync(filesBesideStore(join(folder, 'store')).request)],
   [
     'that remembers other members',
-    (folder: string) => {
-      writeFileSync(filesBesideStore(join(folder, 'store')).peers, otherPeer)
-      return {}
-    },
+    (folder: string) => writeFileSync(filesBesideStore(join(folder, 'store')).peers, otherPeer),
   ],
 ])('a member %s waits instead of founding a cluster when its store is empty', async (_, arrange) => {
   const { open, daemon, folder } = await prepare()
+  arrange(folder)
   const log = { ...silentLogger, warn: (message: string) => daemon.abort(new Error(message)) }
-  await expect(open(arrange(folder), log)).rejects.toThrow('waiting to join the store')
+  await expect(open({}, log)).rejects.toThrow('waiting to join the store')
 })
 
 it.each([
@@ -137,7 +135,8 @@ it.each([
   const { open, folder } = await prepare()
   const path = filesBesideStore(join(folder, 'store')).request
   writeFileSync(path, request)
-  await open({ trustDir: isForcedNewCluster ? '' : folder })
+  if (isForcedNewCluster) mkdirSync(join(folder, 'store/log'), { recursive: true })
+  await open()
   expect(openStore.mock.lastCall).toMatchObject([{ member: { isForcedNewCluster, joins: undefined } }])
   expect(existsSync(path)).toBe(false)
 })

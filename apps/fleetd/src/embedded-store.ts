@@ -1,6 +1,5 @@
-/** The store that runs inside fleetd (`store_dir`), optionally serving etcd's v2 API. */
+/** The store that runs inside fleetd (`store_dir`), optionally serving etcd's APIs. */
 
-import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { sharedPrefixPermissions } from '@cluster/auth/internal'
 import type { Metrics } from '@cluster/daemon'
@@ -69,19 +68,17 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   let hasLostLog = false
   const explain = (error: Error): Error => {
     hasLostLog = isClusterError(error, 'kv-server/lost-log')
-    return withFleetdHint(error, config, peers?.own)
+    return withFleetdHint(error, config)
   }
   const { storeDir: directory } = config
   const start = await takeStoreRequest(directory, log)
-  let isForcedNewCluster = config.storeForceNewCluster || start.isForced
+  let isForcedNewCluster = start.isForced
   const clock = systemClock
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
   const tls = listen?.isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'machines' }))
   const peers =
     config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap, options.sourceAddress)
-  // "fleetctl machine revoke" finds the store member of a machine by this name.
-  const name = config.trustDir === '' ? config.hostName || hostname() : machine
   const clientUrls = advertisedClientUrls(listen, config)
   const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
   const prefixes = { fleetPrefix, overlayPrefix: defaultNetworkPrefix }
@@ -95,7 +92,8 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     }
     const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
     const waiting = { log, clock, signal, onWait }
-    const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, name, peers, waiting)
+    // "fleetctl machine revoke" finds the store member of a machine by its name, which is the machine's ID.
+    const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, machine, peers, waiting)
     let opened: EmbeddedStore | undefined
     const store = await openStore({
       dir: directory,
@@ -122,7 +120,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     hasLostLog = false
     await start.finish()
     // The request of "cluster recover" does not apply to a replica that is opened again.
-    isForcedNewCluster = config.storeForceNewCluster
+    isForcedNewCluster = false
     const whileOpen = { log, clock, signal: AbortSignal.any([signal, ended.signal]) }
     // Agents are known by their certificates, so a store without TLS has none.
     if (tls) agents.trackUsage(store, whileOpen.signal).catch(fail)
@@ -130,9 +128,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     log.info('the store is open in this process', { directory, url: store.url })
     return store
   }
-  const others =
-    peers &&
-    (await connectOtherMembers({ ...config, storeForceNewCluster: isForcedNewCluster }, peers, { ...options, signal }))
+  const others = peers && (await connectOtherMembers(config, peers, { ...options, signal, isForcedNewCluster }))
   // The cluster waits 20 s for a fleetd that restarts. A new member first receives all data, which may take longer.
   const startTimeoutMs = hasRaftLog(directory) ? 10_000 : 60_000
   const started = new AbortController()
@@ -215,6 +211,6 @@ async function storePeersOf(config: FleetdConfig, mayBootstrap: boolean, sourceA
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
   const tls = isSecure && { ...(await loadListenerTlsOptions(config, { allowedClients: 'peers' })), sourceAddress }
-  // A member with certificates founds a cluster only at the start that follows "fleetctl cluster init".
-  return { ...chosen, listen, tls, onlyJoins: config.storeJoins || (config.trustDir !== '' && !mayBootstrap) }
+  // A member founds a cluster only at the start that follows "fleetctl cluster init".
+  return { ...chosen, listen, tls, onlyJoins: !mayBootstrap }
 }

@@ -12,13 +12,12 @@ type Parts = Pick<TrustStoreParts, 'listPeers'> & {
   readonly dialer: Awaited<ReturnType<typeof openMemberDialer>> | undefined
 }
 
-/** `undefined` with an external store, and for members without certificates, which have no way to each other's disks. */
+/** `undefined` with an external store. */
 export function chooseLargeFiles(
   { storeDir, largeFilesQuota: quotaBytes }: FleetdConfig,
   { machine, fileSetsDirectory, dialer, listPeers }: Parts,
 ): LargeFileOptions | undefined {
-  const isSingle = storeDir !== '' && listPeers === undefined
-  if (dialer === undefined && !isSingle) return undefined
+  if (dialer === undefined && storeDir === '') return undefined
   // A member that has never started has no name, and no vote.
   const listMembers = async () => (await listPeers?.())?.flatMap(({ name }) => name || []) ?? [machine]
   return {

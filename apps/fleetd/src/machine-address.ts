@@ -2,7 +2,7 @@
 import { DaemonError } from '@cluster/daemon'
 import { findPublicIp, hasHostAddress, listInterfaceAddresses } from '@cluster/daemon/system'
 import { backoffMs, type Clock, type Logger } from '@cluster/prelude'
-import { canonicalIpAddress, ipAddressScope, tryOrUndefined } from '@cluster/prelude/internal'
+import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
 import type { JoinedAddress } from '@cluster/trust/files'
 import type { FleetdConfig } from './config.ts'
 
@@ -71,13 +71,8 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
 }
 
 async function readJoined(config: AddressConfig): Promise<JoinedAddress | undefined> {
-  if (config.trustDir === '' && config.peers.length === 0) return undefined
-  const findOwnEntry = async (): Promise<string> => {
-    const { findOwnPeer } = await import('./store-peers.ts')
-    return tryOrUndefined(() => findOwnPeer(config).own) ?? ''
-  }
-  const peerAddress = config.peerAddress || (config.peers.length === 0 ? '' : await findOwnEntry())
-  return await (await import('@cluster/trust/files')).readJoinedAddress({ trustDir: config.trustDir, peerAddress })
+  if (config.trustDir === '') return undefined
+  return await (await import('@cluster/trust/files')).readJoinedAddress(config)
 }
 
 async function observeAddresses(config: AddressConfig): Promise<AddressFacts> {

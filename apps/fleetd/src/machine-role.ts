@@ -8,16 +8,22 @@ import { badConfigError, type FleetdConfig } from './config.ts'
 /**
  * Only a machine that has joined by a token can be an agent. The role comes from its client certificate for the store.
  *
- * @throws DaemonError `daemon/bad-config` if an agent is configured as a server, or for the v3 API; HttpError
+ * @throws DaemonError `daemon/bad-config` if an agent is configured by hand, as a server, or for the v3 API; HttpError
  *   `http/tls-file`
  */
 export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config
-  if (certFile === '' || keyFile === '' || config.trustDir === '') return false
+  // An external store has no roles, so it takes an agent's certificate like any other.
+  if (certFile === '' || keyFile === '' || (config.trustDir === '' && !config.disableEngine)) return false
   const { cert = '' } = await readTlsFiles({ certFile, keyFile })
   if (readCertificateRole(readCertificate(cert))?.role !== 'agent') return false
   const refusal = (setting: string, hint: string) =>
     badConfigError(`${setting} cannot be used: ${certFile} is the certificate of an agent`, hint)
+  if (config.trustDir === '')
+    throw refusal(
+      'disable_engine without trust_dir',
+      'to make this machine an agent, remove etcd_servers and the files for it, and paste the line of "fleetctl token create" here',
+    )
   if (splitApiPrefix(config.etcdServers).api === 'v3')
     throw refusal('v3+ in etcd_servers', 'remove v3+: members give agents only the v2 API')
   const servesApi = config.apiCertfile === certFile && config.listen.some((one) => one.startsWith('https:'))

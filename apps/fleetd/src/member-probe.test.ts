@@ -18,7 +18,7 @@ it.each<[HttpErrorCode, HttpErrorCode | 'answers', string | undefined]>([
     if (outcome !== 'answers') throw new HttpError(outcome, url)
     return { status: 503, headers: [], body: (async function* () {})(), discard: () => undefined }
   }
-  const { states, failed } = await probeMembers([member('a')], { fetch }, true)
+  const { states, failed } = await probeMembers([member('a')], { fetch })
   expect([states[0]?.silence, [...failed]]).toEqual([silence, ['a']])
 })
 

@@ -8,16 +8,8 @@ import { siblingUrl } from '@cluster/trust/internal/ports'
 
 type Client = Pick<HttpClient, 'fetch'>
 
-/**
- * The states as this machine sees them, and the IDs of the members to which its requests have failed. Never rejects.
- *
- * @param hasJoinPorts whether the port after a member's peer port is its join port, as in a cluster with its own CA
- */
-export async function probeMembers(
-  listed: Parameters<typeof readMemberStates>[0],
-  client: Client,
-  hasJoinPorts: boolean,
-) {
+/** The states as this machine sees them, and the IDs of the members to which its requests have failed. Never rejects. */
+export async function probeMembers(listed: Parameters<typeof readMemberStates>[0], client: Client) {
   const failures = new Map<string, unknown>()
   const fetch: Client['fetch'] = (request) =>
     client.fetch(request).catch((error: unknown) => {
@@ -31,7 +23,7 @@ export async function probeMembers(
     if (state.behind !== undefined || error === undefined) return state
     failed.add(state.id)
     if (isClusterError(error, 'http/tls')) return { ...state, silence: 'certificate' }
-    return hasJoinPorts ? { ...state, silence: await findSilence(url, error, client) } : state
+    return { ...state, silence: await findSilence(url, error, client) }
   }
   return { states: await Promise.all((await readMemberStates(listed, { fetch })).map(explain)), failed }
 }

@@ -3,7 +3,7 @@ import { FleetError, type StoreMembers } from '@cluster/fleet'
 import { watchProbeIntervalMs } from '@cluster/fleet/internal'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createHttpClient } from '@cluster/http'
-import { connectEtcd2, createV2Api, type EtcdConnectOptions, type V2Members } from '@cluster/kv-client'
+import { connectEtcd2, createV2Api, type EtcdConnectOptions } from '@cluster/kv-client'
 import { needsSecondSource } from '@cluster/kv-client/internal'
 import type { EmbeddedStore } from '@cluster/kv-server'
 import { createMemberDirectory, type StoreWithFallback } from '@cluster/kv-server/internal'
@@ -18,14 +18,15 @@ import { readRememberedPeerUrls, type StorePeers } from './store-peers.ts'
 export async function connectOtherMembers(
   config: FleetdConfig,
   { own, urls, tls }: Pick<StorePeers, 'own' | 'urls' | 'tls'>,
-  { signal, guard, onClose, log }: LifecycleAndLoggers & Pick<EtcdConnectOptions, 'guard'>,
+  options: LifecycleAndLoggers & Pick<EtcdConnectOptions, 'guard'> & { readonly isForcedNewCluster: boolean },
 ) {
+  const { signal, guard, onClose, log, isForcedNewCluster } = options
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
   // `fleetctl status`.
   const client = createHttpClient({ tls })
   const remembered = (await readRememberedPeerUrls(config).catch(() => [])).filter((url) => URL.canParse(url))
   // A member that goes on alone must not find the members that it leaves.
-  const seeds = config.storeForceNewCluster ? [] : remembered.length > 0 ? remembered : urls
+  const seeds = isForcedNewCluster ? [] : remembered.length > 0 ? remembered : urls
   const directory = createMemberDirectory({ ownPeerUrl: own, seeds, client, signal })
   const access = { tls, username: config.etcdUsername || undefined, password: config.etcdPassword.reveal(), random }
   const kv = connectEtcd2({
@@ -43,12 +44,12 @@ export async function connectOtherMembers(
     await client.close()
   })
 
-  const changeMembers = async (change: (members: V2Members) => Promise<unknown>): Promise<void> => {
+  const removeThroughOthers: StoreMembers['remove'] = async (id, how) => {
     await using api = createV2Api({ ...access, endpoints: kv.endpoints(), requestTimeoutMs: 10_000 })
-    await change(api.members)
+    await api.members.remove(id, how)
   }
 
-  const probe = (listed: Parameters<typeof probeMembers>[0]) => probeMembers(listed, client, config.trustDir !== '')
+  const probe = (listed: Parameters<typeof probeMembers>[0]) => probeMembers(listed, client)
   /** The client URLs of the other members, healthy ones first. */
   const endpoints = () => (directory.otherClientUrls().length === 0 ? [] : kv.endpoints())
 
@@ -97,9 +98,7 @@ export async function connectOtherMembers(
             hint: 'they may be down, or only cut off from here: run "fleetctl doctor" here and there',
           })
         },
-        add: (peerUrl) => healthy()?.add([peerUrl]) ?? changeMembers((members) => members.add([peerUrl])),
-        remove: (id, options) =>
-          healthy()?.remove(id, options) ?? changeMembers((members) => members.remove(id, options)),
+        remove: (id, how) => healthy()?.remove(id, how) ?? removeThroughOthers(id, how),
       }
     },
   }

@@ -1,12 +1,10 @@
-/** Finds which entry of `peers` is this fleetd, and whether its store bootstraps a cluster or joins one. */
+/** Finds whether the store of a member bootstraps a cluster or joins one, and keeps the list of its peers. */
 
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
-import { ownAddresses } from '@cluster/daemon/system'
 import { createHttpClient, type ListenAddress, type PeerTls } from '@cluster/http'
-import { urlHostname } from '@cluster/http/internal'
 import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/kv-server'
-import { deriveMemberAndClusterId, fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
+import { fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
 import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 import { msUntilWholeSecond } from '@cluster/prelude/internal'
@@ -32,27 +30,19 @@ type Waiting = {
   readonly onWait?: (reason: Error) => void
 }
 
-const urlOf = (peer: string): string => (/^https?:/.test(peer) ? peer.replace(/\/$/, '') : `http://${peer}`)
-
-/**
- * Returns all peers as URLs, and the one that is this fleetd.
- *
- * @param addresses the IP addresses of this machine
- * @throws DaemonError `daemon/bad-config`
- */
-export function findOwnPeer(
-  { peers, peerAddress }: { readonly peers: readonly string[]; readonly peerAddress: string },
-  addresses: readonly string[] = ownAddresses(),
-): { readonly own: string; readonly urls: readonly string[] } {
-  const urls = peers.map(urlOf)
-  const named = urls.filter((url) => url === urlOf(peerAddress))
-  const local = urls.filter((url) => URL.canParse(url) && addresses.includes(urlHostname(url)))
-  const [own, another] = peerAddress === '' ? local : named
-  if (own !== undefined && another === undefined) return { own, urls }
-  const found = peerAddress !== '' ? `not ${peerAddress}` : own === undefined ? 'none is' : `${local.join(' and ')} are`
-  throw new DaemonError('daemon/bad-config', `one of peers (${peers.join(', ')}) must be this machine: ${found}`, {
-    hint: 'use the addresses of the machines in peers, or say with peer_address which of them this one is',
-  })
+/** Returns the URLs of all peers, and the one that is this fleetd. @throws DaemonError `daemon/bad-config` */
+export function findOwnPeer({
+  peers: urls,
+  peerAddress: own,
+}: Pick<FleetdConfig, 'peers' | 'peerAddress'>): Pick<StorePeers, 'own' | 'urls'> {
+  if (urls.includes(own)) return { own, urls }
+  throw new DaemonError(
+    'daemon/bad-config',
+    `peer_address (${own || 'not set'}) is none of peers (${urls.join(', ')})`,
+    {
+      hint: 'set peer_address to the entry of peers that is this machine',
+    },
+  )
 }
 
 /** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
@@ -64,13 +54,9 @@ export async function resolveMembership(
 ): Promise<Pick<ServerOptions, 'member' | 'peerPort'>> {
   const { own, urls, listen, tls } = peers
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
-  const { memberId, clusterId } = deriveMemberAndClusterId(founding)
   const running = hasRaftLog(paths.storeDir) ? undefined : await clusterOf(paths, peers, waiting)
-  // A peer also answers while it is bootstrapping. If it reports the IDs that this member would bootstrap with, both
-  // are founding members: bootstrap too, because if this member joined instead, each would wait for the other.
-  const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
-    member: { ...founding, name, publishesPeerUrls: true, joins: isFounder ? undefined : running },
+    member: { ...founding, name, publishesPeerUrls: true, joins: running },
     peerPort: { listen: [{ address: listen, tls }] },
   }
 }
@@ -114,13 +100,10 @@ async function clusterOf(paths: StorePaths, peers: StorePeers, waiting: Waiting)
   const others = [...new Set([...urls, ...remembered])].filter((url) => url !== own)
   await using client = createHttpClient({ tls })
   const remedies: Readonly<Record<string, string>> = {
-    'kv-server/not-joined':
-      paths.trustDir === '' ? `on a machine that has the store: fleetctl store add ${own}` : replaceIt(paths, own),
-    'kv-server/lost-log': replaceIt(paths, own),
+    'kv-server/not-joined': rejoin,
+    'kv-server/lost-log': rejoin,
     'kv-server/no-answer':
-      paths.trustDir === ''
-        ? `start the other members; to found a new, empty store instead, delete ${filesBesideStore(paths.storeDir).peers} and store_joins`
-        : 'start the other members, then: fleetctl cluster rejoin. If no member has the data: fleetctl cluster restore --force BACKUP',
+      'start the other members, then: fleetctl cluster rejoin. If no member has the data: fleetctl cluster restore --force BACKUP',
   }
   const hasBeenMember = remembered.some((url) => url !== own)
   let told: string | undefined
@@ -140,21 +123,15 @@ async function clusterOf(paths: StorePaths, peers: StorePeers, waiting: Waiting)
   }
 }
 
-/** How a member gets a new copy of the store. */
-const replaceIt = ({ storeDir, trustDir }: StorePaths, own: string): string =>
-  trustDir === ''
-    ? `move ${storeDir} aside; on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
-    : 'to get a new copy from the other members: fleetctl cluster rejoin'
+const rejoin = 'to get a new copy from the other members: fleetctl cluster rejoin'
 
 /** Replaces hints of the store that name kvd's flags and commands with their equivalents for fleetd. */
-export function withFleetdHint(error: Error, paths: StorePaths, own = 'MACHINE'): Error {
+export function withFleetdHint(error: Error, { peers }: Pick<FleetdConfig, 'peers'>): Error {
   if (!isClusterError(error)) return error
-  const { storeDir, trustDir } = paths
-  const removed = `check that the cluster has all its data, and delete ${storeDir}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`
   const remedies: Readonly<Record<string, string>> = {
-    'kv-server/lost-log': replaceIt(paths, own),
-    'wal/corrupt': `${replaceIt(paths, own)}. Without other members, restore a backup`,
-    'kv-server/removed': trustDir === '' ? removed : `unless this machine was revoked, ${replaceIt(paths, own)}`,
+    'kv-server/lost-log': rejoin,
+    'wal/corrupt': peers.length === 0 ? 'restore a backup' : `${rejoin}. Without other members, restore a backup`,
+    'kv-server/removed': `unless this machine was revoked, ${rejoin}`,
     'kv-server/wrong-identity': 'if this is a copy that "kvctl backup" has made: fleetctl cluster recover',
   }
   const hint = remedies[error.code]

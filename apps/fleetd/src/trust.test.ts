@@ -118,8 +118,10 @@ it('the members copy the certified addresses into the registry', async () => {
 it('a machine has joined with the address of its peer listener, or else of its certificate', async () => {
   const { trustDir } = await found()
   expect(await readJoinedAddress({ trustDir, peerAddress: '' })).toEqual({ address: '127.0.0.1', isRequired: true })
-  expect(await readJoinedAddress({ trustDir: '', peerAddress: '[FD00::1]:2380' })).toMatchObject({ address: 'fd00::1' })
-  expect(await readJoinedAddress({ trustDir: '', peerAddress: 'http://127.0.0.1:2380' })).toBeUndefined()
+  expect(await readJoinedAddress({ trustDir, peerAddress: 'https://[FD00::1]:2380' })).toMatchObject({
+    address: 'fd00::1',
+  })
+  expect(await readJoinedAddress({ trustDir: '', peerAddress: 'https://10.0.0.1:2380' })).toBeUndefined()
 })
 
 it('a revocation removes leases, and the completion records only of an agent without a successor', async () => {

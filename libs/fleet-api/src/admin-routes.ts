@@ -8,7 +8,6 @@ import { booleanParameter, dryRunParameter, singleFieldObject, wireObject, withO
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
 const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
 
-const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
 const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
 const invalidRoles = 'expect an object with a list of texts under "roles"'
 const invalidSwitch = 'expect an object with true or false under "on"'
@@ -121,20 +120,6 @@ export const adminRoutes = {
     summary: 'Encrypt later backups for a new key',
     timeoutMs: backupTimeoutMs,
     reply: singleFieldObject('key', v.string()),
-  }),
-  /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
-  addStoreMember: route('POST', '/fleet/v1/store', 'manage', {
-    summary: 'Add a machine to the members of the store',
-    body: singleFieldObject(
-      'peerURL',
-      v.pipe(
-        v.string(invalidPeerUrl),
-        v.maxLength(1024, invalidPeerUrl),
-        v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl),
-        v.url(invalidPeerUrl),
-      ),
-      invalidPeerUrl,
-    ),
   }),
   /** Removes a member by its ID. Refused if the remaining members would have no quorum, unless it is forced. */
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {

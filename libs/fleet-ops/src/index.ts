@@ -52,7 +52,7 @@ export {
 } from './cluster/rebalance.ts'
 export { type CopiesPendingEvent, removeStoreMember, revokeMachines } from './cluster/remove-members.ts'
 export { waitForReencryption } from './cluster/secret-key.ts'
-export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
+export { findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
 export {
   cancelReboots,

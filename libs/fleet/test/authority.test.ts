@@ -31,7 +31,6 @@ async function openMember(others: readonly Partial<FleetStoreMember>[] = [], ove
   const store = {
     list: async () =>
       [{}, ...others].map((member, at) => storeMember(`e${at}`, { name: testMachineId(at), ...member })),
-    add: async () => undefined,
     remove: async (id: string) => void calls.push(`remove ${id}`),
   }
   const cluster = await createTestCluster({

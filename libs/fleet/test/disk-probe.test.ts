@@ -23,7 +23,6 @@ async function openWorld() {
       if (disk.flushesLeft-- <= 0) disk.stallsAtMs = Math.min(disk.stallsAtMs, world.clock.monotonicMs() + 5000)
       return true
     },
-    add: async () => undefined,
     remove: async (id: string) => void calls.push(`remove ${id}`),
   }
   const world: Awaited<ReturnType<typeof createRebootWorld>> = await createRebootWorld({

@@ -29,7 +29,6 @@ async function openCluster(options: TestClusterOptions = {}) {
     [...cluster.network.members].map((id) => ({ id, name: id, peerUrls: [], votes: true, leads: false, behind: 0 }))
   const store = {
     list: async () => listed(),
-    add: async () => undefined,
     remove: async (id: string) => void cluster.network.members.delete(id),
   }
   const cluster: Awaited<ReturnType<typeof createTestCluster>> = await createTestCluster({

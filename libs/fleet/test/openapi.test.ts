@@ -167,7 +167,6 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/backup/key'],
   ['POST', '/fleet/v1/backup/key'],
   ['GET', '/fleet/v1/store'],
-  ['POST', '/fleet/v1/store', undefined, { peerURL: 'http://10.0.0.4:2380' }],
   ['DELETE', '/fleet/v1/store/{name}', 'c3'],
   ['PUT', '/fleet/v1/access/{name}', 'ann', { roles: ['viewer'], token: true }],
   ['PUT', '/fleet/v1/access/{name}', 'ann', { roles: ['viewer'] }],

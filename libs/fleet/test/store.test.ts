@@ -98,16 +98,6 @@ it.each(['replica/quorum-at-risk', 'replica/invalid-member'])(
   },
 )
 
-it('adds a member by its peer URL, once, and only while the store takes changes', async () => {
-  const add = async (peerURL: unknown) => (await cluster.ask('POST', '/fleet/v1/store', { peerURL })).status
-  expect(await add('http://d4:2380')).toBe(204)
-  expect(await add('http://d4:2380')).toBe(409)
-  for (const wrong of ['d4:2380', 'http://d4', 'ftp://d4:1', 'http://d4:2380/x', '', 7])
-    expect(await add(wrong)).toBe(400)
-  given('a1 b2-')
-  expect(await add('http://e5:2380')).toBe(409)
-})
-
 it('shows the members of a store that is away, and refuses everything else', async () => {
   const machine = cluster.machine(0)
   machine.kv.setUnavailable(true)

@@ -179,7 +179,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     .with({ kind: 'not-made-by-init' }, () =>
       say(
         'this cluster was not made by "fleetctl cluster init"',
-        'on another member: fleetctl store remove, then fleetctl store add',
+        'its store has no other member to copy from: restore a backup',
       ),
     )
     .with({ kind: 'not-joined' }, ({ configFile }) =>

@@ -110,9 +110,6 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
     certificates: async () => [{ machineId: id, notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false }],
     store: {
       list: async () => storeMembers,
-      add: async (peerUrl) => {
-        storeMembers.push(storeMember('d4', { name: '', peerUrls: [peerUrl], votes: false, behind: undefined }))
-      },
       remove: async (member, { isForced }) => {
         if (!isForced && storeRefusals.length > 0) throw storeRefusals.shift()
         storeMembers.splice(

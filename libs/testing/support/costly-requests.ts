@@ -143,7 +143,6 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   requestReboots: () => [{ body: { machineIDs: times(3000, (at) => `m${at}`) } }],
   createJoinToken: () => [{ body: { minutes: 1, uses: 1, replaces: times(100, (at) => `m${at}`) } }],
   cancelJoinToken: fixed({ name: '0'.repeat(8) }),
-  addStoreMember: fixed({ body: { peerURL: `http://${':1'.repeat(30_000)}x` } }),
   switchAccess: fixed({ body: { on: true } }),
   putUser: manyRoles,
   createLoginCode: manyRoles,

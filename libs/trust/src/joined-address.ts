@@ -28,10 +28,9 @@ export async function readJoinedAddress(settings: {
   readonly peerAddress: string
 }): Promise<JoinedAddress | undefined> {
   const { trustDir, peerAddress } = settings
-  const url = peerAddress.includes('://') ? peerAddress : `http://${peerAddress}`
-  const peer = URL.canParse(url) ? await resolve(urlHostname(url)) : undefined
-  if (peer !== undefined && ipAddressScope(peer) === 'network') return { address: peer, isRequired: true }
   if (trustDir === '') return undefined
+  const peer = URL.canParse(peerAddress) ? await resolve(urlHostname(peerAddress)) : undefined
+  if (peer !== undefined && ipAddressScope(peer) === 'network') return { address: peer, isRequired: true }
   const { certFile } = resolveTrustDirectoryPaths(trustDir)
   // fleetd mends a damaged certificate only after it has chosen its address.
   const certificate = await readPkiFile(certFile, readCertificate)

@@ -21,7 +21,7 @@ import type { Progress } from './progress.ts'
 import { checkRequirements } from './requirements.ts'
 import { ensureRootfs } from './root.ts'
 import type { ContainerEngine, MachineState } from './state.ts'
-import { type StoreKind, storeKind, storeMemberAddresses, storeProgram } from './store-program.ts'
+import { type StoreKind, storeKind, storeProgram } from './store-program.ts'
 import { unixRequest } from './unix-http.ts'
 import { until } from './until.ts'
 
@@ -48,8 +48,8 @@ export type ClusterOptions = {
   readonly store?: StoreKind | undefined
   /**
    * The number of machines that form the cluster as in production: the first holds the CA, and the others join with a
-   * token. They run the store regardless of `store`, and only they can reach it. Further machines run no fleetd until
-   * they join.
+   * token. They run the store regardless of `store`. Further machines run no fleetd until they join. Default: all with
+   * the store `machines`, and otherwise none.
    */
   readonly joined?: number | undefined
   /** The container engine of the machines. Default: none. */
@@ -75,8 +75,9 @@ export async function bringUpCluster(
   progress: Progress,
   signal?: AbortSignal,
 ): Promise<Lab> {
-  const { programs, environment, ownerPid, engine, configuration = [], joined } = options
-  const store = joined === undefined ? (options.store ?? storeKind(environment)) : 'machines'
+  const { programs, environment, ownerPid, engine, configuration = [] } = options
+  const store = options.joined === undefined ? (options.store ?? storeKind(environment)) : 'machines'
+  const joined = store === 'machines' ? (options.joined ?? options.machines) : undefined
   await checkRequirements(store)
   const identities = machineIdentities(options.machines)
   for (const file of Object.values(programs)) {
@@ -95,11 +96,8 @@ export async function bringUpCluster(
   }
 
   async function bootCluster(): Promise<Lab> {
-    const settings = (identity: MachineIdentity): readonly string[] => [
-      ...(joined === undefined ? storeSettings(store, identity, identities.length) : []),
-      ...configuration,
-    ]
-    const machines = prepare(names, identities, settings, options)
+    const settings = [...(joined === undefined ? [`etcd_servers = "${storeUrl}"`] : []), ...configuration]
+    const machines = prepare(names, identities, settings, { ...options, joined })
     const program = storeProgram(store, copiesOf(names))
     const registry = engine === undefined ? undefined : programs.registry
     const lab = await bringUp(names, { root, store: program, machines, ownerPid, registry }, progress, signal)
@@ -191,7 +189,7 @@ function copiesOf({ runtimeFolder }: LabNames): Record<'folder' | 'kvd' | 'fleet
 function prepare(
   names: LabNames,
   identities: readonly MachineIdentity[],
-  settings: (identity: MachineIdentity) => readonly string[],
+  settings: readonly string[],
   { programs, engine, joined }: ClusterOptions,
 ): readonly MachineState[] {
   const { folder } = copiesOf(names)
@@ -209,7 +207,7 @@ function prepare(
     const network = [`ip address replace ${identity.address}/24 dev host0`, 'ip link set host0 up']
     write('units/lab-network.service', networkUnit(network))
     write('units/fleetd.service', joined === undefined ? unit : `${unit}${afterJoining}`)
-    const conf = renderConfiguration(identity, settings(identity))
+    const conf = renderConfiguration(identity, settings)
     const variables = joined === undefined ? machineEnvironment(identity) : joinedEnvironment(identity)
     const state = `${names.runtimeFolder}/${identity.name}/state`
     ensureDirectory(state)
@@ -274,21 +272,6 @@ ConditionPathExists=${trustFolder}/machine.crt
 const scriptFor = (program: string): string => `#!/bin/sh
 exec /usr/local/bin/node /opt/cluster/${program}.cjs "$@"
 `
-
-/** The fleet.conf lines that make a machine a client of the store, or one of its members. */
-function storeSettings(store: StoreKind, { address }: MachineIdentity, count: number): readonly string[] {
-  if (store !== 'machines') return [`etcd_servers = "${storeUrl}"`]
-  // One or three members, because two are less available than one.
-  const keepers = storeMemberAddresses.slice(0, count < 3 ? 1 : 3)
-  const urls = (port: number): string => keepers.map((keeper) => `http://${keeper}:${port}`).join()
-  if (!keepers.includes(address)) return [`etcd_servers = "${urls(2379)}"`]
-  return [
-    'store_dir = "/var/lib/fleet/store"',
-    `store_listen = "${address}:2379"`,
-    `peers = "${urls(2380)}"`,
-    'insecure_allow_network = true',
-  ]
-}
 
 const renderConfiguration = (identity: MachineIdentity, more: readonly string[]): string =>
   [`public_ip = "${identity.address}"`, `metadata = "${renderMetadata(identity.metadata)}"`, ...more, ''].join('\n')

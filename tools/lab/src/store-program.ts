@@ -9,7 +9,7 @@ export const storeKinds = ['kvd', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines', 'k
 
 /**
  * `fleetd`: a fleetd that only serves the store. `etcd-v2`, `etcd-v3`: Debian's etcd, with and without its
- * v2 API. `machines`: the fleetds of the first three machines are the store's members. `kvd-v3`: kvd without its v2 API.
+ * v2 API. `machines`: the machines are the store's members, and join by a token. `kvd-v3`: kvd without its v2 API.
  */
 export type StoreKind = (typeof storeKinds)[number]
 
@@ -78,7 +78,14 @@ export function storeCommand(program: StoreProgram, place: StoreLocation): reado
     case 'etcd-v3':
       return [...inFolder, 'etcd', ...etcdFlags(place, 'unix://localhost:2379')]
     case 'machines':
-      return [process.execPath, '-e', relay, storeSocket(place.folder), ...storeMemberAddresses]
+      return [
+        process.execPath,
+        '-e',
+        relay,
+        storeSocket(place.folder),
+        `${place.folder}/../m1/state/trust`,
+        ...storeMemberAddresses,
+      ]
     default:
       return program satisfies never
   }
@@ -98,24 +105,32 @@ function etcdFlags({ dataFolder, url }: StoreLocation, socketUrl: string): reado
 }
 
 /** The addresses of the store's members, for the store kind `machines`. */
-export const storeMemberAddresses: readonly string[] = machineIdentities(3).map(({ address }) => address)
+const storeMemberAddresses: readonly string[] = machineIdentities(3).map(({ address }) => address)
 
-/** A TCP relay to the first member that accepts the connection, so that the store has the same address in every lab. */
+/**
+ * A relay from the store's socket to the first member that accepts the connection, so that the store has the same socket
+ * in every lab. Members admit only machines, so it shows the certificate of the first one.
+ */
 const relay = `
-const { connect, createServer } = require('node:net')
-const [socket, ...machines] = process.argv.slice(1)
-const serve = (incoming) => {
-  const ways = machines.map((host) => connect(2379, host))
+const { readFileSync } = require('node:fs')
+const [socket, trust, ...machines] = process.argv.slice(1)
+require('node:net').createServer((incoming) => {
+  let tls
+  try {
+    const [ca, cert, key] = ['ca.crt', 'machine.crt', 'machine.key'].map((name) => readFileSync(trust + '/' + name))
+    tls = { ca, cert, key }
+  } catch {
+    return incoming.destroy()
+  }
+  const ways = machines.map((host) => require('node:tls').connect(2379, host, tls))
   for (const way of ways) {
     way.on('error', () => { if (ways.every(({ destroyed }) => destroyed)) incoming.destroy() })
-    way.once('connect', () => {
+    way.once('secureConnect', () => {
       for (const other of ways) if (other !== way) other.destroy()
       require('node:stream').pipeline(incoming, way, incoming, () => undefined)
     })
   }
-}
-createServer(serve).listen(socket)
-createServer(serve).listen(2379)
+}).listen(socket)
 `
 
 /** A script that forwards a unix socket to port 2379, because fleetd's store listens on only one address. */

@@ -1,6 +1,6 @@
-/** The machines that keep the store together: whole fleetds come and go, by the procedures of docs/store.md. */
+/** The machines that keep the store together: whole fleetds come and go, by the procedures of the guides. */
 import { execFile } from 'node:child_process'
-import { readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -33,7 +33,6 @@ let third: LocalMachine
 beforeAll(async () => {
   folder = makeLocalFolder()
   cluster = await bringUpLocal(folder, programs, silentProgress, new AbortController().signal)
-  symlinkSync(join(apps, 'kvctl/dist/kvctl.cjs'), join(folder, 'bin/kvctl'))
   const [one, two, three] = cluster.machines
   if (one === undefined || two === undefined || three === undefined) throw new Error('three machines')
   ;[first, second, third] = [one, two, three]
@@ -50,44 +49,30 @@ function type(machine: LocalMachine, line: string, other = machine): Promise<str
     PATH: `${folder}/bin:${process.env['PATH']}`,
     FLEETCTL_REQUEST_TIMEOUT: '60',
     MACHINE: peerUrlOf(other),
-    STORE: storeOf(machine),
-    BACKUP: join(folder, 'backup'),
   }
   return new Promise((settle) =>
     execFile('sh', ['-c', `exec 2>&1\n${line}\necho "exit $?"`], { env, cwd: folder }, (_, text) => settle(text)),
   )
 }
 
-const guide = readMarkedBlocks('store.md')
-const unused = new Set([...guide.keys()].filter((mark) => mark.startsWith('procedure:fleetd-')))
+const remove = readMarkedBlocks('store.md').get('procedure:fleetd-remove') ?? 'false'
 
-/** Runs a procedure line by line, and plays systemctl in it. */
-async function follow(name: string, machine: LocalMachine, other?: LocalMachine): Promise<string> {
-  unused.delete(`procedure:fleetd-${name}`)
-  let printed = ''
-  for (const line of guide.get(`procedure:fleetd-${name}`)?.trim().split('\n') ?? ['false']) {
-    const [program, verb] = line.split(' ')
-    if (program !== 'systemctl') {
-      const config = verb === 'cluster' ? ` --config ${machine.folder}/fleet.conf` : ''
-      printed = await type(machine, `${line}${config}`, other)
-      expect(printed).toMatch(/exit 0\n$/)
-    }
-    if (verb === 'stop' || verb === 'cluster') await killMachine(machine).catch(() => 'it is down already')
-    if (verb === 'cluster') {
-      restartMachine(cluster, machine, programs)
-      // A request costs far less than the fleetctl with which the caller would poll.
-      await expect.poll(() => listedMachines(machine), { interval: 250 }).not.toEqual([])
-    }
-  }
-  return printed
+/** Types a block of "Repair" in docs/operating.md. No systemd restarts fleetd here, so this function does. */
+async function repair(name: 'rejoin' | 'recover', machine: LocalMachine): Promise<void> {
+  const line = readMarkedBlocks('operating.md').get(`repair:${name}`)?.trim() ?? 'false'
+  expect(await type(machine, `${line} --config ${machine.folder}/fleet.conf`)).toMatch(/exit 0\n$/)
+  await killMachine(machine).catch(() => 'it is down already')
+  restartMachine(cluster, machine, programs)
+  // A request costs far less than the fleetctl with which the caller would poll.
+  await expect.poll(() => listedMachines(machine), { interval: 250 }).not.toEqual([])
 }
 
 const eventually = (machine: LocalMachine, line: string, other?: LocalMachine) =>
   expect.poll(() => type(machine, line, other), { interval: 1000 })
 
-function returnEmpty(machine: LocalMachine, variables: Readonly<Record<string, string>>): void {
+function returnEmpty(machine: LocalMachine): void {
   rmSync(storeOf(machine), { recursive: true })
-  restartMachine(cluster, machine, programs, variables)
+  restartMachine(cluster, machine, programs)
 }
 
 const submit = (name: string): string =>
@@ -97,43 +82,37 @@ const listUnits = 'fleetctl list-unit-files --no-legend --fields unit'
 it('a machine that lost its disk is replaced while the others go on', async () => {
   await eventually(first, submit('early.service')).toContain('exit 0')
   await killMachine(third)
-  // As the first machine of a cluster, which has never been told of the others.
-  returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
+  returnEmpty(third)
   await expect.poll(() => logOf(third)).toContain('its data directory is empty')
   await eventually(first, 'fleetctl store').toMatch(/leads.*The store tolerates no member failure/s)
   await eventually(first, 'fleetctl store remove --yes "$MACHINE"', second).toContain(
     `because ${peerUrlOf(third)} is away`,
   )
-  await follow('remove', first, third)
-  expect(await follow('add', first, third)).toContain('The store tolerates 1 member failure')
+  await repair('rejoin', third)
+  await eventually(first, 'fleetctl store').toContain('The store tolerates 1 member failure')
   await eventually(third, listUnits).toBe('early.service\nexit 0\n')
 })
 
 it('two of three are lost: the third goes on alone', async () => {
-  await follow('backup', third)
   await Promise.all([first, second].map(killMachine))
   await eventually(third, 'fleetctl store').toContain('From here, the store takes no changes')
-  await follow('alone', third)
+  await repair('recover', third)
   await eventually(third, submit('late.service')).toContain('exit 0')
   await eventually(third, listUnits).toBe('early.service\nlate.service\nexit 0\n')
 })
 
-it('a backup is restored on one machine, which becomes three', async () => {
-  await follow('restore', third)
-  // They come too early, and are a majority of their peers: they must not found a store of their own.
-  for (const machine of [first, second]) returnEmpty(machine, { FLEET_STORE_JOINS: 'true' })
-  await expect.poll(() => logOf(first)).toContain('waiting to join the store')
-  await follow('alone', third)
+it('the other two return without their data, and rejoin', async () => {
+  // They are a majority of their peers: they must not found a store of their own.
+  for (const machine of [first, second]) returnEmpty(machine)
+  for (const machine of [first, second]) await expect.poll(() => logOf(machine)).toContain('waiting to join the store')
   await eventually(third, 'fleetctl store').toContain('With 2 more')
-  await follow('add', third, first)
-  expect(await follow('add', third, second)).toContain('The store tolerates 1 member failure')
-  await eventually(second, listUnits).toBe('early.service\nexit 0\n')
+  for (const machine of [first, second]) await repair('rejoin', machine)
+  await eventually(third, 'fleetctl store').toContain('The store tolerates 1 member failure')
+  await eventually(second, listUnits).toBe('early.service\nlate.service\nexit 0\n')
 })
 
 it('a machine removes itself, and the others go on', async () => {
-  await follow('remove', third)
+  expect(await type(third, remove)).toMatch(/exit 0\n$/)
   await expect.poll(() => logOf(third)).toContain('this member has been removed from its cluster')
   await eventually(first, 'fleetctl store').toMatch(/leads.*With 1 more/s)
 })
-
-it('the guide has no other procedure for fleetd', () => expect([...unused]).toEqual([]))

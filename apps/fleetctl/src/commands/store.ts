@@ -1,4 +1,4 @@
-/** `fleetctl store`: shows and changes the members of the store inside fleetd. Not in the original. */
+/** `fleetctl store`: shows and removes the members of the store inside fleetd. Not in the original. */
 
 import {
   booleanFlag,
@@ -23,7 +23,6 @@ import {
   isFleetApiError,
 } from '@cluster/fleet-api'
 import {
-  derivePeerUrl,
   findStoreMembers,
   type MachinesById,
   pollStoreMembership,
@@ -50,19 +49,15 @@ import {
   printStderr,
   printUsage,
   refusal,
-  unwrapOrThrow,
-  withoutRepeats,
 } from '../print/messages.ts'
 import { buildListTable, type ListColumns } from '../shared/lists.ts'
 
-const addFlags = { ...outputFlags, timeout: timeoutFlag(0) }
 const removeFlags = {
-  ...addFlags,
+  ...outputFlags,
+  timeout: timeoutFlag(0),
   ...confirmationFlags,
   force: booleanFlag({ help: 'Remove it even if the others would not form a quorum' }),
 }
-
-const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletionArgs } as const
 
 type StoreContext = FleetContext & { readonly store: FleetStoreMembership }
 
@@ -86,10 +81,9 @@ const subcommand = <F extends Flags>({ run, ...declaration }: CommandSummary & C
 export const command: CommandGroup<CommandContext> = {
   description:
     'Three machines keep the store together, so that any one may fail.\n' +
-    'To replace a dead machine, remove it, then add another one.',
+    'To add one, paste the line of "fleetctl token create --store" there.',
   examples: [
     { line: 'fleetctl store', about: 'May a machine fail now?' },
-    { line: 'fleetctl store add 10.0.0.12', about: 'One more machine for the store' },
     { line: 'fleetctl store remove 10.0.0.13', about: 'This machine is permanently gone' },
   ],
   defaultSubcommand: 'status',
@@ -102,17 +96,11 @@ export const command: CommandGroup<CommandContext> = {
       run: printStore,
     }),
     subcommand({
-      name: 'add',
-      summary: 'Add a machine as a member of the store',
-      ...changeOperand,
-      description: 'Waits until the machine has caught up and votes.',
-      flags: addFlags,
-      run: add,
-    }),
-    subcommand({
       name: 'remove',
       summary: 'Remove a member from the store',
-      ...changeOperand,
+      usage: 'MACHINE|URL',
+      argsMax: 1,
+      completionsFrom: machineCompletionArgs,
       description: 'Refused if the others would not form a quorum.',
       flags: removeFlags,
       run: remove,
@@ -120,10 +108,10 @@ export const command: CommandGroup<CommandContext> = {
   ],
 }
 
-type ChangeFlags = FlagValues<typeof addFlags>
+type RemoveFlags = FlagValues<typeof removeFlags>
 
 /** With `--output json`, stdout is kept for the resulting membership. */
-const textStream = ({ io }: FleetContext, { output }: ChangeFlags) => (output === 'json' ? io.stderr : io.stdout)
+const textStream = ({ io }: FleetContext, { output }: RemoveFlags) => (output === 'json' ? io.stderr : io.stdout)
 
 async function printStore(context: StoreContext, { flags }: Invocation<typeof outputFlags>): Promise<number> {
   const { io, store } = context
@@ -148,37 +136,6 @@ const faultToleranceText = (store: FleetStoreMembership): string => renderLines(
 function faultToleranceLines(store: FleetStoreMembership): readonly string[] {
   const [tolerance, ...advice] = describeFaultTolerance(store)
   return [`${tolerance}.`, ...advice.map(describeRemedy)]
-}
-
-/** If the new member has not started after this time, print the settings that it needs. */
-const startMs = 5000
-
-async function add(context: StoreContext, { args: [wanted = ''], flags }: Invocation<typeof addFlags>) {
-  const { fleet, store, clock, signal } = context
-  const url = unwrapOrThrow('Nothing done: ', derivePeerUrl(wanted, store, await readKnownMachinesOrNone(context)))
-  const isIt = ({ peerUrls }: FleetStoreMember): boolean => peerUrls.includes(url)
-  if (!store.members.some(isIt)) await fleet.addStoreMember(url, signal)
-  const tellOnce = withoutRepeats(textStream(context, flags).write)
-  tellOnce(`${url} may join the store. Waiting for its fleetd.\n`)
-  const sinceMs = clock.monotonicMs()
-  const peers = [...store.members.flatMap(({ peerUrls }) => peerUrls).filter((one) => one !== url), url]
-  const intent = `${url} joins as soon as its fleetd runs. To take that back: fleetctl store remove ${url}`
-  return await untilStore(context, flags, intent, ({ members }) => {
-    const member = members.find(isIt)
-    if (member === undefined) throw new Error(`somebody has removed ${url}`)
-    if (member.behind !== undefined && !member.votes) tellOnce('It runs, and gets the data.\n')
-    else if (member.behind === undefined && clock.monotonicMs() - sinceMs > startMs) {
-      tellOnce(`It does not run yet. ${settingsFor(url, peers)}`)
-    }
-    return member.votes && member.name !== '' && member.behind !== undefined
-  })
-}
-
-function settingsFor(url: string, peers: readonly string[]): string {
-  const lines = `  store_dir = "/var/lib/fleet/store"\n  store_joins = true\n  peers = "${peers.join()}"\n`
-  const byToken =
-    'If your machines join by tokens, the line from "fleetctl token create --store" does that, and gets the certificate.\n'
-  return `Its fleet.conf needs these lines, and no etcd_servers:\n${lines}${url.startsWith('https:') ? byToken : ''}`
 }
 
 async function remove(context: StoreContext, { args: [wanted = ''], flags }: Invocation<typeof removeFlags>) {
@@ -208,14 +165,14 @@ async function remove(context: StoreContext, { args: [wanted = ''], flags }: Inv
   if (isForced && mayFail < 0) return printOutcome(context, flags, { mayFail, members: remaining })
   const isLed = ({ members }: FleetStoreMembership): boolean =>
     members.some(({ id, leads }) => leads && id !== member.id)
-  if (member.behind === undefined) return await untilStore(context, flags, 'the member is removed', isLed)
-  write('Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n')
+  if (member.behind === undefined) return await untilStore(context, flags, isLed)
+  write('Its fleetd goes on through the other members. To make it a member again, run there: fleetctl cluster rejoin\n')
   // The removed member may be the fleetd that this command is connected to.
   const ifGone = 'On another machine, see: fleetctl store status\n'
-  return await untilStore(context, flags, 'the member is removed', isLed, ifGone)
+  return await untilStore(context, flags, isLed, ifGone)
 }
 
-function printOutcome({ io }: FleetContext, { output }: ChangeFlags, store: FleetStoreMembership): number {
+function printOutcome({ io }: FleetContext, { output }: RemoveFlags, store: FleetStoreMembership): number {
   if (output === 'json') printJson(io, store)
   else io.stdout.write(faultToleranceText(store))
   return exitCodes.done
@@ -228,8 +185,7 @@ function printOutcome({ io }: FleetContext, { output }: ChangeFlags, store: Flee
  */
 async function untilStore(
   context: FleetContext,
-  flags: ChangeFlags,
-  intent: string,
+  flags: RemoveFlags,
   isWanted: (store: FleetStoreMembership) => boolean,
   ifGone?: string,
 ): Promise<number> {
@@ -237,10 +193,10 @@ async function untilStore(
   try {
     for await (const store of pollStoreMembership(context, options))
       if (isWanted(store)) return printOutcome(context, flags, store)
-    return printErrorLines(context, `Not finished after ${flags.timeout} s; ${intent}`)
+    return printErrorLines(context, `Not finished after ${flags.timeout} s; the member is removed`)
   } catch (error) {
     if (isInterruption(error)) {
-      printStderr(context, `Interrupted. ${intent}`)
+      printStderr(context, `Interrupted. The member is removed`)
       return exitCodes.interrupted
     }
     if (ifGone === undefined || !isClusterError(error))

@@ -78,7 +78,7 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
       ...(store === undefined || store.isExternal
         ? []
         : [
-            { text: 'Add a member to the store', command: 'fleetctl store add MACHINE' },
+            { text: 'Add a member to the store', command: 'fleetctl token create --store' },
             { text: 'Remove a member permanently', command: 'fleetctl store remove MACHINE' },
           ]),
       { text: 'Make a backup now', command: 'fleetctl backup cluster.backup' },

@@ -1,6 +1,6 @@
 /** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
-import { err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
 import { findMachine } from './find-machine.ts'
@@ -26,27 +26,6 @@ export const pollStoreMembership = (
     pauseMsMax: 500,
     timeoutMs,
   })
-
-/** Derives a machine's peer URL, with the scheme and port of the existing members. A URL argument is used as given. */
-export function derivePeerUrl(
-  wanted: string,
-  { members }: FleetStoreMembership,
-  machines: MachinesById,
-): Result<string, string> {
-  if (/^https?:\/\//.test(wanted)) return ok(wanted.replace(/\/+$/, ''))
-  const machine = findMachine(wanted, machines)
-  const isPlace = /^[\w.-]+(:\d+)?$|^\[?[\da-f:.]+\]?(:\d+)?$/i.test(wanted) && /[.:]/.test(wanted)
-  const host = machine.ok ? machine.value.primaryIp : isPlace ? wanted : ''
-  const like = members.flatMap(({ peerUrls }) => peerUrls)[0] ?? ''
-  if (host === '' || !URL.canParse(like)) return err(machine.ok ? `${wanted} tells no address` : machine.error)
-  const url = new URL(like)
-  // A bare IPv6 address needs brackets in a URL.
-  const place = /^(?!\[).*:.*:/.test(host) ? `[${host}]` : host
-  // Check first: the `host` setter silently ignores an invalid value.
-  if (!URL.canParse(`http://${place}`)) return err(`${wanted} is not an address`)
-  url.host = place
-  return ok(url.origin)
-}
 
 /** Finds store members by name, ID, address or peer URL. This also works for members whose machines are down. */
 export function findStoreMembers(

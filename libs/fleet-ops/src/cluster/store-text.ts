@@ -59,7 +59,7 @@ export function describeFaultTolerance({ isExternal, mayFail, members }: FleetSt
   const tolerated = mayFail === 0 ? 'no member failure' : pluralize(mayFail, 'member failure')
   if (mayFail === 0 && voters < 3 && advice.length === 0) {
     const text = `With ${3 - voters} more, it tolerates one`
-    advice.push(isExternal ? { text: `${text}.` } : { text, command: 'fleetctl store add MACHINE' })
+    advice.push(isExternal ? { text: `${text}.` } : { text, command: 'fleetctl token create --store' })
   }
   return [`The store tolerates ${tolerated}`, ...advice]
 }

@@ -58,8 +58,6 @@ export type StoreMembers = {
   readonly localProblem?: () => string | undefined
   /** Makes a write that changes nothing but must be flushed. Resolves to whether it was committed, and never rejects. */
   readonly probeDisks?: (() => Promise<boolean>) | undefined
-  /** Adds a member with this peer URL, which can then be started. */
-  readonly add: (peerUrl: string) => Promise<void>
   /** Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. */
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }

@@ -41,7 +41,7 @@ import { grantHistory, listSecrets } from './secret-list.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
 import { listHomes, listSteps, requestStep } from './steps.ts'
-import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
+import { getStoreStatus, removeStoreMember } from './store.ts'
 import { cancelTransfer, startTransfer } from './transfers.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { listUsage } from './usage.ts'
@@ -133,7 +133,6 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   anomalies: getAnomalies,
   ...authorityHandlers,
   store: getStoreStatus,
-  addStoreMember,
   removeStoreMember,
   whoami: ({ describeServer }, { user, roles }) => ({ name: user, roles, ...describeServer?.() }),
   accessRules: getAccessRules,

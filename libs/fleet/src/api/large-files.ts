@@ -15,7 +15,7 @@ import type { ApiContext, RouteHandler } from './context.ts'
 import { customReply, type ErrorReply, errorReply, type Reason, refusalReply } from './reply.ts'
 
 const noMembers: Reason = {
-  text: "files above 1 MiB are kept on the members' disks, but this cluster has an external store, or members without certificates",
+  text: "files above 1 MiB are kept on the members' disks, but this cluster has an external store",
   hint: 'put the file into an image or a package, or use a cluster that "fleetctl cluster init" has made',
 }
 

@@ -1,4 +1,4 @@
-/** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
+/** The `store` routes, an extension of fleet's API: list the members of any store; remove those of the embedded one. */
 
 import {
   canAcknowledge,
@@ -6,7 +6,6 @@ import {
   type FleetStoreMember,
   failureTolerance,
 } from '@cluster/fleet-api/browser'
-import { urlHostname } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { listProbedMembers } from '../disk-probe.ts'
 import { FleetError } from '../errors.ts'
@@ -15,7 +14,7 @@ import { checkCopiesWithout } from './large-files.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
-  errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
+  errorReply(404, 'this store has no members to show: its cluster was not made by "fleetctl cluster init"')
 
 export const getStoreStatus: RouteHandler<'store'> = async (context) => {
   const membership = await readStoreMembership(context)
@@ -63,24 +62,6 @@ function explainIsolation(cause: unknown): never {
   throw new FleetError('fleet/silent-store', message, { hint, cause })
 }
 
-export const addStoreMember: RouteHandler<'addStoreMember'> = async (
-  { store, registry },
-  { input: peerUrl, signal },
-) => {
-  if (store === undefined) return noMembers()
-  const members = await store.list()
-  if (members.some(({ peerUrls }) => peerUrls.includes(peerUrl)))
-    return errorReply(409, `${peerUrl} keeps the store already`)
-  if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
-  const { machines } = await registry.readView(signal)
-  const there = [...machines.values()].filter(({ publicIp }) => publicIp === urlHostname(peerUrl))
-  if (there.length > 0 && there.every(({ isAgent }) => isAgent)) {
-    const remedy = 'paste the line of "fleetctl token create --store" there, which adds it'
-    return errorReply(409, `${urlHostname(peerUrl)} has the certificate of an agent: ${remedy}`)
-  }
-  return await replyToChange(store.add(peerUrl))
-}
-
 export const removeStoreMember: RouteHandler<'removeStoreMember'> = async (context, { name, input, signal }) =>
   await removeMember(context, name, signal, input)
 
@@ -98,7 +79,7 @@ export async function removeMember(
   if (leaving === undefined) return errorReply(404, `the store has no member ${id}`)
   const others = members.filter((member) => member.id !== id)
   if (!others.some(({ votes }) => votes))
-    return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
+    return errorReply(409, 'no other member has the data: add one first, by "fleetctl token create --store"')
   if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
   if (!isForced && failureTolerance(others) < 0) {
     const why = others.some(({ stall }) => stall !== undefined) ? 'cannot commit: repair' : 'is away: start'

@@ -318,10 +318,10 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'empty-member-bootstraps',
     about: 'a member that has lost its data founds a new cluster',
-    promise: ['ARCHITECTURE.md', 'A member with certificates bootstraps a cluster'],
+    promise: ['ARCHITECTURE.md', 'A member bootstraps a cluster'],
     file: 'apps/fleetd/src/embedded-store.ts',
-    find: 'config.storeJoins || (config.trustDir',
-    replace: 'config.storeJoins && (config.trustDir',
+    find: 'onlyJoins: !mayBootstrap',
+    replace: 'onlyJoins: false',
     test: ['apps/fleetd/src/embedded-store.test.ts', 'waits instead of founding a cluster'],
   },
   {

@@ -78,7 +78,7 @@ export function createCluster(
     })
     const isAgent = index >= (Number(memberCount) || 3)
     const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
-    const membership = { list: listMembers, add: refuse, remove: refuse }
+    const membership = { list: listMembers, remove: refuse }
     const daemon: TestMachine = createTestMachine({
       clock,
       kv: connect(),

@@ -162,7 +162,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
     ...['cluster renew', 'cluster rotate-ca', 'token create', 'token list', 'token cancel', 'backup'],
     ...['machine revoke', 'machine replace', 'machine certificates'],
   ],
-  'it changes the membership of the store, which the simulation of the store covers': ['store add', 'store remove'],
+  'it changes the membership of the store, which the simulation of the store covers': ['store remove'],
   'it needs the loss of all disks with the key, and at most one simulated disk is lost': ['secret recover'],
   'it concerns users and roles, and no unit; the operator is root': [
     ...['auth list', 'auth login-line', 'auth credentials', 'auth end', 'auth on', 'auth off', 'auth grant'],

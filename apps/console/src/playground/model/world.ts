@@ -81,7 +81,6 @@ export function createWorld(startMs: number, config: FleetConfig) {
     isStoreStopped || (members().length > 0 && members().filter(isReachable).length * 2 <= members().length)
   const refuse = (): Promise<never> => Promise.reject(new Error('the members of the playground’s store are fixed'))
   const membership: StoreMembers = {
-    add: refuse,
     remove: refuse,
     list: async () =>
       members().map((host) => ({
