@@ -65,7 +65,7 @@ async function until(world: World, isReached: () => unknown, stepMs = 500): Prom
 }
 
 const onlyOn = (index: number, value: string) => ids.map((_, at) => (at === index ? value : ''))
-const slice = { config: { agentView: 'slice', isAgent: true } } as const
+const slice = { config: { isAgent: true } } as const
 
 describe.each([
   ['the whole cluster', []],

@@ -8,7 +8,7 @@ import { advance, machines } from './world.ts'
 const job = 'fleet-backup-db.service'
 const place = 'state:shop'
 const idOf = (index: number): string => machines[index]?.id ?? ''
-const slice = { config: { agentView: 'slice', isAgent: true } } as const
+const slice = { config: { isAgent: true } } as const
 const broken = { kind: 'unreachable', text: 'no route to the repository, password sesame-sesame' } as const
 
 /** The database runs on the second machine, so that its loss is not that of the leader. It has one backup of `rows 1`. */

@@ -124,6 +124,7 @@ describe('the configuration', () => {
     [['--etcd-servers='], 'at least one endpoint'],
     [['--engine-reconcile-interval=x'], 'expected a number'],
     [['--unit-manager=docker'], 'expected one of systemd, process'],
+    [['--agent-view=cluster'], 'expected one of auto, slice'],
     [['--process-dir=units'], 'expected an absolute path'],
     [['--machine-id=12'], '32 lower-case hex digits'],
     [['--host-name=a b'], 'letters, digits, dots and dashes'],

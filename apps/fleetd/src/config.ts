@@ -154,8 +154,8 @@ const options = {
   }),
   disableEngine: booleanFlag({ help: 'this machine never places units' }),
   agentView: choiceFlag({
-    help: 'what this machine follows: cluster, slice (only its own units; it never leads), or auto (slice if it has joined as an agent)',
-    choices: ['auto', 'cluster', 'slice'],
+    help: 'what this machine follows: auto (the whole cluster, unless it is an agent), or slice (only its own units; it never leads)',
+    choices: ['auto', 'slice'],
     default: 'auto',
   }),
   disableWatches: booleanFlag({ help: 'no effect; kept so that old files work' }),

@@ -42,10 +42,8 @@ export type FleetConfig = {
    * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
-  /**
-   * `slice`: this machine watches only its own units, and never leads. The default, `auto`, is `slice` for an agent.
-   */
-  readonly agentView?: 'auto' | 'cluster' | 'slice' | undefined
+  /** `slice`: this machine watches only its own units, and never leads. With the default, `auto`, only an agent does so. */
+  readonly agentView?: 'auto' | 'slice' | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** Limits how many units move after several machines are lost at once; `off` disables the limit. */

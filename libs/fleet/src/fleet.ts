@@ -258,9 +258,8 @@ export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
   const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
-  const { agentView = 'auto' } = config
-  const seesSlice = agentView === 'auto' ? isAgent : agentView === 'slice'
-  const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
+  const seesSlice = isAgent || config.agentView === 'slice'
+  const role = { isAgent, seesSlice, engineDisabled: seesSlice || config.engineDisabled === true }
   return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
 
@@ -455,8 +454,7 @@ function createApis(
       await clock.sleep(50, request.signal)
     return await answer(request)
   }
-  const hasWholeView = !config.isAgent && !config.seesSlice
   const startDiskProbe = createDiskProbeStarter(options.store, diskProbeEveryMs.metrics, clock)
-  const cachedClient = hasWholeView ? createCachedClient({ ...apiOptions, startDiskProbe }, observed) : undefined
+  const cachedClient = config.seesSlice ? undefined : createCachedClient({ ...apiOptions, startDiskProbe }, observed)
   return { api, cachedClient, closeFeeds: feeds.close }
 }

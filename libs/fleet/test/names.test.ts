@@ -36,7 +36,7 @@ async function countWrites({ store }: TestCluster): Promise<() => Promise<number
 it('every machine, also an agent that sees a slice, has the instances with their ports', async () => {
   await using world = await startShop({
     config: { agentTtlSeconds: 30, engineIntervalMs: 6000 },
-    machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }],
+    machines: [{}, {}, { config: { isAgent: true } }],
   })
   const ports = [{ name: 'main', protocol: 'tcp', port: 20_000 }]
   const instances = ['1', '2', '3'].map((label) => {
@@ -148,7 +148,7 @@ it('an instance leaves when the loss of its machine is confirmed, but not while 
 }, 300_000)
 
 it('a sticky unit keeps its name without its fleetd, also under a new leader, and StartAfter= follows', async () => {
-  await using world = await createWorld({ machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }, {}] })
+  await using world = await createWorld({ machines: [{}, {}, { config: { isAgent: true } }, {}] })
   const on = (index: number) => `MachineID=${world.machine(index).id}`
   await world.clock.advance(10_000)
   await start(world, 'db.service', 'Port=5432', 'Sticky=yes', on(3))

@@ -209,7 +209,6 @@ it('a change that the leader has missed reaches the machine when the leader is b
 it.each<[FleetConfig, boolean]>([
   [{ isAgent: true }, true],
   [{}, false],
-  [{ isAgent: true, agentView: 'cluster' }, false],
   [{ agentView: 'slice' }, true],
 ])('with %o, a machine sees only its slice: %s', (config, seesSlice) =>
   expect(withDefaults(config).seesSlice).toBe(seesSlice),

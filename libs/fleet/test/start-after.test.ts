@@ -6,7 +6,7 @@ import { put, startClusterWithView, startsOf, stateOf } from './update-cluster.t
 const on = (machines: string, ...fleet: readonly string[]): string =>
   sleepServiceText(...[...machines].map((n) => `MachineMetadata=n=${n}`), ...fleet)
 
-describe.each(['cluster', 'slice'] as const)('StartAfter= (agent_view = %s)', (agentView) => {
+describe.each(['auto', 'slice'] as const)('StartAfter= (agent_view = %s)', (agentView) => {
   it('holds a start until each name has a ready instance, and never stops the unit', async () => {
     await using cluster = await startClusterWithView(agentView)
     cluster.machine(1).systemd.slowStart('api@2.service')

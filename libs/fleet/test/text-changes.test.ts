@@ -69,7 +69,7 @@ it('a oneshot that gets its old text and its old end back does not run, and is r
   expect(startsOf(cluster)).toEqual(['start a.service', 'restart a.service'])
 })
 
-describe.each(['cluster', 'slice'] as const)(
+describe.each(['auto', 'slice'] as const)(
   'the text of a global unit for one machine (agent_view = %s)',
   (agentView) => {
     const next = loadableUnit(`[Unit]\nDescription=new\n${sleepServiceText('Global=true')}`)

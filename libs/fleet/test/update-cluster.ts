@@ -32,10 +32,10 @@ export const startsOf = (cluster: TestCluster): readonly string[] =>
   )
 
 /** Three machines, of which the first leads and sees the whole cluster. */
-export async function startClusterWithView(agentView: 'cluster' | 'slice'): Promise<TestCluster> {
+export async function startClusterWithView(agentView: 'auto' | 'slice'): Promise<TestCluster> {
   const cluster = await startCluster({ config: { agentView }, metadata: [{ n: '0' }, { n: '1' }, { n: '2' }] })
   await cluster.machine(0).stop()
-  await cluster.machine(0).start({ agentView: 'cluster' })
+  await cluster.machine(0).start({ agentView: 'auto' })
   await cluster.clock.advance(10_000)
   return cluster
 }

@@ -20,7 +20,7 @@ async function timeUntil({ clock }: World, stepMs: number, isReached: () => unkn
   return clock.monotonicMs() - startMs
 }
 
-const worker = { config: { isAgent: true, agentView: 'slice' } } as const
+const worker = { config: { isAgent: true } } as const
 const clusters = [
   ['member', [{}, {}, {}]],
   ['worker', [{}, worker, worker]],

@@ -497,10 +497,10 @@ export const invariantBugs: readonly PlantedBug[] = [
   },
   {
     name: 'agent-sees-everything',
-    about: 'an agent follows the whole registry by default',
+    about: 'an agent follows the whole registry',
     file: 'libs/fleet/src/fleet.ts',
-    find: "agentView === 'auto' ? isAgent :",
-    replace: "agentView === 'auto' ? false :",
+    find: "isAgent || config.agentView === 'slice'",
+    replace: "config.agentView === 'slice'",
     promise: [
       'docs/decisions/021-machines-that-see-their-slice.md',
       'With slices, the work grows with the number of units only',

@@ -52,8 +52,6 @@ export function createCluster(
   onSaved: (machine: string, units: readonly string[]) => void,
 ) {
   const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
-  // As in fleetd, the agents of members see their slice, and those on an external store the whole cluster.
-  const agentView = (view ?? (Number(memberCount) > 0 ? 'slice' : 'cluster')) === 'slice' ? 'slice' : 'cluster'
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock })
   const processes: Process[] = []
@@ -76,7 +74,10 @@ export function createCluster(
       clock,
       host: { spawn: (request) => spawnWorkload(host, request) ?? spawnBackup(host, request), hasPath },
     })
-    const isAgent = index >= (Number(memberCount) || 3)
+    const isWorker = index >= (Number(memberCount) || 3)
+    // As in fleetd, only a cluster with members has agents. On an external store, workers have `disable_engine`.
+    const isAgent = isWorker && Number(memberCount) > 0
+    const agentView = isWorker && view === 'slice' ? 'slice' : 'auto'
     const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
     const membership = { list: listMembers, remove: refuse }
     const daemon: TestMachine = createTestMachine({
@@ -87,7 +88,7 @@ export function createCluster(
       repository,
       hostName: name,
       metadata: { pool: 'a' },
-      config: { isAgent, agentTtlSeconds: Number(ttl), ...(isAgent && { agentView }) },
+      config: { isAgent, engineDisabled: isWorker, agentView, agentTtlSeconds: Number(ttl) },
       health: ({ unit }) =>
         processes.findLast((each) => each.unit === unit && each.machine === name && isListening(each))
           ? undefined
