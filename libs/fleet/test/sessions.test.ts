@@ -141,7 +141,7 @@ it('a session can read the members, and change none, while the store is unreacha
   expect((await ask('GET', 'store', { token: 'a' })).status).toBe(200)
   expect((await ask('GET', 'store', { token: 'b' })).status).toBe(401)
   // A change is not judged by the users that were seen last, so a known and an unknown token fail alike.
-  for (const token of ['a', 'b']) expect((await ask('DELETE', 'store/b2', { token })).status).toBe(500)
+  for (const token of ['a', 'b']) expect((await ask('DELETE', 'store/b2', { token })).status).toBe(503)
 })
 
 it('a flood of callers causes one read of the store at a time, and none gets a result older than its call', async () => {

@@ -474,12 +474,12 @@ export const accessBugs: readonly PlantedBug[] = [
     test: ['libs/fleet-api/src/session.test.ts', 'takes no older CA or CRL'],
   },
   {
-    name: 'stale-rights-allow-changes',
-    about: 'A member without its store authorizes changes by the users that it saw last.',
+    name: 'changes-served-without-store',
+    about: 'A member without its store takes requests that change its members.',
     promise: ['docs/security.md', '[^login-outage]'],
-    file: 'libs/fleet/src/api/access.ts',
-    find: "method === 'GET' && !context",
-    replace: "method !== '' && !context",
+    file: 'libs/fleet/src/api/router.ts',
+    find: '!pathsServedWithoutStore.includes(request.path)',
+    replace: '!pathsServedWithoutStore.some((path) => request.path.startsWith(path))',
     test: ['libs/fleet/test/sessions.test.ts', 'while the store is unreachable'],
   },
   {
