@@ -11,6 +11,7 @@ import {
 } from 'node:http2'
 import type { Http2Connection, Http2Handover } from '@cluster/http'
 import { type Logger, silentLogger } from '@cluster/prelude'
+import { logConnectionError } from './connection-errors.ts'
 import type { MethodHandler } from './handler.ts'
 import { ReadPacer } from './read-pacer.ts'
 import { type CallContext, Http2Call, streamWindowBytes } from './server-call.ts'
@@ -65,7 +66,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     const address = socket.remoteAddress
     const reader = pacer.add(socket)
     const takeReset = createResetBudget()
-    let openCalls = 0
+    const usage = { hasHadCall: false, openCalls: 0 }
     let hasBeenUsed = true
     let session: ServerHttp2Session | undefined
     let renewTables = ignore
@@ -80,12 +81,13 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
         if (!takeReset()) session?.close()
       },
       onClose: () => {
-        openCalls -= 1
+        usage.openCalls -= 1
         allCalls -= 1
       },
     }
     const onStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
       hasBeenUsed = true
+      usage.hasHadCall = true
       reader.charge(1)
       renewTables()
       stream.on('error', ignore)
@@ -94,7 +96,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
         stream.close(constants.NGHTTP2_REFUSED_STREAM)
         return
       }
-      openCalls += 1
+      usage.openCalls += 1
       allCalls += 1
       new Http2Call(stream, headers, context).start()
     }
@@ -103,6 +105,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
       renewTables = createTableRenewal(opened)
       // Node's own listener would repeat each stream on the server.
       opened.removeAllListeners('stream').on('stream', onStream)
+      logConnectionError(opened, handover, usage)
       opened.once('close', () => socket.destroy())
       opened.setLocalWindowSize(connectionWindowBytes)
     })
@@ -112,7 +115,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     if (session === undefined) socket.destroy()
     return {
       takeIdle: () => {
-        const isIdle = openCalls === 0 && !hasBeenUsed
+        const isIdle = usage.openCalls === 0 && !hasBeenUsed
         hasBeenUsed = false
         return isIdle
       },

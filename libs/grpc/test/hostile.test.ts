@@ -12,35 +12,18 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { encodeFrame, encodeFrameHead } from '../src/frame.ts'
 import { createGrpcClient, unaryHandler } from '../src/index.ts'
 import { chat, echo, note, request, start } from './notes-server.ts'
-
-function frame(type: number, flags: number, id: number, payload: Buffer): Buffer {
-  const head = Buffer.of(0, 0, payload.length, type, flags, 0, 0, 0, 0)
-  head.writeUInt32BE(id, 5)
-  return Buffer.concat([head, payload])
-}
+import { frame, headerBlock, preface } from './raw-frames.ts'
 
 /** Sends many calls on a raw connection in one write. `after` gives the frame that follows each call's headers. */
 function burst(url: string, calls: number, after: (id: number) => Buffer) {
-  const literal = (index: number, text: string): Buffer =>
-    Buffer.from([0x40 | index, text.length, ...Buffer.from(text)])
-  const first = Buffer.concat([
-    Buffer.of(0x83, 0x86),
-    literal(4, echo.path),
-    literal(1, 'a'),
-    literal(31, 'application/grpc'),
-  ])
   const later = Buffer.of(0x83, 0x86, 0xc0, 0xbf, 0xbe)
   const frames = Array.from({ length: calls }, (_, at) => [
-    frame(1, 4, 2 * at + 1, at === 0 ? first : later),
+    frame(1, 4, 2 * at + 1, at === 0 ? headerBlock(echo.path) : later),
     after(2 * at + 1),
   ])
   const socket = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => undefined)
   onTestFinished(() => void socket.destroy())
-  socket
-    .resume()
-    .write(
-      Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), frame(4, 0, 0, Buffer.of()), ...frames.flat()]),
-    )
+  socket.resume().write(Buffer.concat([preface, ...frames.flat()]))
   return socket
 }
 
