@@ -28,6 +28,8 @@ export type StartOptions = {
   readonly flags?: readonly string[]
   /** Additional client URLs to listen on. */
   readonly alsoListen?: readonly string[]
+  /** Serves gRPC only at `alsoListen`, and names `clientUrl` in `--listen-client-http-urls`. */
+  readonly separatesHttp?: boolean
   readonly startLimitMs?: number
   /** Default: a cluster of one member. */
   readonly cluster?: {
@@ -78,6 +80,7 @@ export async function startServer({
   folder,
   flags = [],
   alsoListen = [],
+  separatesHttp = false,
   cluster,
   startLimitMs = 240_000,
   until = 'writable',
@@ -93,9 +96,12 @@ export async function startServer({
   const peerUrl = peerUrls[at] ?? ''
   const dataDirectory = join(folder, `${name}.data`)
   const logFile = join(folder, 'log')
+  const listening = separatesHttp
+    ? ['--listen-client-urls', alsoListen.join(), '--listen-client-http-urls', clientUrl]
+    : ['--listen-client-urls', [clientUrl, ...alsoListen].join()]
   const own = [
     ...['--name', name, '--data-dir', dataDirectory],
-    ...['--listen-client-urls', [clientUrl, ...alsoListen].join(), '--advertise-client-urls', clientUrl],
+    ...[...listening, '--advertise-client-urls', clientUrl],
     ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
     ...['--initial-cluster', peerUrls.map((url, one) => `n${one}=${url}`).join()],
   ]

@@ -89,7 +89,7 @@ async function leaderAsPeer(name: ServerName, servers: readonly ServerProcess[])
 }
 
 /** Issues a certificate, and returns the server options and the client target for an additional TLS port. */
-async function secureListener(folder: string) {
+export async function secureListener(folder: string) {
   const [authority, key, port] = [await createAuthority({ subject: 'bench' }), await createKey(), await freePort()]
   const certificate = await issueCertificate(authority, {
     profile: 'server',

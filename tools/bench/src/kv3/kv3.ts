@@ -9,33 +9,33 @@ import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { kubernetesSkipReason, startControlPlane } from '@cluster/conformance/kubernetes/control-plane'
 import { runWorkload } from '@cluster/conformance/kubernetes/workload'
-import { etcdCommand, type ServerProcess, startServer } from '@cluster/conformance/server-process'
+import { etcdCommand, type ServerProcess, type StartOptions, startServer } from '@cluster/conformance/server-process'
 import { createEtcdApi, type EtcdApi, etcdMethods, prefixRangeEnd } from '@cluster/etcd-api'
 import { createGrpcClient } from '@cluster/grpc'
 import type { BenchContext } from '../bench.ts'
 import { forEachConcurrently } from '../for-each-concurrently.ts'
-import { launchedKvd } from '../kv/peer.ts'
+import type { LoadTarget } from '../kv/load.ts'
+import { launchedKvd, secureListener } from '../kv/peer.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { type Load, LoadConnection, prefixed, runLoad } from './load.ts'
 
-export const kv3BenchCases = ['put', 'range', 'page', 'watch', 'million', 'kubernetes'] as const
+export const kv3BenchCases = ['put', 'range', 'page', 'watch', 'tls', 'million', 'kubernetes'] as const
 type Kv3BenchCase = (typeof kv3BenchCases)[number]
 
 export type Kv3BenchOptions = Readonly<Record<'rounds' | 'seconds' | 'keys' | 'watchers' | 'objects', number>> & {
   readonly parts: readonly Kv3BenchCase[]
 }
 
-type Peer = ServerProcess & { readonly api: EtcdApi; readonly folder: string }
+type Peer = ServerProcess & { readonly api: EtcdApi; readonly folder: string; readonly target: LoadTarget }
 type Round = { readonly count: number; readonly failures: number; readonly seconds: number }
 type Rate = {
   readonly part: Kv3BenchCase
   readonly title: string
-  readonly target: number
   readonly run: (peer: Peer, seconds: number) => Promise<Round>
-  /** The load of small calls, which also runs on a bare `node:http2`. */
-  readonly floorLoad?: Load | undefined
+  /** The load of small calls, which also runs over TLS and on a bare `node:http2`. */
+  readonly smallCalls?: Load | undefined
 }
 
 const keyOf = (prefix: string, at: number): Buffer => Buffer.from(`${prefix}${String(at).padStart(8, '0')}`)
@@ -63,34 +63,27 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
     return servers.map(({ found }) => median(found))
   }
   const sections: string[] = []
-  const rates = ratesOf(options).filter(({ part }) => parts.includes(part))
-  if (rates.length > 0) {
-    await using etcd = await startPeer(etcdCommand, context.folder)
-    await using kvd = await startPeer(launchedKvd(context.root), context.folder)
-    sections.push(await measureRates(rates, [etcd, kvd], options, context))
+  const allRates = ratesOf(options)
+  const rates = allRates.filter(({ part }) => parts.includes(part))
+  if (rates.length > 0) sections.push(await comparePlain(rates, options, context))
+  if (parts.includes('tls')) {
+    const small = allRates.filter(({ smallCalls }) => smallCalls !== undefined)
+    sections.push(await compareOverTls(small, options, context))
   }
   const costs: (readonly string[])[] = []
-  const addCost = (title: string, target: number, [etcd = 0, kvd = 0]: readonly number[]): void => {
-    costs.push([
-      title,
-      etcd.toFixed(0),
-      kvd.toFixed(0),
-      (kvd / etcd).toFixed(2),
-      `at most ${target}`,
-      kvd <= target * etcd ? 'yes' : '**no**',
-    ])
+  const addCost = (title: string, [etcd = 0, kvd = 0]: readonly number[]): void => {
+    costs.push([title, etcd.toFixed(0), kvd.toFixed(0), (kvd / etcd).toFixed(2)])
     context.say(`${title}: etcd ${etcd.toFixed(0)}, kvd ${kvd.toFixed(0)}`)
   }
   if (parts.includes('million'))
-    addCost(`memory for ${keys} keys of 256 bytes, MB`, 1, await inTurn((peer) => measureMemory(peer, keys)))
+    addCost(`memory for ${keys} keys of 256 bytes, MB`, await inTurn((peer) => measureMemory(peer, keys)))
   const skipReason = parts.includes('kubernetes') ? kubernetesSkipReason() : undefined
   if (parts.includes('kubernetes') && skipReason === undefined)
     addCost(
       `Kubernetes workload with ${objects} config maps, s`,
-      1.1,
       await inTurn((peer) => timeKubernetes(peer, objects), options.rounds),
     )
-  if (costs.length > 0) sections.push(table(['', 'etcd', 'kvd', 'ratio', 'target', 'met'], costs))
+  if (costs.length > 0) sections.push(table(['', 'etcd', 'kvd', 'ratio'], costs))
   if (skipReason !== undefined) sections.push(`Kubernetes was left out: ${skipReason}.`)
   return [`etcd ${version}; load average ${loadavg()[0]?.toFixed(1)} at the end.`, ...sections].join('\n\n')
 }
@@ -98,13 +91,26 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
 async function startPeer(command: readonly string[], parent: string): Promise<Peer> {
   const folder = mkdtempSync(join(parent, 'bench-kv3-'))
   const server = await startServer({ command, folder })
-  const client = createGrpcClient({ url: server.clientUrl })
+  return toPeer(server, folder, { host: server.host, port: server.port })
+}
+
+async function startTlsPeer(start: Pick<StartOptions, 'command' | 'separatesHttp'>, parent: string): Promise<Peer> {
+  const folder = mkdtempSync(join(parent, 'bench-kv3-'))
+  const { options, target } = await secureListener(folder)
+  return toPeer(await startServer({ ...start, ...options, folder }), folder, target)
+}
+
+function toPeer(server: ServerProcess, folder: string, target: LoadTarget): Peer {
+  const { host, port, ca } = target
+  const client = createGrpcClient(
+    ca === undefined ? { url: `http://${host}:${port}` } : { url: `https://${host}:${port}`, tls: { ca } },
+  )
   const close = async (): Promise<void> => {
     await client[Symbol.asyncDispose]()
     await server.stop('SIGKILL')
     rmSync(folder, { recursive: true, force: true })
   }
-  return { ...server, folder, api: createEtcdApi(client), [Symbol.asyncDispose]: close }
+  return { ...server, folder, target, api: createEtcdApi(client), [Symbol.asyncDispose]: close }
 }
 
 function ratesOf({ watchers }: Kv3BenchOptions): readonly Rate[] {
@@ -128,91 +134,109 @@ function ratesOf({ watchers }: Kv3BenchOptions): readonly Rate[] {
       prefixed(range.request.encode({ key: keyOf('/pages/', at * pageKeys), rangeEnd, limit: pageKeys })),
     ),
   }
-  const of = (part: Kv3BenchCase, what: string, target: number, load: Load): Rate => ({
+  const of = (part: Kv3BenchCase, what: string, load: Load): Rate => ({
     part,
     title: `${what}, ${load.connections} × ${load.callsEach} calls`,
-    target,
-    run: ({ port }, seconds) => runLoad(port, load, seconds),
-    floorLoad: part === 'page' ? undefined : load,
+    run: ({ target }, seconds) => runLoad(target, load, seconds),
+    smallCalls: part === 'page' ? undefined : load,
   })
   const shapes = [
     { connections: 4, callsEach: 64 },
     { connections: 64, callsEach: 1 },
   ]
   return [
-    ...shapes.map((shape) => of('range', 'linearizable range', 0.65, { ...ranges, ...shape })),
-    of('page', `page of ${pageKeys} keys of 1 KiB`, 1, { ...pages, connections: 4, callsEach: 1 }),
-    ...shapes.map((shape) => of('put', 'put', 0.9, { ...puts, ...shape })),
+    ...shapes.map((shape) => of('range', 'linearizable range', { ...ranges, ...shape })),
+    of('page', `page of ${pageKeys} keys of 1 KiB`, { ...pages, connections: 4, callsEach: 1 }),
+    ...shapes.map((shape) => of('put', 'put', { ...puts, ...shape })),
     {
       part: 'watch',
       title: `events to ${watchers} watchers`,
-      target: 1,
       run: (peer, seconds) => fanOut(peer, watchers, seconds),
     },
   ]
 }
 
-async function measureRates(
-  rates: readonly Rate[],
-  peers: readonly Peer[],
-  { rounds, seconds }: Kv3BenchOptions,
-  { say, root }: BenchContext,
-): Promise<string> {
-  using floor = await startFloor(root)
-  for (const { api } of peers) {
-    await fill(api, '/small/', smallKeys, 256)
-    await fill(api, '/pages/', 4 * pageKeys, 1024)
-  }
+async function comparePlain(rates: readonly Rate[], options: Kv3BenchOptions, context: BenchContext): Promise<string> {
+  await using etcd = await startPeer(etcdCommand, context.folder)
+  await using kvd = await startPeer(launchedKvd(context.root), context.folder)
+  using bare = await startBareHttp2(context.root)
+  for (const peer of [etcd, kvd]) await fillForRates(peer)
   const rows: (readonly string[])[] = []
-  let failures = 0
-  for (const { title, target, run, floorLoad } of rates) {
-    for (const peer of peers) await run(peer, warmUpSeconds)
-    if (floorLoad !== undefined) await runLoad(floor.port, floorLoad, warmUpSeconds)
-    const floorPerSecond: number[] = []
-    const found = peers.map((peer) => ({ peer, perSecond: [] as number[], cpuMicros: [] as number[] }))
-    for (let round = 1; round <= rounds; round += 1) {
-      for (const { peer, perSecond, cpuMicros } of found) {
-        const before = readProcessUsage(peer.pid).cpuSeconds
-        const one = await run(peer, seconds)
-        cpuMicros.push(((readProcessUsage(peer.pid).cpuSeconds - before) / one.count) * 1e6)
-        perSecond.push(one.count / one.seconds)
-        failures += one.failures
-      }
-      const bare = floorLoad && (await runLoad(floor.port, floorLoad, seconds))
-      if (bare !== undefined) floorPerSecond.push(bare.count / bare.seconds)
-    }
-    const [etcd = 0, kvd = 0] = found.map(({ perSecond }) => median(perSecond))
-    const cpu = found.map(({ cpuMicros }) => median(cpuMicros).toFixed(1))
-    rows.push([
-      title,
-      etcd.toFixed(0),
-      kvd.toFixed(0),
-      (kvd / etcd).toFixed(2),
-      `at least ${target}`,
-      kvd >= target * etcd ? 'yes' : '**no**',
-      floorLoad === undefined ? '' : (median(floorPerSecond) / etcd).toFixed(2),
-      ...cpu,
-    ])
-    say(`${title}: etcd ${etcd.toFixed(0)}/s, kvd ${kvd.toFixed(0)}/s`)
+  for (const rate of rates) {
+    const { smallCalls } = rate
+    const servers = [etcd, kvd].map((peer) => runnerOf(peer, rate))
+    if (smallCalls !== undefined)
+      servers.push({ pid: bare.pid, run: (seconds) => runLoad(bare.target, smallCalls, seconds) })
+    const [ofEtcd = '', ofKvd = '', ofBare = ''] = await measureInTurns(servers, options)
+    rows.push([rate.title, ofEtcd, ofKvd, ofBare])
+    context.say(`${rate.title}: etcd ${ofEtcd}; kvd ${ofKvd}`)
   }
-  const heads = [
-    '',
-    'etcd per s',
-    'kvd per s',
-    'ratio',
-    'target',
-    'met',
-    'bare node:http2',
-    'etcd CPU µs',
-    'kvd CPU µs',
-  ]
-  return `**Connections × concurrent calls; 256-byte values; medians of ${rounds} rounds of ${seconds} s; ${failures} failures**\n\n${table(heads, rows)}`
+  return `${captionOf('Without TLS', options)}\n\n${table(['', 'etcd', 'kvd', 'bare node:http2'], rows)}`
 }
 
-async function startFloor(root: string): Promise<Disposable & { readonly port: number }> {
-  const child = fork(join(root, 'tools/bench/dist/http2-floor.js'))
-  const [{ port }] = await once(child, 'message')
-  return { port, [Symbol.dispose]: () => void child.kill() }
+/** By default etcd serves gRPC over TLS through Go's HTTP server, which is slower than gRPC's own. */
+async function compareOverTls(
+  rates: readonly Rate[],
+  options: Kv3BenchOptions,
+  context: BenchContext,
+): Promise<string> {
+  await using etcd = await startTlsPeer({ command: etcdCommand }, context.folder)
+  await using tunedEtcd = await startTlsPeer({ command: etcdCommand, separatesHttp: true }, context.folder)
+  await using kvd = await startTlsPeer({ command: launchedKvd(context.root) }, context.folder)
+  const peers = [etcd, tunedEtcd, kvd]
+  for (const peer of peers) await fillForRates(peer)
+  const rows: (readonly string[])[] = []
+  for (const rate of rates) {
+    const servers = peers.map((peer) => runnerOf(peer, rate))
+    const cells = await measureInTurns(servers, options)
+    rows.push([rate.title, ...cells])
+    context.say(`${rate.title}, TLS: ${cells.join('; ')}`)
+  }
+  return `${captionOf('With TLS', options)}\n\n${table(['', 'etcd', 'etcd --listen-client-http-urls', 'kvd'], rows)}`
+}
+
+const captionOf = (transport: string, { rounds, seconds }: Kv3BenchOptions): string =>
+  `**${transport}: calls a second, and processor time for each. Connections × concurrent calls; 256-byte values; medians of ${rounds} rounds of ${seconds} s**`
+
+type Runner = { readonly pid: number; readonly run: (seconds: number) => Promise<Round> }
+
+const runnerOf = (peer: Peer, { run }: Rate): Runner => ({ pid: peer.pid, run: (seconds) => run(peer, seconds) })
+
+/** Returns one table cell for each server: its rate, its processor time for a call, and its failures if it had any. */
+async function measureInTurns(servers: readonly Runner[], { rounds, seconds }: Kv3BenchOptions): Promise<string[]> {
+  for (const { run } of servers) await run(warmUpSeconds)
+  const found = servers.map((server) => ({
+    ...server,
+    perSecond: [] as number[],
+    cpuMicros: [] as number[],
+    failures: 0,
+  }))
+  for (let round = 1; round <= rounds; round += 1) {
+    for (const server of found) {
+      const before = readProcessUsage(server.pid).cpuSeconds
+      const one = await server.run(seconds)
+      server.cpuMicros.push(((readProcessUsage(server.pid).cpuSeconds - before) / one.count) * 1e6)
+      server.perSecond.push(one.count / one.seconds)
+      server.failures += one.failures
+    }
+  }
+  return found.map(({ perSecond, cpuMicros, failures }) => {
+    const cell = `${median(perSecond).toFixed(0)}/s, ${median(cpuMicros).toFixed(1)} µs`
+    return failures === 0 ? cell : `${cell}, **${failures} failed**`
+  })
+}
+
+async function startBareHttp2(
+  root: string,
+): Promise<Disposable & { readonly pid: number; readonly target: LoadTarget }> {
+  const child = fork(join(root, 'tools/bench/dist/bare-http2.js'))
+  const [{ address, port }] = await once(child, 'message')
+  return { pid: child.pid ?? 0, target: { host: address, port }, [Symbol.dispose]: () => void child.kill() }
+}
+
+async function fillForRates({ api }: Peer): Promise<void> {
+  await fill(api, '/small/', smallKeys, 256)
+  await fill(api, '/pages/', 4 * pageKeys, 1024)
 }
 
 /** Writes keys in transactions of 100. */
@@ -230,7 +254,7 @@ function fill(api: EtcdApi, prefix: string, keys: number, valueBytes: number): P
 const watchersPerStream = 100
 
 /** Puts one key again and again, each time after all its watchers have the event before. Counts the events. */
-async function fanOut({ port, api }: Peer, watchers: number, seconds: number): Promise<Round> {
+async function fanOut({ target, api }: Peer, watchers: number, seconds: number): Promise<Round> {
   const { watch } = etcdMethods
   const key = Buffer.from('/watched')
   const create = prefixed(watch.request.encode({ createRequest: { key } }))
@@ -245,7 +269,7 @@ async function fanOut({ port, api }: Peer, watchers: number, seconds: number): P
     })
   const connections: LoadConnection[] = []
   for (let left = watchers; left > 0; left -= watchersPerStream) {
-    const connection = await LoadConnection.open(port, watch.path)
+    const connection = await LoadConnection.open(target, watch.path)
     connections.push(connection)
     const onData = countMessages(() => {
       received += 1

@@ -5,6 +5,8 @@
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import type { LoadTarget } from '../kv/load.ts'
 
 const frameTypes = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 }
 const flags = { endStream: 1, ack: 1, endHeaders: 4 }
@@ -49,9 +51,10 @@ export class LoadConnection implements Disposable {
   #rest: Buffer = Buffer.alloc(0)
   #unacknowledgedBytes = 0
 
-  constructor(port: number, path: string) {
+  constructor({ host, port, ca }: LoadTarget, path: string) {
     this.#path = path
-    this.#socket = connect(port, '127.0.0.1').setNoDelay()
+    this.#socket = ca === undefined ? connect(port, host) : connectTls({ host, port, ca, ALPNProtocols: ['h2'] })
+    this.#socket.setNoDelay()
     this.#socket.on('data', (chunk: Buffer) => this.#read(chunk)).on('error', () => undefined)
     this.#socket.on('close', () => {
       for (const { onEnd } of [...this.#calls.values()]) onEnd()
@@ -62,8 +65,8 @@ export class LoadConnection implements Disposable {
     this.#socket.write(frame(frameTypes.windowUpdate, 0, 0, uint32(windowBytes)))
   }
 
-  static async open(port: number, path: string): Promise<LoadConnection> {
-    const connection = new LoadConnection(port, path)
+  static async open(target: LoadTarget, path: string): Promise<LoadConnection> {
+    const connection = new LoadConnection(target, path)
     await once(connection.#socket, 'data')
     return connection
   }
@@ -135,9 +138,9 @@ export type Load = {
 }
 
 /** Keeps the calls in flight for a time, and counts those that succeeded and failed. */
-export async function runLoad(port: number, load: Load, seconds: number) {
+export async function runLoad(target: LoadTarget, load: Load, seconds: number) {
   const { path, bodies, responseBytesMin, connections, callsEach } = load
-  const open = await Promise.all(Array.from({ length: connections }, () => LoadConnection.open(port, path)))
+  const open = await Promise.all(Array.from({ length: connections }, () => LoadConnection.open(target, path)))
   const startMs = performance.now()
   let [sent, calls, failures] = [0, 0, 0]
   const repeat = (connection: LoadConnection) =>
