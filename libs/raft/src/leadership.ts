@@ -211,7 +211,7 @@ export class LeaderState {
 
   // Appending proposals to the leader's log
 
-  offer(kind: 'command' | 'configuration', data: Uint8Array): ProposalResult {
+  offer(kind: Entry['kind'], data: Uint8Array): ProposalResult {
     if (this.#members.get(this.#id) === undefined) return refusedProposal('not-a-member')
     if (this.#transferee !== undefined) return refusedProposal('leadership-transfer')
     const bytes = this.#uncommittedBytes

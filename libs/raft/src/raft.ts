@@ -13,7 +13,7 @@ import {
   decodeChange,
   encodeChange,
 } from './configuration.ts'
-import type { Entry, HardState, MemberId } from './entry.ts'
+import { type Entry, emptyEntryData, type HardState, type MemberId } from './entry.ts'
 import { LeaderState } from './leadership.ts'
 import { ProgressTracker } from './members.ts'
 import type {
@@ -59,6 +59,8 @@ export type RaftStatus = {
   readonly applied: number
   readonly firstIndex: number
   readonly lastIndex: number
+  /** The last entry that the driver has reported as persisted. */
+  readonly durable: number
   readonly configuration: Configuration
   /** The number of messages that were dropped because they were addressed to another member, or had term 0. */
   readonly misdirected: number
@@ -218,6 +220,11 @@ export class Raft {
   /** Proposes a membership change. If the leader refuses it as invalid, an empty entry is appended instead. */
   proposeChange(change: ConfigurationChange): ProposalResult {
     return this.#offer('configuration', encodeChange(change))
+  }
+
+  /** On the leader, appends an empty entry. A member that acknowledges it has shown that its disk takes writes. */
+  proposeEmpty(): ProposalResult {
+    return this.#leadership?.offer('empty', emptyEntryData) ?? refusedProposal('no-leader')
   }
 
   #offer(kind: 'command' | 'configuration', data: Uint8Array): ProposalResult {
@@ -710,7 +717,7 @@ export class Raft {
   // Diagnostics
 
   get status(): RaftStatus {
-    const { committed, applied, firstIndex, lastIndex } = this.#log
+    const { committed, applied, firstIndex, lastIndex, durable } = this.#log
     const peers = this.#leadership === undefined ? [] : this.#members.peers
     return {
       role: this.#role,
@@ -719,6 +726,7 @@ export class Raft {
       applied,
       firstIndex,
       lastIndex,
+      durable,
       configuration: this.#members.configuration,
       misdirected: this.#misdirected,
       peers: peers.map(({ member, match, state, isActive }) => ({ member, match, state, isActive })),

@@ -31,17 +31,21 @@ export function createTestCluster() {
   }
   const [leader, follower] = [open('a'), open('b')]
   const rafts = [leader.raft, follower.raft, open('c').raft]
-  leader.raft.campaign()
-  for (let round = 0; round < 20; round += 1) {
-    for (const raft of rafts) {
-      const ready = raft.ready()
-      if (ready === undefined) continue
-      raft.persisted(ready.number)
-      const last = ready.committed.at(-1)
-      if (last !== undefined) raft.applied(last.index)
-      for (const message of [...ready.sendNow, ...ready.sendAfterSync])
-        rafts.find(({ id }) => id === message.to)?.step(message)
+  /** Exchanges messages until nothing is left to do. The members in `hungDisks` store and acknowledge no entries. */
+  const settle = (hungDisks: readonly MemberId[] = []): void => {
+    for (let round = 0; round < 20; round += 1) {
+      for (const raft of rafts.filter(({ id }) => !hungDisks.includes(id))) {
+        const ready = raft.ready()
+        if (ready === undefined) continue
+        raft.persisted(ready.number)
+        const last = ready.committed.at(-1)
+        if (last !== undefined) raft.applied(last.index)
+        for (const message of [...ready.sendNow, ...ready.sendAfterSync])
+          rafts.find(({ id }) => id === message.to)?.step(message)
+      }
     }
   }
-  return { leader, follower, term: leader.raft.role.term }
+  leader.raft.campaign()
+  settle()
+  return { leader, follower, settle, term: leader.raft.role.term }
 }

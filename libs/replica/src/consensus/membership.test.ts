@@ -19,28 +19,37 @@ it.each([
   expect(membership.admits(change)).toBe(isAdmitted)
 })
 
-it('the leader admits the removal of a voter once a majority of the others has answered since the request', () => {
-  const membership = new ConsensusMembership(createTestCluster().leader.raft, 0, () => false)
-  const request = { ticket: '1', change: { kind: 'remove', id: 'b' } } as const
-  const removal = toConfigurationChange(request)
-  membership.noteHeartbeatReply('c')
-  expect(membership.admits(removal)).toBe(false)
-  membership.noteHeartbeatReply('b')
-  expect(membership.admits(removal)).toBe(false)
-  expect(membership.admits(toConfigurationChange({ ...request, ticket: '2', isForced: true }))).toBe(true)
-  membership.noteHeartbeatReply('c')
-  expect(membership.admits(removal)).toBe(true)
+const removal = { kind: 'remove', id: 'b' } as const
+const addition = { kind: 'add', id: 'd', peerUrls: [], votesAtOnce: true } as const
+
+it.each([
+  ['the removal of a voter', removal, 'c'],
+  ['the removal of a voter', removal, 'a'],
+  ['a fourth voter', addition, 'c'],
+  ['a fourth voter', addition, 'b'],
+])('the leader admits %s only when a majority of the new voters has stored a new entry (%#)', (_, change, hung) => {
+  const { leader, settle } = createTestCluster()
+  const membership = new ConsensusMembership(leader.raft, 0, () => false)
+  const request = toConfigurationChange({ ticket: '1', change })
+  const before = leader.raft.status.lastIndex
+  expect(membership.admits(request)).toBe(false)
+  settle([hung])
+  expect(membership.admits(request)).toBe(false)
+  settle()
+  expect(membership.admits(request)).toBe(true)
+  expect(leader.raft.status.lastIndex).toBe(before + 1)
 })
 
-it('the leader admits a fourth voter only when all three have answered since the request', () => {
+it('the leader admits the removal of the voter whose disk hangs', () => {
+  const { leader, settle } = createTestCluster()
+  const membership = new ConsensusMembership(leader.raft, 0, () => false)
+  const request = toConfigurationChange({ ticket: '1', change: removal })
+  membership.admits(request)
+  settle(['b'])
+  expect(membership.admits(request)).toBe(true)
+})
+
+it('the leader admits a forced change at once', () => {
   const membership = new ConsensusMembership(createTestCluster().leader.raft, 0, () => false)
-  const addition = toConfigurationChange({
-    ticket: '1',
-    change: { kind: 'add', id: 'd', peerUrls: [], votesAtOnce: true },
-  })
-  expect(membership.admits(addition)).toBe(false)
-  membership.noteHeartbeatReply('b')
-  expect(membership.admits(addition)).toBe(false)
-  membership.noteHeartbeatReply('c')
-  expect(membership.admits(addition)).toBe(true)
+  expect(membership.admits(toConfigurationChange({ ticket: '1', change: removal, isForced: true }))).toBe(true)
 })

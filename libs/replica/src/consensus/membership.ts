@@ -13,8 +13,8 @@ export class ConsensusMembership {
   readonly #hasExpired: (timeMs: number) => boolean
   /** The index of the last applied membership change, or an upper bound for it after a restart or a snapshot. */
   #lastChangeIndex: number
-  /** On the leader, for each request to add or remove a voter: the members that have answered a heartbeat since it came. */
-  readonly #voterChanges = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
+  /** On the leader, for each request to add or remove a voter: the empty entry that was appended when it came. */
+  readonly #probes = new Map<string, { readonly timeMs: number; readonly term: number; readonly index: number }>()
   #others: readonly MemberId[] = []
   #isAlone = false
   /** The members that this member, as leader, promotes without a request. */
@@ -51,18 +51,11 @@ export class ConsensusMembership {
   /** Records that the membership has changed at `index`, by a configuration entry or a snapshot from the leader. */
   noteChange(index: number): void {
     this.#lastChangeIndex = index
-    this.#voterChanges.clear()
+    this.#probes.clear()
   }
 
   noteView({ members, manualLearners = [] }: MembershipView): void {
     this.#promotable = members.map(({ id }) => id).filter((id) => !manualLearners.includes(id))
-  }
-
-  noteHeartbeatReply(from: MemberId): void {
-    for (const [ticket, { timeMs, answered }] of this.#voterChanges) {
-      if (this.#hasExpired(timeMs)) this.#voterChanges.delete(ticket)
-      else answered.add(from)
-    }
   }
 
   /**
@@ -78,8 +71,9 @@ export class ConsensusMembership {
   }
 
   /**
-   * The requester needs seconds to notice that a member has failed. So the leader changes the voters only after a majority of
-   * the new ones has answered a heartbeat. Until then it drops the request, which the requester repeats.
+   * The requester needs seconds to notice that a member has failed, and an idle member with a failed disk still answers
+   * heartbeats. So the leader changes the voters only after a majority of the new ones has stored a new entry. Until then
+   * it drops the request, which the requester repeats.
    * Likewise, it promotes a learner only when that has caught up.
    */
   #keepsQuorum({ ticket, change, isForced, timeMs = 0 }: MemberChangeRequest): boolean {
@@ -88,9 +82,20 @@ export class ConsensusMembership {
     if (role.kind === 'leader' && change.kind === 'promote') return this.#caughtUpLearners().includes(change.id)
     const after = votersAfter(change, voters)
     if (role.kind !== 'leader' || after === undefined || isForced) return true
-    const pending = this.#voterChanges.get(ticket) ?? { timeMs, answered: new Set([id]) }
-    this.#voterChanges.set(ticket, pending)
-    return 2 * after.filter((voter) => pending.answered.has(voter)).length > after.length
+    const probe = this.#probes.get(ticket)
+    if (probe?.term !== role.term) {
+      this.#appendProbe(ticket, timeMs)
+      return false
+    }
+    const progress = [{ member: id, match: status.durable }, ...status.peers]
+    const stored = progress.filter(({ member, match }) => after.includes(member) && match >= probe.index)
+    return 2 * stored.length > after.length
+  }
+
+  #appendProbe(ticket: string, timeMs: number): void {
+    for (const [other, probe] of this.#probes) if (this.#hasExpired(probe.timeMs)) this.#probes.delete(other)
+    const proposal = this.#raft.proposeEmpty()
+    if (proposal.kind === 'appended') this.#probes.set(ticket, { timeMs, term: proposal.term, index: proposal.index })
   }
 
   /** On the leader, proposes promoting one learner to voter, if it has nearly caught up. */

@@ -273,7 +273,6 @@ export class RaftDriver {
         return
       case 'heartbeat-reply':
         this.#retained.noteHeard(from, this.#ticks)
-        this.#membership.noteHeartbeatReply(from)
         if (message.term === this.#role?.term) this.#health.heartbeats.noteAnswer(from, message.round, monotonicMs())
         raft.step(message)
         return
