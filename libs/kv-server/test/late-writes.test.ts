@@ -56,6 +56,24 @@ it('a leader that was paused drops the requests whose clients have hung up durin
   await close()
 })
 
+it('a leader that was paused drops such a request in whichever turn of its backlog it reads it', async () => {
+  const { member, pass, settle, standStill, close } = await openCluster('leader')
+  await pass(1000)
+  standStill(60_000)
+  const writes: Promise<unknown>[] = []
+  let isReading = true
+  void pass(200).then(() => (isReading = false))
+  while (isReading) {
+    const client = { isGone: false }
+    writes.push(propose(member, set(`gone-${writes.length}`, 'x'), client))
+    await new Promise(setImmediate)
+    client.isGone = true
+  }
+  await settle(Promise.all(writes))
+  expect(member.store.childrenOf('/1') ?? []).toEqual([])
+  await close()
+})
+
 it('a client that has only half-closed gets its answer from a slow cluster', async () => {
   const { member, network, pass, settle, close } = await openCluster('leader')
   network.passes = ({ type }) => type !== 'append-entries'

@@ -33,7 +33,10 @@ export class ProposalQueue<Command, Outcome> {
   #unwritten = 0
   #writtenBytes = 0
   readonly #stalls = new EventLoopStallDetector()
-  #isHolding = false
+  /** The number of the first proposal of each batch that is held after a stall, oldest first. */
+  readonly #heldFrom: number[] = []
+  /** Whether the newest held batch still takes proposals. */
+  #isBatchOpen = false
   #cancelSweep: (() => void) | undefined
 
   constructor(options: ProposalQueueOptions<Command>) {
@@ -64,9 +67,9 @@ export class ProposalQueue<Command, Outcome> {
     this.#waiters.add(waiter)
     pipeline.withdrawn.clear(number)
     if (isSignal) this.#withdrawOnAbort(number, waiter, caller)
-    if (polled !== undefined && !this.#isHolding && this.#stalls.hasJustStalled(waiter.timeMs)) this.#hold()
+    if (polled !== undefined && !this.#isBatchOpen && this.#stalls.hasJustStalled(waiter.timeMs)) this.#hold(number)
     // To keep the order, a proposal is not written while an older one waits for space in the ring.
-    if (this.#unwritten === number && !this.#isHolding) this.#writeNext()
+    if (this.#unwritten === number && this.#heldFrom.length === 0) this.#writeNext()
     if (this.#cancelSweep === undefined) this.#sweepLater()
   }
 
@@ -79,8 +82,8 @@ export class ProposalQueue<Command, Outcome> {
   /** Writes the proposals that did not fit into the ring earlier. */
   writeWaiting(): void {
     const { sender } = this.#options.pipeline
-    if ((sender.isBusy && !sender.resume()) || this.#isHolding) return
-    while (this.#unwritten !== this.#waiters.nextNumber && this.#writeNext()) {
+    if (sender.isBusy && !sender.resume()) return
+    while (this.#unwritten !== (this.#heldFrom[0] ?? this.#waiters.nextNumber) && this.#writeNext()) {
       // `#writeNext` in the loop condition writes each proposal.
     }
   }
@@ -129,6 +132,7 @@ export class ProposalQueue<Command, Outcome> {
     this.#cancelSweep?.()
     this.#options.pipeline.withdrawBefore(this.#waiters.nextNumber)
     this.#unwritten = this.#waiters.nextNumber
+    this.#heldFrom.length = 0
     this.#waiters.failAll('stopped')
   }
 
@@ -154,17 +158,24 @@ export class ProposalQueue<Command, Outcome> {
     this.#waiters.forEachGone(madeUntilMs, (number) => this.#options.pipeline.withdrawn.add(number))
   }
 
-  /** Delays proposals after an event loop stall, so that clients that disconnected meanwhile are noticed first. */
-  #hold(): void {
+  /**
+   * Delays a batch of proposals after an event loop stall, so that clients that disconnected meanwhile are noticed first.
+   * A proposal that comes during the batch's last turns starts the next batch, because its socket is read only later.
+   */
+  #hold(first: number): void {
     const { timers } = this.#options
     const release = (): void => {
-      this.#isHolding = false
+      this.#heldFrom.shift()
       this.#withdrawGone(Number.POSITIVE_INFINITY)
       this.writeWaiting()
       this.publish()
     }
-    this.#isHolding = true
-    timers.after(holdMs, () => timers.nextTurn(() => timers.nextTurn(release)))
+    this.#heldFrom.push(first)
+    this.#isBatchOpen = true
+    timers.after(holdMs, () => {
+      this.#isBatchOpen = false
+      timers.nextTurn(() => timers.nextTurn(release))
+    })
   }
 
   /** Writes the next proposal into the ring, or fails it if it cannot be encoded. Returns false if the ring is full. */
