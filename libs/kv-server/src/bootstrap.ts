@@ -8,6 +8,7 @@ import {
   foreignDataDirectoryError,
   type InitialMember,
   type ProposalFailure,
+  refoundedAdvice,
   rejectedByPeersError,
 } from '@cluster/replica/internal/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
@@ -146,7 +147,7 @@ const checkDisk = 'check whether the disk is full or does not respond'
 const remedies: Partial<Record<ProposalFailure, string>> = {
   'no-space': checkDisk,
   timeout: checkDisk,
-  refounded: 'another cluster counts this member as its own; stop the group that has the wrong data',
+  refounded: refoundedAdvice,
 }
 
 function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => false): Promise<void> {

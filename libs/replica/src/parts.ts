@@ -16,6 +16,7 @@ export { randomLogIncarnationId } from './incarnation.ts'
 export type { Lease, LeasePort, LeaseTerms } from './lease.ts'
 export type { LoggedMembershipChange, MembershipChange, MembershipStore } from './member-changes.ts'
 export { type ChangeRefusalReason, checkMembershipChange, MemberChangeError } from './membership-rules.ts'
+export { refoundedAdvice } from './problems.ts'
 export type {
   MembershipChangeOptions,
   ProposalCancellation,

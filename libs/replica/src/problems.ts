@@ -68,10 +68,9 @@ export const slowDiskProblem: ProblemsByTopic = { disk: 'slow disk: flushes of t
 export const tooManyWritesProblem: ProblemsByTopic = {
   queue: 'too many writes wait: new ones are refused until those are committed',
 }
-export const refoundedProblem: ProblemsByTopic = {
-  refounded:
-    'writes are refused: another cluster counts this member as its own; stop the group that has the wrong data',
-}
+/** The cause and the remedy of the proposal failure `refounded`. */
+export const refoundedAdvice = 'another cluster counts this member as its own; stop the group that has the wrong data'
+export const refoundedProblem: ProblemsByTopic = { refounded: `writes are refused: ${refoundedAdvice}` }
 export const noClusterTimeProblem: ProblemsByTopic = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",
 }
