@@ -13,7 +13,14 @@ import { parseMemberUrls } from '../v2/go-url.ts'
 import { Caller, type Service, toWireId, type V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'
 
-export function createClusterService({ replica, header, linearize }: V3Context): Service {
+const methodOfChange = {
+  add: 'memberAdd',
+  remove: 'memberRemove',
+  update: 'memberUpdate',
+  promote: 'memberPromote',
+} as const
+
+export function createClusterService({ replica, header, linearize, authorizeWrite }: V3Context): Service {
   const isLearner = (id: string): boolean => !replica.status.voters.includes(id)
   const toWire = ({ id, name, peerUrls, clientUrls }: Member) => ({
     id: toWireId(id),
@@ -25,6 +32,7 @@ export function createClusterService({ replica, header, linearize }: V3Context):
   const list = () => ({ header: header(0), members: readMembers(replica.store).map(toWire) })
 
   const change = async (requested: MembershipChange, call: ServerCall) => {
+    await authorizeWrite(call, { kind: 'method', name: methodOfChange[requested.kind] })
     await replica.changeMembers(requested, { caller: Caller.afterWait(call) }).catch(rethrowAsGrpcError)
     return list()
   }

@@ -53,6 +53,8 @@ export type V3Context = V3Dependencies & {
   readonly header: (revision?: number) => ResponseHeaderInit
   /** @throws GrpcError if the caller may not do this */
   readonly authorize: (call: ServerCall, request: AccessRequest) => void
+  /** Like `authorize`, for a write that is no command: a member that lags catches up first. @throws GrpcError */
+  readonly authorizeWrite: (call: ServerCall, request: AccessRequest) => Promise<void>
   /** Authorizes, validates and runs a command. Reads are linearizable unless `serializable`. @throws GrpcError */
   readonly submit: <Command extends MvccCommand>(command: Command, call: ServerCall) => Promise<ResultOf<Command>>
   /** Resolves when this member has applied every write that was acknowledged before. @throws GrpcError */
@@ -109,6 +111,10 @@ export function createV3Context(dependencies: V3Dependencies): V3Context {
     store,
     header: (revision = store.revision) => ({ clusterId, memberId, revision, raftTerm: replica.appliedTerm }),
     authorize,
+    authorizeWrite: async (call, request) => {
+      if (mayHaveLostRights(call)) await linearize()
+      authorize(call, request)
+    },
     // A member that lags may not know yet that the caller has lost a right. So a write is authorized after a read
     // index, and a read again after its own.
     submit: (command, call) =>

@@ -109,6 +109,23 @@ it('a member that knows no user relies on a read index for 200 ms, and then refu
   await expect(stranger.put({ key })).rejects.toThrow('user name is empty')
 })
 
+it.each<[string, Ask]>([
+  ['add', (api) => api.memberAdd({ peerUrls: learner.peerUrls })],
+  ['remove', (api) => api.memberRemove({ id: 0xb2n })],
+  ['update', (api) => api.memberUpdate({ id: 0xb2n, peerUrls: learner.peerUrls })],
+  ['promote', (api) => api.memberPromote({ id: 0xb2n })],
+])('a member that has missed the start of authentication lets no stranger %s a member', async (_, change) => {
+  const { apiOf, local, replica } = open()
+  const { readIndex } = replica
+  replica.readIndex = (onIndex) => {
+    replica.readIndex = readIndex
+    void addRoot(local)
+      .then(() => local.authEnable({}))
+      .then(() => onIndex(undefined))
+  }
+  await expect(change(apiOf({ kind: 'unix' }))).rejects.toThrow('user name is empty')
+})
+
 /** Cancels a call while its read index is held, and then lets the member go on. */
 async function cancelDuringReadIndex(replica: MemoryReplica, call: (signal: AbortSignal) => Promise<unknown>) {
   const caller = new AbortController()
