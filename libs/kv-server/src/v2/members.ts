@@ -65,7 +65,7 @@ export function createMembersHandler(options: MembersHandlerOptions): RouteHandl
     // As in etcd, the member votes at once, unless the client asks for a learner, as kvctl and fleetctl do.
     const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
     // etcd then needs the second member for every write: tools/vectors/sets/etcd-v2/zz-quorum-lost.json.
-    const isForced = votesAtOnce && replica.status.voters.length === 1
+    const isForced = votesAtOnce && readMembers(store).length === 1
     change(exchange, { kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }, { isForced }, () =>
       respondBody(exchange, renderMember(added), 201),
     )

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { addMemberCommand } from '../../src/membership.ts'
 import { createAuthCase, createEnabledCase, ownId } from './auth-case.ts'
 
@@ -122,6 +122,16 @@ describe('members', () => {
     expect((await ask('GET', '/v2/members')).body).toContain(
       '"peerURLs":["http://127.0.0.1:21996","http://127.0.0.1:21997"]',
     )
+  })
+
+  it.each([
+    ['the second member', async () => createAuthCase(), true],
+    ['a member beside one voter and a learner', createCase, false],
+  ])('skip the check of the quorum for %s, or not', async (_, create, isForced) => {
+    const { ask, replica } = await create()
+    const changes = vi.spyOn(replica, 'changeMembers').mockResolvedValue(undefined)
+    await ask('POST', '/v2/members', { body: other, headers: json })
+    expect(changes.mock.calls).toMatchObject([[{ kind: 'add', votesAtOnce: true }, { isForced }]])
   })
 
   it('answer 500 when the log does not take a change', async () => {
