@@ -1,8 +1,8 @@
 /** Creates new data directories, for `backup` and `import --to`. */
 
-import { open, readdir, rename, rm } from 'node:fs/promises'
+import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { ensureDirectory } from '@cluster/fs'
+import { ensureDirectory, flushDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { kvctlError } from './failure.ts'
 import { describeFileError } from './file-errors.ts'
@@ -22,8 +22,7 @@ export async function createDataDirectory(to: string, fill: (aside: string) => P
     await rm(aside, { recursive: true, force: true })
     await fill(aside)
     await rename(aside, to)
-    const parent = await open(dirname(aside), 'r')
-    await parent.sync().finally(() => parent.close())
+    await flushDirectory(dirname(aside))
   } catch (error) {
     await rm(aside, { recursive: true, force: true }).catch(() => undefined)
     if (isClusterError(error)) throw error.code === 'kvctl/failed' ? error : kvctlError(error.message, error.hint)

@@ -3,6 +3,7 @@
  * @packageDocumentation
  */
 export { ensureDirectory, ensureDirectoryAsync } from './ensure-directory.ts'
+export { flushDirectory } from './file-access.ts'
 export { createFileSetDirectory, type FileSetEntry } from './file-set-directory.ts'
 export { createLargeFileDirectory } from './large-file-directory.ts'
 export {

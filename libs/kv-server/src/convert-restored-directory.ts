@@ -4,8 +4,10 @@
  * still run as a cluster of etcd.
  */
 import { createHash } from 'node:crypto'
-import { closeSync, existsSync, fsyncSync, openSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
+import { rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { flushDirectory } from '@cluster/fs'
 import { hasRaftLog } from './discovery/cluster-files.ts'
 import { KvServerError } from './errors.ts'
 import { readRestoredEtcdMember } from './etcd-files/directory.ts'
@@ -40,10 +42,10 @@ export async function convertRestoredDirectory(directory: string, nowMs: number)
     if (isResumed) for (const path of [join(directory, 'snapshots'), partial]) rmSync(path, recursive)
     await writeStoreDirectory(partial, stores, nowMs, member)
     // The log moves last, because it makes the directory one of kvd.
-    for (const name of ['snapshots', 'log']) moveDurably(join(partial, name), join(directory, name))
+    for (const name of ['snapshots', 'log']) await moveDurably(join(partial, name), join(directory, name))
   }
   rmSync(original, recursive)
-  moveDurably(join(directory, 'member'), original)
+  await moveDurably(join(directory, 'member'), original)
   rmSync(partial, recursive)
   return original
 }
@@ -57,12 +59,7 @@ function identify(stores: Stores): string {
   return hash.digest().readBigUInt64BE().toString(16)
 }
 
-function moveDurably(from: string, to: string): void {
-  renameSync(from, to)
-  const parent = openSync(dirname(to), 'r')
-  try {
-    fsyncSync(parent)
-  } finally {
-    closeSync(parent)
-  }
+async function moveDurably(from: string, to: string): Promise<void> {
+  await rename(from, to)
+  await flushDirectory(dirname(to))
 }

@@ -2,7 +2,7 @@
 
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { type AtomicWriteOptions, writeFileAtomic } from '@cluster/fs'
+import { type AtomicWriteOptions, flushDirectory, writeFileAtomic } from '@cluster/fs'
 import { PkiError, parsingFile } from './errors.ts'
 
 /** The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, `key` for a host's key. */
@@ -66,8 +66,7 @@ export class DepotFiles {
   /** The file and its directory are both flushed, because a private key that a power cut loses cannot be recreated. */
   async #write(file: string, text: string, options: AtomicWriteOptions): Promise<void> {
     await writeFileAtomic(this.path(file), text, { ...options, fsync: true })
-    const directory = await open(this.#folder)
-    await directory.sync().finally(() => directory.close())
+    await flushDirectory(this.#folder)
   }
 
   /** Deletes files. Missing ones are ignored. */

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { lchown, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { confirm, confirmationFlags, type FlagValues, stringFlag } from '@cluster/cli'
+import { flushDirectory } from '@cluster/fs'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { copyDataDirectory } from '../copy-directory.ts'
 import { inspectDataDirectory } from '../data-directory.ts'
@@ -84,6 +85,7 @@ export const restore = defineKvctlCommand({
     const hasData = existsSync(dataDir)
     if (hasData) await rename(dataDir, aside)
     await rename(staged, dataDir)
+    await flushDirectory(dirname(staged))
     await restartWith(service, 'ETCD_FORCE_NEW_CLUSTER', 'true')
     context.io.stdout.write(
       `The store runs with the data of ${backup}.${hasData ? ` Its old data is in ${aside}` : ''}\n`,

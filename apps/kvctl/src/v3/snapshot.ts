@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { booleanFlag, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
+import { flushDirectory } from '@cluster/fs'
 import { openSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal/backups'
 import {
   defaultMember,
@@ -53,8 +54,7 @@ async function createFile(path: string, fill: (partial: string) => Promise<void>
     await rm(partial, { force: true })
     await fill(partial)
     await rename(partial, path)
-    const parent = await open(dirname(path), 'r')
-    await parent.sync().finally(() => parent.close())
+    await flushDirectory(dirname(path))
   } catch (error) {
     await rm(partial, { force: true }).catch(() => undefined)
     throw isClusterError(error) ? error : failure(describeFileError('write', path, error), v3Exit.canceled)
