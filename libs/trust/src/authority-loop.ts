@@ -21,6 +21,7 @@ import { createFailureLog } from './failure-log.ts'
 import { issueRenewal, issueRevocationLists } from './issue.ts'
 import { advanceKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
 import { certifiedAddresses, describeIssued, emptyRecord, isAddressTaken, withCertificate } from './ledger.ts'
+import { saveAuthority } from './machine-trust.ts'
 import {
   type CaRecord,
   caRecordName,
@@ -148,7 +149,7 @@ function createCaOpener({ tables, machine, machineKey, storage, signal }: Loop) 
     if (ca === undefined || keyring === undefined) return undefined
     // A full disk must not stop the CA: the copy is needed only after a long downtime.
     if (savedText !== text)
-      savedText = await storage.writeAuthority({ ca }).then(
+      savedText = await saveAuthority(storage, { ca }, machineKey).then(
         () => text,
         () => '',
       )

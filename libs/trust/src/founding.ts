@@ -7,7 +7,7 @@ import { revokedRecord } from './cluster-authority.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'
 import { type Keyring, sealKeyring } from './keyring.ts'
 import { emptyRecord, withCertificate } from './ledger.ts'
-import { readMachineCredentials } from './machine-trust.ts'
+import { readMachineCredentials, readMachineKey, saveAuthority } from './machine-trust.ts'
 import { type CaRecord, caRecordName, createTrustTables, type TrustStore } from './records.ts'
 import type { MachineCredentialStorage, MachineCredentials } from './storage.ts'
 
@@ -55,6 +55,7 @@ export async function finishRestore(options: RestoreOptions, signal: AbortSignal
   const { kv, machine, hostName, storage, removeLeftovers, nowMs } = options
   const local = await storage.readAuthority()
   if (local?.isRestored !== true) return
+  const machineKey = await readMachineKey(storage)
   const tables = createTrustTables(options)
   const { certificate, authorities } = await readMachineCredentials(storage)
   const ca = authorities[local.ca.signer] ?? certificate
@@ -72,5 +73,5 @@ export async function finishRestore(options: RestoreOptions, signal: AbortSignal
   await kv.delete(tables.keys.certificate(machine), { signal })
   for (const id of (await tables.tokens.list(signal)).keys()) await tables.tokens.delete(id, signal)
   await tables.ca.update(caRecordName, () => local.ca, { signal })
-  await storage.writeAuthority({ ca: local.ca })
+  await saveAuthority(storage, { ca: local.ca }, machineKey)
 }

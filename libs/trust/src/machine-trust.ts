@@ -15,7 +15,7 @@ import {
   readRevocationLists,
 } from '@cluster/pki'
 import { hasIssuerName, isCrlIssuedBy, parsingFile } from '@cluster/pki/internal'
-import type { MachineCredentialStorage } from './storage.ts'
+import type { LocalAuthority, MachineCredentialStorage } from './storage.ts'
 import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
 /** The parsed credentials of a machine. */
@@ -53,6 +53,21 @@ export const readMachineCredentials = async (storage: ReadableStorage): Promise<
 })
 
 export const readMachineKey = (storage: ReadableStorage): Promise<KeyObject> => readPart(storage, 'key', readKey)
+
+/**
+ * Replaces a member's copy of the CA, unless the machine has another key by now: fleetctl has then moved it to another
+ * cluster, or restored one, and the copy belongs to that.
+ */
+export function saveAuthority(
+  storage: MachineCredentialStorage,
+  authority: LocalAuthority,
+  machineKey: KeyObject,
+): Promise<void> {
+  const { withLock = (work) => work() } = storage
+  return withLock(async () => {
+    if ((await readMachineKey(storage)).equals(machineKey)) await storage.writeAuthority(authority)
+  })
+}
 
 /** The machine's credentials after an update. No update can roll back its CAs or CRLs, or make the machine distrust its own certificate. */
 export function applyTrustUpdate(

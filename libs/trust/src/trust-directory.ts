@@ -113,23 +113,30 @@ export const peekNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryP
  */
 export async function writeMachineCredentials(
   files: TrustDirectoryPaths,
+  credentials: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
+  key: Pick<MachineKey, 'keyFile'> = files,
+): Promise<void> {
+  await withTrustLock(files, () => replaceCredentials(files, credentials, key))
+}
+
+/** The caller holds the lock. */
+async function replaceCredentials(
+  files: TrustDirectoryPaths,
   { certificate, authorities, revoked, caHistory = [] }: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
-  { keyFile }: Pick<MachineKey, 'keyFile'> = files,
+  { keyFile }: Pick<MachineKey, 'keyFile'>,
 ): Promise<void> {
   const storage = createFileCredentialStorage(files)
-  await withTrustLock(files, async () => {
-    const own = (await readCaFingerprints(files)).history
-    const given = [...caHistory, ...fingerprintsIn(authorities)]
-    await storage.write('authorities', authorities)
-    // A machine that moves to another cluster forgets the CAs of the one that it leaves.
-    await writeCaHistory(files, mergeCaHistories(given.some((one) => own.includes(one)) ? own : [], given))
-    await storage.write('revoked', revoked)
-    // The CAs are appended, because joining machines compare their fingerprints with the token.
-    await storage.write('certificate', certificate + authorities)
-    if (keyFile === files.keyFile) return
-    await rm(files.authorityFile, { force: true })
-    await rename(keyFile, files.keyFile)
-  })
+  const own = (await readCaFingerprints(files)).history
+  const given = [...caHistory, ...fingerprintsIn(authorities)]
+  await storage.write('authorities', authorities)
+  // A machine that moves to another cluster forgets the CAs of the one that it leaves.
+  await writeCaHistory(files, mergeCaHistories(given.some((one) => own.includes(one)) ? own : [], given))
+  await storage.write('revoked', revoked)
+  // The CAs are appended, because joining machines compare their fingerprints with the token.
+  await storage.write('certificate', certificate + authorities)
+  if (keyFile === files.keyFile) return
+  await rm(files.authorityFile, { force: true })
+  await rename(keyFile, files.keyFile)
 }
 
 /**
@@ -150,8 +157,10 @@ export async function foundCluster(
     ...founder,
     key,
   })
-  await writeMachineCredentials(files, { ...credentials, caHistory: backup?.caHistory }, next)
-  await createFileCredentialStorage(files).writeAuthority(backup === undefined ? { ca } : { ca, isRestored: true })
+  await withTrustLock(files, async () => {
+    await replaceCredentials(files, { ...credentials, caHistory: backup?.caHistory }, next)
+    await createFileCredentialStorage(files).writeAuthority(backup === undefined ? { ca } : { ca, isRestored: true })
+  })
 }
 
 /** The CA in a member's trust directory. Undefined on an agent, and on a member that has never reached the store. */

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lockDirectory, lockSubdirectory } from '@cluster/fs'
@@ -29,15 +29,16 @@ async function damage(...names: readonly string[]) {
   const before = texts()
   for (const name of names) writeFileSync(join(directory, name), '')
   const options = { machine: 'm1', hostName: 'm1', address: '10.0.0.1', lifetimeMs: 1e9 }
+  const warnings: string[] = []
   const open = (atMs = nowMs) =>
     openTrustManager(directory, {
       ...options,
       clock: { ...createManualClock(), nowMs: () => atMs },
       random: seededRandom(1),
-      log: silentLogger,
+      log: { ...silentLogger, warn: (message) => void warnings.push(message) },
     })
   const check = (atMs = nowMs) => checkTrustDirectory(files, { isMember: true, nowMs: atMs })
-  return { directory, files, before, texts, open, check }
+  return { directory, files, before, texts, open, check, warnings }
 }
 
 it.each(['machine.crt', 'ca.crt', 'ca.crl'])('any machine restores its empty %s from the copy', async (name) => {
@@ -127,4 +128,12 @@ it('a machine with nothing to write does not take the lock', async () => {
   const before = lockFiles()
   await open()
   expect(lockFiles()).toEqual(before)
+})
+
+it('a machine that cannot write a copy starts, and logs that', async () => {
+  const { files, open, warnings } = await damage()
+  rmSync(`${files.crlFile}.copy`)
+  mkdirSync(`${files.crlFile}.copy`)
+  await open()
+  expect(warnings).toEqual(['the copy of a certificate file is out of date'])
 })

@@ -149,8 +149,12 @@ export async function repairTrustDirectory(files: TrustDirectoryPaths, options: 
   await withTrustLock(files, () => mend(files, options)).catch((error: unknown) => {
     // Only copies were out of date. A full disk must not keep fleetd from starting.
     if (found.kind !== 'good') throw error
+    warnOfStaleCopy(options.log, error)
   })
 }
+
+const warnOfStaleCopy = (log: Logger, error: unknown): void =>
+  log.warn('the copy of a certificate file is out of date', { error: messageOf(error) })
 
 async function mend(files: TrustDirectoryPaths, options: TrustRepairOptions): Promise<void> {
   const { machine, address, log } = options
@@ -169,7 +173,8 @@ async function mend(files: TrustDirectoryPaths, options: TrustRepairOptions): Pr
     const path = pathOf(files, part)
     if (found.kind === 'mendable' && held[part] !== texts[part]) await writeWithCopy(path, texts[part])
     // A full disk must not keep fleetd from starting.
-    else if (copies[part] !== texts[part]) await writePublic(copyPathOf(path), texts[part]).catch(() => undefined)
+    else if (copies[part] !== texts[part])
+      await writePublic(copyPathOf(path), texts[part]).catch((error: unknown) => warnOfStaleCopy(log, error))
   }
   if (found.kind === 'good') return
   log.warn('a damaged file was mended', { problem: found.problem.message })

@@ -6,6 +6,7 @@ import { seededRandom, silentLogger } from '@cluster/prelude'
 import { expect, it, vi } from 'vitest'
 import { type AuthorityLoopOptions, runAuthorityLoop } from '../src/authority-loop.ts'
 import { readMachineKey } from '../src/machine-trust.ts'
+import { foundCluster } from '../src/trust-directory.ts'
 import { createTestCluster, dayMs, prefix, tokenOf } from './test-cluster.ts'
 
 /** A cluster with the member m1 and the agent a, both stopped. */
@@ -108,4 +109,13 @@ it('each step of a rotation gives listeners five seconds to load their files', a
   const { signer, authorities } = await authority.keyring()
   expect(signer.certificate.fingerprint).toBe(next)
   expect(authorities).toHaveLength(2)
+})
+
+it('the loop leaves the copy of the CA alone after fleetctl has founded another cluster on its machine', async () => {
+  const { id, files, storage, time, runFor } = await openStopped()
+  const machineKey = await readMachineKey(storage)
+  await foundCluster(files, { machine: id, address: '127.0.0.1', nowMs: time.nowMs })
+  const founded = await storage.readAuthority()
+  await runFor(1000, { machineKey })
+  expect(await storage.readAuthority()).toEqual(founded)
 })
