@@ -212,7 +212,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
 
 /** The codes of `MachineSetupError`. */
 export type MachineSetupErrorCode =
-  /** The state of the machine or of the cluster does not allow the procedure. Nothing was changed. */
+  /** The state of the machine or of the cluster does not allow the procedure. The hint says whether anything was changed. */
   | 'machine-setup/refused'
   /** A `systemctl` command has failed. */
   | 'machine-setup/systemctl-failed'
@@ -230,6 +230,13 @@ export class MachineSetupError extends ClusterError<MachineSetupErrorCode> {
 export function refusalError(refusal: Refusal): MachineSetupError {
   const { message, remedy } = describeRefusal(refusal)
   return nothingChanged(message, remedy)
+}
+
+/** The error for a refusal that comes after a member has granted the machine its certificate. */
+export function refusalAfterGrantError(refusal: Refusal): MachineSetupError {
+  const { message, remedy } = describeRefusal(refusal)
+  const hint = `this machine has a new certificate, and nothing else was changed; ${remedy}`
+  return new MachineSetupError('machine-setup/refused', message, { hint })
 }
 
 export const nothingChanged = (message: string, remedy: string): MachineSetupError =>

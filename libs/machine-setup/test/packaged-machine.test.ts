@@ -118,3 +118,18 @@ it('a restart resets failed units by a pattern, because systemctl complains of a
     'restart --no-block fleetd.service',
   ])
 })
+
+it('a refusal that follows the grant of a certificate does not say that nothing was changed', async () => {
+  const { host } = await createMember()
+  const plan = await prepareSetup(host, { kind: 'readdress', address: '127.0.0.2', members: ['127.0.0.2'] })
+  if (plan.kind === 'refused') throw new Error(plan.refusal.kind)
+  const admission = { kind: 'granted', machine: 'm1', address: '127.0.0.1', members: [] as never[] } as const
+  // The step has the procedure planned again, and a member cannot found another cluster.
+  const running = executeSetup(host, {
+    ...plan,
+    request: { kind: 'init', address: '127.0.0.3' },
+    facts: { ...plan.facts, admission },
+    steps: [{ kind: 'start-kvd' }],
+  })
+  await expect(running).rejects.toMatchObject({ hint: expect.stringContaining('has a new certificate') })
+})

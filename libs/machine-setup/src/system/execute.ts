@@ -15,7 +15,7 @@ import { type Settings, withSettings } from '../fleet-conf.ts'
 import type { SetupHost } from '../host.ts'
 import { asidePath, filesBesideStore, kvdDataDirectory } from '../layout.ts'
 import type { Outcome } from '../outcome.ts'
-import { refusalError } from '../refusal.ts'
+import { refusalAfterGrantError, refusalError } from '../refusal.ts'
 import type { Step } from '../step.ts'
 import { obtainCertificate } from './certificate.ts'
 import { pollFleetd, restartFleetd, runSystemctl, systemctlSucceeds, waitForGoal } from './fleetd.ts'
@@ -45,7 +45,8 @@ export async function executeSetup(
     token ??= learned?.token
     if (learned?.facts === undefined) continue
     const rest = await planWithAnswers(host, request, learned.facts)
-    if (rest.kind === 'refused') throw refusalError(rest.refusal)
+    const isGranted = learned.facts.admission?.kind === 'granted'
+    if (rest.kind === 'refused') throw (isGranted ? refusalAfterGrantError : refusalError)(rest.refusal)
     return await executeSetup(host, rest)
   }
   assert(outcome !== undefined, 'a plan without an outcome ends with a step that has it planned again')
