@@ -7,6 +7,7 @@ import { getHeader, type HttpClient } from '@cluster/http'
 import { createHandle, describeError, type Trigger } from '@cluster/prelude'
 import type { EtcdClientState, SavedMemberList } from './connect-options.ts'
 import { fetchText, type V2Connection } from './exchange.ts'
+import { parseSavedMembers, renderSavedMembers } from './saved-members.ts'
 import { parseMembers } from './v2-api/members.ts'
 
 type FollowMembersOptions = SavedMemberList &
@@ -29,15 +30,14 @@ export async function autoSyncEndpoints(options: FollowMembersOptions, signal: A
   const schemes = given.map((url) => new URL(url).protocol)
   const usable = (urls: readonly string[]): readonly string[] =>
     urls.flatMap((url) => (URL.canParse(url) && schemes.includes(new URL(url).protocol) ? [new URL(url).origin] : []))
-  // The saved member list applies only to the same configured endpoints; others may belong to a different cluster.
-  const head = `members of ${given.toSorted().join(' ')}\n`
-  if (before.startsWith(head)) endpoints.replace([...given, ...usable(before.slice(head.length).split('\n'))])
+  const saved = parseSavedMembers(before, given)
+  if (saved.length > 0) endpoints.replace([...given, ...usable(saved)])
   const atStart = endpoints.all
   let kept = before
   while (!signal.aborted) {
     // Ignore errors here: the requests that need the store report an outage.
     const members = usable(await list().catch(() => [])).toSorted()
-    const text = `${head}${members.join('\n')}\n`
+    const text = renderSavedMembers(members, given)
     // The last list may be from a member that has turned out to be revoked, and that has named only itself.
     endpoints.replace(members.length > 0 ? [...given, ...members] : [...endpoints.all, ...atStart])
     if (members.length > 0 && text !== kept) {

@@ -12,4 +12,5 @@ export {
 } from './local-store.ts'
 export { needsSecondSource } from './member-states.ts'
 export { basicAuthorization } from './redirects.ts'
+export { parseSavedMembers } from './saved-members.ts'
 export { canonicalKey } from './v2-api/target.ts'

@@ -1,11 +1,13 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
 
+import { dirname } from 'node:path'
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import { pluralize } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import { parseSubnetEnv } from '@cluster/subnet'
 import { defaultSubnetFile, findBridgeOutsideSubnet } from '@cluster/subnet/internal'
+import { kvdDataDirectory } from '../layout.ts'
 import { checkNameServer } from './check-name-server.ts'
 import { checkNetwork, enableNtpCommand } from './check-network.ts'
 import { type HostCheckResult, type HostProbe, resultsAbout } from './host-probe.ts'
@@ -90,7 +92,7 @@ const freeMin = 256 * mebibyte
 
 async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheckResult[]> {
   // Check the store's directory separately, because it is often on its own file system.
-  const store = parseConfig((await read(defaultConfigFile)) ?? '')('store_dir') || '/var/lib/kvd'
+  const store = parseConfig((await read(defaultConfigFile)) ?? '')('store_dir') || dirname(kvdDataDirectory)
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
   const full = places.flatMap(({ path, free }): readonly HostCheckResult[] => {

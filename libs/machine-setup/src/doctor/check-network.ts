@@ -1,6 +1,8 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
+import { parseSavedMembers } from '@cluster/kv-client/internal'
 import { isClusterError } from '@cluster/prelude'
+import { trustFiles } from '../layout.ts'
 import { checkAddress } from './check-address.ts'
 import { type HostCheckResult, type HostProbe, type ProbeTlsOptions, resultsAbout } from './host-probe.ts'
 
@@ -24,7 +26,8 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
   return parts.flat()
 }
 
-const urlsIn = (text: string): readonly string[] =>
+/** The URLs in a setting. Unlike those of members, they may be plain HTTP, or lack a port. */
+const endpointsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
 const hostAndPort = /([^\s",/]*):(\d+)(?=[\s",/]|$)/g
@@ -59,13 +62,12 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     const local = setting('etcd_servers') === '' ? await probe.askLocalStore() : undefined
     if (local !== undefined) return [checkLocalStore(local.endpoint, local.answer)]
     const tls = await readTls(probe, setting, 'etcd')
-    // `etcd_servers` was written when this machine joined. fleetd saves the current members below a heading.
-    const saved = setting('trust_dir') === '' ? undefined : await probe.read(`${setting('trust_dir')}/store-members`)
-    const [heading = '', ...current] = saved?.trim().split('\n') ?? []
-    const given = urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
-    // The heading repeats that setting. fleetd ignores the file once the setting has changed.
-    const isInUse = current.length > 0 && urlsIn(heading).toSorted().join() === given.toSorted().join()
-    const urls = isInUse ? urlsIn(current.join(' ')) : given
+    // `etcd_servers` was written when this machine joined. fleetd saves the current members.
+    const trustDir = setting('trust_dir')
+    const saved = trustDir === '' ? undefined : await probe.read(trustFiles(trustDir).storeMembers)
+    const given = endpointsIn(setting('etcd_servers') || defaultStoreEndpoint)
+    const current = parseSavedMembers(saved ?? '', given)
+    const urls = current.length > 0 ? current : given
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
     const hint = 'this machine is in no cluster: paste the line of a join token, or make a new one: fleetctl cluster init'
@@ -74,7 +76,7 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     )
   }
   // Prefer fleetd's member list: `peers` in fleet.conf was written when this machine joined, and may be outdated.
-  const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
+  const urls = (await probe.peerUrls()) ?? endpointsIn(setting('peers'))
   if (urls.length === 0) return [store.good('the store runs inside fleetd')]
   const tls = await readTls(probe, setting, 'api')
   return (await Promise.all(urls.map((url) => dial(probe, url, '/members', tls)))).flat()
