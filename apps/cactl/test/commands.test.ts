@@ -252,6 +252,7 @@ describe('a machine', () => {
   it('is revoked with all its certificates, and can return with a new key', async () => {
     await cactl('renew core-01')
     expect((await cactl('revoke core-01')).stderr).toContain('Add --yes')
+    expect(await cactl('revoke --dry-run core-99')).toMatchObject({ exit: 1 })
     expect(await cactl('revoke --dry-run core-01')).toMatchObject({ exit: 0 })
     expect(await cactl('verify core-01')).toMatchObject({ exit: 0 })
     expect(await cactl('revoke --yes --reason keyCompromise core-01')).toMatchObject({

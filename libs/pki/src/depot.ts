@@ -182,6 +182,14 @@ export class Depot {
     )
   }
 
+  /** The serial numbers of all certificates that a host has had. @throws `pki/not-found` if it has had none */
+  async readSerials(name: string): Promise<readonly string[]> {
+    const journal = await this.#journal()
+    const known = journal.flatMap((entry) => (entry.kind === 'issued' && entry.holder === name ? [entry.serial] : []))
+    // A depot from etcd-ca has no journal, so only the host's current certificate is known.
+    return known.length > 0 ? [...new Set(known)] : [(await this.readCertificate(name)).serial]
+  }
+
   /**
    * Revokes every certificate that a host was ever issued, because an attacker may hold an older one. This takes effect
    * when the next CRL is published.
@@ -189,12 +197,8 @@ export class Depot {
    * @returns the serial numbers that were not revoked before
    */
   async revoke(name: string, reason: RevocationReason, now = new Date()): Promise<readonly string[]> {
-    const journal = await this.#journal()
-    const known = journal.flatMap((entry) => (entry.kind === 'issued' && entry.holder === name ? [entry.serial] : []))
-    const before = revokedIn(journal)
-    // A depot from etcd-ca has no journal, so only the host's current certificate is known.
-    const serials = new Set(known.length > 0 ? known : [(await this.readCertificate(name)).serial])
-    const added = [...serials].filter((serial) => !before.has(serial))
+    const before = revokedIn(await this.#journal())
+    const added = (await this.readSerials(name)).filter((serial) => !before.has(serial))
     if (added.length > 0)
       await this.#record(added.map((serial) => ({ kind: 'revoked', at: now.toISOString(), serial, reason })))
     return added

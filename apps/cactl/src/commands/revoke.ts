@@ -17,6 +17,8 @@ export const revokeCommand = defineCactlCommand({
   argsMax: 1,
   async run({ io, depot, passphrases, now }, { flags, args }) {
     const name = nameArgument(args)
+    // An unknown name fails before the question, and in a dry run too.
+    await depot.readSerials(name)
     const effects = [`Revokes every certificate of ${name}. That cannot be undone.`]
     const ended = await confirm({ io }, flags, { effects, question: 'Revoke?' })
     if (ended !== undefined) return ended
