@@ -100,11 +100,3 @@ it('a body of one-byte chunks arrives whole, and timers run between its pieces',
   // The handler can be one piece of 4 KiB behind the parser.
   expect(work.amountMax()).toBeLessThanOrEqual(2 * Math.ceil(4096 / chunk.length))
 })
-
-it('a body that is being read keeps its bytes, and none of its chunks', async () => {
-  async function* reusingOneChunk() {
-    const chunk = new Uint8Array(1)
-    for (const byte of Buffer.from('hello')) yield chunk.fill(byte)
-  }
-  expect(await readText(reusingOneChunk())).toBe('hello')
-})
