@@ -92,7 +92,8 @@ export type DeleteOptions = {
 export type RangeOptions = {
   /**
    * If the listing is too large to be read whole, read it with `omittedValue` in place of each value that takes more than
-   * this many bytes as sent. Only for readers that ignore invalid values. A store without a size limit omits nothing.
+   * this many bytes as sent. Only for readers that ignore invalid values. A store without a size limit omits nothing,
+   * and neither does the client of etcd's v3 API, which reads in pages.
    */
   readonly omitValuesAboveBytes?: number | undefined
 }
