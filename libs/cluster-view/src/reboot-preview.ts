@@ -1,7 +1,7 @@
 /** What a reboot does beyond the drain with which it begins, and what its cancellation does. */
 
 import { type OpsContext, predictReboots, requestReboots } from '@cluster/fleet-ops'
-import { conflictReason, describeReboots } from '@cluster/fleet-ops/internal/text'
+import { conflictAnswer, describeReboots } from '@cluster/fleet-ops/internal/text'
 import type { Cluster } from './cluster.ts'
 import { note, toEffect } from './prediction.ts'
 import { holdsRebootSlot } from './status.ts'
@@ -12,7 +12,13 @@ const simulatedMax = 30
 
 /** Why fleetd would refuse these reboots, as for a machine whose fleetd is too old. @throws FleetApiError */
 export const findRebootRefusal = (context: OpsContext, machines: readonly string[]): Promise<string | undefined> =>
-  requestReboots(context, machines, { isDryRun: true }).then(() => undefined, conflictReason)
+  requestReboots(context, machines, { isDryRun: true }).then(
+    () => undefined,
+    (error: unknown) => {
+      const { message, refusals } = conflictAnswer(error)
+      return refusals?.map(({ text, hint }) => `${text}: ${hint}`).join('\n') ?? message
+    },
+  )
 
 /** `headline` is set for several machines, which have no single prediction. */
 export function remarksOnReboot(cluster: Cluster, machines: readonly string[]) {

@@ -15,7 +15,13 @@ import {
   submitUnits,
 } from '@cluster/fleet-ops'
 import { failureEventToError } from '@cluster/fleet-ops/internal'
-import { adviseOnRefusedMove, isTemplate, joinTruncated, parseLabelChanges } from '@cluster/fleet-ops/internal/text'
+import {
+  adviseOnRefusedMove,
+  answerLines,
+  isTemplate,
+  joinTruncated,
+  parseLabelChanges,
+} from '@cluster/fleet-ops/internal/text'
 import { describeError } from '@cluster/prelude'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
@@ -53,8 +59,9 @@ export const sendAction = (context: OpsContext, cluster: Cluster, action: Action
 
 /** fleetd's own message has the reason and the remedy. */
 function errorLines(error: unknown): readonly string[] {
-  const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
-  const lines = (status < 500 && message !== '' ? [message] : describeError(error)).flatMap((line) => line.split('\n'))
+  const answer = isFleetApiError(error) ? error.answer : undefined
+  const isExplained = answer !== undefined && answer.status < 500 && answer.message !== ''
+  const lines = isExplained ? answerLines(answer) : describeError(error).flatMap((line) => line.split('\n'))
   return isTransientError(error) ? [...lines, 'The change may have been made; look before you repeat it'] : lines
 }
 

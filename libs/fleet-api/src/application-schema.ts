@@ -4,6 +4,7 @@
  */
 import { revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
+import { refusal } from './refusal.ts'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { updateFailure as failure, unitReason } from './schema.ts'
 import { unitStatusKinds } from './unit-status.ts'
@@ -239,9 +240,7 @@ export const plan = wireObject({
   isPaused: flag,
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
-  refusals: v.array(
-    v.object({ kind: text, text, hint: text, source: optionalText, line: optionalText, reasons: optionalTexts }),
-  ),
+  refusals: v.array(refusal),
 })
 
 /** Extension: what an `apply`, a rollback or a change of a count does to each unit, and why it is refused, if it is. */

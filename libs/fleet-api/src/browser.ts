@@ -18,6 +18,7 @@ export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts
 export {
   FleetApiError,
   type FleetApiErrorCode,
+  type FleetErrorResponse,
   isFleetApiError,
   isTransientError,
 } from './errors.ts'
@@ -28,6 +29,7 @@ export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type { FleetRebalancePlan } from './rebalance-routes.ts'
 export type { FleetReboot } from './reboot-routes.ts'
+export { type FleetRefusal, renderRefusals } from './refusal.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

@@ -1,4 +1,5 @@
 import { ClusterError, type ClusterErrorOptions, isClusterError } from '@cluster/prelude'
+import type { FleetRefusal } from './refusal.ts'
 
 /** The codes of `FleetApiError`. `isTransientError` tells whether a retry can help. */
 export type FleetApiErrorCode =
@@ -36,8 +37,8 @@ export type FleetErrorResponse = {
   readonly body: string
   /** `error.message` of the body; `''` where the daemon gives none (it does so for every 500). */
   readonly message: string
-  /** The two parts of a `message` that ends with a remedy. */
-  readonly refusal?: { readonly text: string; readonly hint: string } | undefined
+  /** The refusals that `message` renders. Absent in the replies of fleet's original routes, and in other errors. */
+  readonly refusals?: readonly FleetRefusal[] | undefined
   /** The daemon's diagnosis, from its `Warning` headers. */
   readonly reasons?: readonly string[]
   /** The code of that diagnosis, such as `kv/timeout`. */

@@ -35,6 +35,7 @@ export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type { FleetRebalancePlan } from './rebalance-routes.ts'
 export type { FleetReboot } from './reboot-routes.ts'
+export type { FleetRefusal } from './refusal.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

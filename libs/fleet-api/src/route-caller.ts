@@ -130,7 +130,7 @@ function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, 
   throw invalidAnswer(place, endpoint, decoded.error)
 }
 
-function decodeErrorBody(body: string): Pick<FleetErrorResponse, 'message' | 'refusal'> {
+function decodeErrorBody(body: string): Pick<FleetErrorResponse, 'message' | 'refusals'> {
   const decoded = decode(
     errorBody,
     tryOrUndefined(() => JSON.parse(body)),
@@ -154,12 +154,12 @@ const isFromStore = ({ status, body }: Pick<FleetResponse, 'status' | 'body'>): 
   status === 404 && body.startsWith('404 page not found')
 
 function failure(place: string, endpoint: string, { status, body, warnings, errorCode }: FleetResponse): FleetApiError {
-  const { message, refusal } = decodeErrorBody(body)
+  const { message, refusals } = decodeErrorBody(body)
   const answer = {
     status,
     body: body.slice(0, 4096),
     message,
-    refusal,
+    refusals,
     code: errorCode,
     reasons: warnings.flatMap((text) => text.split('\n')),
   }

@@ -18,6 +18,7 @@ import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import { unitFailureKinds } from '@cluster/unit-file'
 import * as v from 'valibot'
+import { refusal } from './refusal.ts'
 import { limitedString, unitText } from './request-limits.ts'
 import {
   type DecodedValue,
@@ -59,10 +60,7 @@ export const errorBody = wireObject({
   error: wireObject({
     code: v.number(),
     message: v.string(),
-    refusal: withOpenApiDescription(
-      'Extension: the two parts of a message that ends with a remedy',
-      v.optional(v.object({ text: v.string(), hint: v.string() })),
-    ),
+    refusals: withOpenApiDescription('Extension: the refusals that the message renders', v.optional(v.array(refusal))),
   }),
 })
 

@@ -7,8 +7,8 @@ import { type ServerEvent, watchEventSchemas } from './watch-schema.ts'
 import { encode, type Schema } from './wire.ts'
 
 /** The body of an error reply. */
-export const renderError = (code: number, message: string, refusal?: FleetErrorResponse['refusal']): string =>
-  renderGoJson(encode(errorBody, { error: { code, message, refusal } }))
+export const renderError = (code: number, message: string, refusals?: FleetErrorResponse['refusals']): string =>
+  renderGoJson(encode(errorBody, { error: { code, message, refusals } }))
 
 /** One server-sent event of `GET watch`. Without an ID, the client keeps that of the event before. */
 export function renderServerSentEvent(event: ServerEvent, id?: string): string {

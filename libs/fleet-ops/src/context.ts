@@ -1,5 +1,5 @@
 /** The first argument of every operation that talks to a cluster. */
-import { type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
+import { type FleetClient, type FleetErrorResponse, isFleetApiError, renderRefusals } from '@cluster/fleet-api/browser'
 import { type Clock, isClusterError } from '@cluster/prelude'
 
 /** The first argument of every operation: the client to use, and the signal that cancels it. */
@@ -22,10 +22,19 @@ export const unlessFailed = <Answer>(request: Promise<Answer>): Promise<Answer |
 /** As `unlessFailed`, for a list. */
 export const emptyOnError = async <Item>(request: Promise<readonly Item[]>) => (await unlessFailed(request)) ?? []
 
-/** fleetd's reason for a refusal with status 409. @throws any other error */
-export function conflictReason(error: unknown): string {
-  if (isFleetApiError(error) && error.answer?.status === 409) return error.answer.message
+/** fleetd's reply with status 409. @throws any other error */
+export function conflictAnswer(error: unknown): FleetErrorResponse {
+  if (isFleetApiError(error) && error.answer?.status === 409) return error.answer
   throw error
+}
+
+/** The message of a reply with status 409. @throws any other error */
+export const conflictReason = (error: unknown): string => conflictAnswer(error).message
+
+/** The lines of an error reply, with `prefix` before the first. */
+export function answerLines({ message, refusals }: FleetErrorResponse, prefix = ''): readonly string[] {
+  const [first, ...others] = refusals === undefined ? [message] : renderRefusals(refusals)
+  return [`${prefix}${first}`, ...others]
 }
 
 /** fleetd answers 404 for a store that has no members. */

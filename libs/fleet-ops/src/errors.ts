@@ -1,9 +1,10 @@
 /** The errors that the methods of `FleetOps` reject with, and which events they come from. */
 
-import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
+import type { FleetRefusal, FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
 import { renderUpdateFailure } from './applications/outcome-text.ts'
 import type { DrainEvent } from './cluster/drain.ts'
+import { conflictAnswer } from './context.ts'
 import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import type { SubmissionError } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
@@ -47,16 +48,40 @@ export class FleetOpsError extends ClusterError<FleetOpsErrorCode> {
   /** The agent's reason, with the unit file's line and the last log lines. */
   readonly reason: UnitFailureReason | undefined
   readonly machineId: string | undefined
+  /** Of `fleet-ops/refused`: fleetd's refusals, each with its kind and fields. Empty if it has sent only a message. */
+  readonly refusals: readonly FleetRefusal[]
 
   constructor(
     code: FleetOpsErrorCode,
     message: string,
-    { reason, machineId, ...options }: ClusterErrorOptions & { reason?: UnitFailureReason; machineId?: string } = {},
+    {
+      reason,
+      machineId,
+      refusals = [],
+      ...options
+    }: ClusterErrorOptions & {
+      reason?: UnitFailureReason
+      machineId?: string
+      refusals?: readonly FleetRefusal[]
+    } = {},
   ) {
     super(code, message, options)
     this.reason = reason
     this.machineId = machineId
+    this.refusals = refusals
   }
+}
+
+/** The error for one or more refusals. Its hint is that of the first. */
+export function refusedError(refusals: readonly FleetRefusal[]): FleetOpsError {
+  const lines = refusals.map(({ text, reasons = [] }) => [text, ...reasons].join('\n  '))
+  return new FleetOpsError('fleet-ops/refused', lines.join('\n'), { hint: refusals[0]?.hint, refusals })
+}
+
+/** Throws the error for a reply with status 409, and any other error as it is. */
+export function throwRefused(error: unknown): never {
+  const { message, refusals } = conflictAnswer(error)
+  throw refusals === undefined ? new FleetOpsError('fleet-ops/refused', message) : refusedError(refusals)
 }
 
 export const notFoundError = (unit: string): FleetOpsError =>

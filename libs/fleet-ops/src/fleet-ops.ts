@@ -13,7 +13,7 @@ import type { PreviewedPlan } from './applications/preview.ts'
 import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
 import { followRebalance, proposeRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
-import { conflictReason, type OpsContext } from './context.ts'
+import type { OpsContext } from './context.ts'
 import type { BackupEvent } from './data/backups.ts'
 import { type DataEntry, listData } from './data/list-data.ts'
 import { requireArrived, requireSaved } from './data/outcome-errors.ts'
@@ -22,7 +22,14 @@ import { followTransfer, hasLostItsHome, type TransferEvent, timeLeftMs } from '
 import type { DrainResult } from './effects/drain.ts'
 import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
 import type { ApplicationEvent } from './effects/rollout.ts'
-import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
+import {
+  FleetOpsError,
+  failureEventToError,
+  notFoundError,
+  submissionToOpsError,
+  throwRefused,
+  timeoutError,
+} from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import { explainUnit, type UnitExplanation } from './explain/explain-unit.ts'
 import { createMemoryFileReader } from './files/read-unit-files.ts'
@@ -241,9 +248,7 @@ async function rebalance(
     })
   const { plan } = proposal
   if (plan.moves.length === 0) return []
-  await fleet.startRebalance({ moves: plan.moves }, signal).catch((error: unknown) => {
-    throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
-  })
+  await fleet.startRebalance({ moves: plan.moves }, signal).catch(throwRefused)
   const outcomes: RebalanceMoveOutcome[] = []
   const isOver = await runOperation(followRebalance(context, plan.moves, { timeoutMs }), (event) => {
     onEvent?.(event)
@@ -262,9 +267,7 @@ async function transfer(
 ): Promise<FleetBackup> {
   const context = { fleet, clock, signal }
   const { unit } = await requireBackup(context, typed)
-  const started = await fleet.startTransfer(unit, { ...request, kind }, signal).catch((error: unknown) => {
-    throw new FleetOpsError('fleet-ops/refused', conflictReason(error))
-  })
+  const started = await fleet.startTransfer(unit, { ...request, kind }, signal).catch(throwRefused)
   if (started === 'no-such-unit') throw notFoundError(unit)
   const startMs = clock.monotonicMs()
   const outcome = await runOperation(followTransfer(context, started, { timeoutMs }), onEvent)

@@ -11,6 +11,7 @@ export {
   renderRevisionFailure,
   renderUpdateFailure,
 } from './applications/outcome-text.ts'
+export { pruneRefusal } from './applications/plan-revision.ts'
 export { waitsForItself } from './applications/watch-application.ts'
 export { accessVerbs, rolesOffText } from './cluster/check-access.ts'
 export { filterMachines } from './cluster/find-machine.ts'
@@ -23,7 +24,7 @@ export {
   withMachineLabels,
 } from './cluster/machine-label.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
-export { conflictReason } from './context.ts'
+export { answerLines, conflictAnswer, conflictReason } from './context.ts'
 export {
   describeBackup,
   describeCopy,

@@ -57,7 +57,10 @@ describe('apply', () => {
       code: 'fleet-ops/invalid-unit',
       message: expect.stringContaining('a.service:4: '),
     })
-    await expect(apply('MachineMetadata=disk=ssd')).rejects.toMatchObject({ code: 'fleet-ops/refused' })
+    await expect(apply('MachineMetadata=disk=ssd')).rejects.toMatchObject({
+      code: 'fleet-ops/refused',
+      refusals: [{ kind: 'no-machine', unit: 'a.service' }],
+    })
     expect(await cluster.client.getApplication('shop')).toBe('no-such-application')
   })
 })

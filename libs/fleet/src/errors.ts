@@ -16,8 +16,6 @@ export type FleetErrorCode =
   | 'fleet/unit-files'
   /** A disk has no room for a large file, or does not take it. */
   | 'fleet/no-space'
-  /** A member cannot leave until the others have copied its large files. */
-  | 'fleet/copies-pending'
   /** The secrets of a unit cannot be opened or kept on this machine. */
   | 'fleet/unit-secrets'
   /** The leader has not granted the secrets of a unit to this machine. */

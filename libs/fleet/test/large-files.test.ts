@@ -328,7 +328,9 @@ describe('the members', () => {
     const remove = (index: number) => cluster.wait(cluster.client.removeStoreMember(testMachineId(index), {}))
     await remove(2)
     await cluster.promote(3)
-    await expect(remove(1)).rejects.toMatchObject({ answer: { status: 409, code: 'fleet/copies-pending' } })
+    await expect(remove(1)).rejects.toMatchObject({
+      answer: { status: 409, refusals: [{ kind: 'copies-pending', failures: [] }] },
+    })
     isOpen = true
     await cluster.clock.advance(2000)
     await remove(1)

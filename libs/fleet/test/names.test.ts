@@ -286,7 +286,7 @@ it('start and apply refuse a second group with the same name', async () => {
   const { refusals } = await world.client.planApplication('shop', { revision: { groups, sources: [] } })
   expect(refusals).toMatchObject([
     { source: 'my.db.service' },
-    { text: expect.stringContaining('API.service and api.service') },
+    { kind: 'name-taken', group: 'API.service', holder: 'api.service' },
   ])
 })
 

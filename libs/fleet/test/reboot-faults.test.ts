@@ -167,7 +167,9 @@ describe('conditions for a slot', () => {
     await world.request([1, 2])
     await world.untilState(1, 'cleared')
     await world.clock.advance(5000)
-    await expect(world.client.cancelReboot(world.machine(1).id)).rejects.toThrow('m1 has begun its reboot')
+    await expect(world.client.cancelReboot(world.machine(1).id)).rejects.toMatchObject({
+      answer: { refusals: [{ kind: 'reboot-begun', machine: world.machine(1).id }] },
+    })
     await world.machine(1).stop()
     await world.clock.advance(60_000)
     await world.client.cancelReboot(world.machine(1).id)

@@ -209,7 +209,9 @@ describe('a count from scale', () => {
   it('is refused for a unit without Replicas=', () => {
     const shop = createShop()
     shop.deploy(content(mail))
-    expect(proposeScale(shop.stored(), 'mail.service', 2)).toMatchObject({ error: { kind: 'not-possible' } })
+    expect(proposeScale(shop.stored(), 'mail.service', 2)).toMatchObject({
+      error: { kind: 'not-scalable', group: 'mail.service' },
+    })
   })
 })
 
@@ -259,7 +261,7 @@ describe('a rollback of units with data', () => {
     ['has a unit that was upgraded and removed', [[db(2), web(1)], [web(2)]], 'db.service'],
   ])('is refused until the unit is named, if the revision %s', (_, later, name) => {
     const { back } = deployed([db(1), web(1)], ...later)
-    expect(back()).toMatchObject({ error: { kind: 'needs-downgrade', hint: expect.stringContaining(name) } })
+    expect(back()).toMatchObject({ error: { kind: 'needs-downgrade', downgrade: [name] } })
     expect(back(name)).toMatchObject({ value: { revision: content(db(1), web(1)) } })
   })
 
@@ -287,7 +289,9 @@ describe('a rollback of units with data', () => {
   })
 
   it('refuses a name that the application has never had', () =>
-    expect(deployed([db(1)], [db(2)]).back('bd.service')).toMatchObject({ error: { kind: 'not-possible' } }))
+    expect(deployed([db(1)], [db(2)]).back('bd.service')).toMatchObject({
+      error: { kind: 'unknown-group', group: 'bd.service' },
+    }))
 
   it('keeps the units that a kept one needs', () => {
     const later = db(2, 'MachineOf=mail.service')
@@ -385,7 +389,7 @@ describe('an application with a good revision', () => {
   it('cannot be scaled during a destroy', () => {
     const shop = deployed()
     shop.end('destroying')
-    expect(proposeScale(shop.stored(), 'web@.service', 3)).toMatchObject({ error: { kind: 'not-possible' } })
+    expect(proposeScale(shop.stored(), 'web@.service', 3)).toMatchObject({ error: { kind: 'destroying' } })
   })
 })
 
@@ -463,9 +467,9 @@ describe('a plan', () => {
     const shop = createShop()
     shop.owners.set('web@eu.service', 'blog')
     shop.foreignGroups.set('mail.service', 'post')
-    expect(shop.plan(content(mail, web(1))).refusals.map(({ text }) => text)).toEqual([
-      'mail.service belongs to the application post',
-      'web@.service belongs to the application blog',
+    expect(shop.plan(content(mail, web(1))).refusals).toMatchObject([
+      { kind: 'foreign-unit', group: 'mail.service', owner: 'post' },
+      { kind: 'foreign-unit', group: 'web@.service', owner: 'blog' },
     ])
   })
 })

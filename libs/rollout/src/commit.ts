@@ -8,37 +8,13 @@ import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/uni
 import type { Application, RevisionRecord, StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'
-import { describeInstanceFailure } from './facts/failure.ts'
+import type { Refusal } from './facts/refusal.ts'
 import { findDataTakeovers, keptAfterFailure, keptForData, type UnitTexts, withKeptGroups } from './kept-groups.ts'
 import { homeUnitOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { tiedGroups, wantedRecord } from './revision-instances.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
-
-/** Why a command is refused. Programs match on `kind`. */
-export type Refusal = {
-  readonly kind:
-    | 'invalid'
-    | 'empty'
-    | 'other-directory'
-    | 'failed-before'
-    | 'foreign-unit'
-    | 'no-machine'
-    | 'missing-secret'
-    | 'needs-prune'
-    | 'needs-downgrade'
-    | 'conflict'
-    | 'not-possible'
-  readonly text: string
-  readonly hint: string
-  /** The user's file, relative to the application's directory. */
-  readonly source?: string | undefined
-  /** The line of that file that is responsible, as `Key=value`. */
-  readonly line?: string | undefined
-  /** `no-machine`: the answer of `why`. */
-  readonly reasons?: readonly string[] | undefined
-}
 
 /** What an application is to have after a command. */
 export type Proposal = {
@@ -93,24 +69,13 @@ export function proposeApply(
   const isStillRunning = application?.state === 'done' && isCurrent(stored, content)
   const failed = isStillRunning && !isRetry ? undefined : failedRecord(stored, content)
   const refusals: Refusal[] = []
-  if (content.groups.length === 0) {
-    refusals.push({
-      kind: 'empty',
-      text: 'there is no unit file',
-      hint: `to remove all units: fleetctl destroy ${name}/`,
-    })
-  } else if (wanted !== undefined && !isNamed && !content.groups.some(isKnown)) {
-    const text = `the application ${name} has none of these units: it has ${[...before.keys()].slice(0, 5).join(', ')}`
-    const hint = `to replace its units, add --name ${name} --prune; for a second application, add --name with another name`
-    refusals.push({ kind: 'other-directory', text, hint })
-  }
+  if (content.groups.length === 0) refusals.push({ kind: 'empty', application: name })
+  else if (wanted !== undefined && !isNamed && !content.groups.some(isKnown))
+    refusals.push({ kind: 'other-directory', application: name, groups: [...before.keys()].slice(0, 5) })
   if (failed !== undefined && !isRetry) {
-    const reason =
-      failed.failure === undefined ? '' : `: ${failed.failure.unit}: ${describeInstanceFailure(failed.failure.reason)}`
-    const text = `this content has failed as revision ${failed.number}${reason}`
-    const pull = !isPull && content.groups.some((group) => group.text.includes('@sha256:'))
-    const hint = `change it, or add --retry to try it again${pull ? '; --pull takes an image that was pushed since' : ''}`
-    refusals.push({ kind: 'failed-before', text, hint })
+    const failure = failed.failure && { unit: failed.failure.unit, reason: failed.failure.reason }
+    const mayPull = !isPull && content.groups.some((group) => group.text.includes('@sha256:'))
+    refusals.push({ kind: 'failed-before', revision: failed.number, failure, mayPull })
   }
   if (!isRestart && !(isStillRunning && failed) && wanted !== undefined && isCurrent(stored, content))
     return { proposal: { revision: wanted, scale }, refusals }
@@ -151,27 +116,17 @@ export function proposeRollback(
   const { name, application, revisions } = stored
   const number = to ?? rollbackTarget(application?.revisions ?? [], application?.good)
   const target = revisions.get(number ?? 0)
-  if (number === undefined || target === undefined) {
-    const text = to === undefined ? `${name} has no earlier successful revision` : `${name} has no revision ${to}`
-    return notPossible(text, `choose one for --to: fleetctl history ${name}/`)
-  }
+  if (number === undefined || target === undefined) return err({ kind: 'no-revision', application: name, revision: to })
   const known = new Set([...revisions.values()].flatMap(({ groups }) => groups.map((group) => group.name)))
   const unknown = downgrade.find((group) => !known.has(group))
-  if (unknown !== undefined)
-    return notPossible(`${unknown} is no unit or template of ${name}`, `see its units: fleetctl status ${name}/`)
+  if (unknown !== undefined) return err({ kind: 'unknown-group', application: name, group: unknown })
   const isNamed = (group: string): boolean => downgrade.includes(group)
-  const needsDowngrade = (text: string, groups: readonly string[]) => {
-    const hint = `if the earlier version can read the data: ${downgradeCommand(name, number, [...downgrade, ...groups])}`
-    return err<Refusal>({ kind: 'needs-downgrade', text, hint })
-  }
+  const needsDowngrade = { kind: 'needs-downgrade', application: name, revision: number } as const
   const takeovers = findDataTakeovers(stored, units, number)
   const refused = takeovers.filter(({ group, writer }) => !isNamed(group) && !isNamed(writer))
   if (refused.length > 0) {
-    const starts = refused.map(({ group, writer }) => `${group} on the data of a later ${writer}`).join(', and ')
-    return needsDowngrade(
-      `revision ${number} would start ${starts}`,
-      refused.map(({ writer }) => writer),
-    )
+    const writers = refused.map(({ writer }) => writer)
+    return err({ ...needsDowngrade, downgrade: [...downgrade, ...writers], takeovers: refused, kept: [] })
   }
   const ahead = keptForData(stored, units, target)
   const staying = ahead.filter(({ group }) => !isNamed(group.name))
@@ -189,7 +144,7 @@ export function proposeRollback(
   const generations = restartGenerations(stored, units)
   const revision = withGenerations(bindSecrets({ ...old, groups }, name, secrets), (group) => generations.get(group))
   if (kept.length > 0 && isSameContent(wantedRevision(stored), revision))
-    return needsDowngrade(`revision ${number} differs only in units with data: ${kept.join(', ')}`, kept)
+    return err({ ...needsDowngrade, downgrade: [...downgrade, ...kept], takeovers: [], kept })
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere =
     application?.state !== 'paused' && !leavesFailedRestart(application, number) && isCurrent(stored, revision)
@@ -215,10 +170,6 @@ function leavesFailedRestart(application: Application | undefined, to: number): 
     newest.cause.isRestart === true
   )
 }
-
-/** The command that rolls an application back together with these groups, which have data. */
-export const downgradeCommand = (application: string, to: number, groups: readonly string[]): string =>
-  `fleetctl rollback --to ${to} --downgrade ${[...new Set(groups)].join()} ${application}/`
 
 /** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names one of `names`. */
 export function proposeSecretChange(
@@ -258,13 +209,7 @@ export function withGivenSecrets(
     revisionSecrets(content).find(({ name }) => name === secret)?.version
   const unnamed = names
     .filter((secret) => versionIn(revision, secret) === undefined)
-    .map(
-      (secret): Refusal => ({
-        kind: 'not-possible',
-        text: `no unit names the secret ${secret}`,
-        hint: `correct the name, or add Secret=${secret} to [X-Fleet] of the unit that needs it`,
-      }),
-    )
+    .map((secret): Refusal => ({ kind: 'unused-secret', secret }))
   const secrets = names.filter((secret) => versionIn(revision, secret) !== versionIn(wantedRevision(stored), secret))
   return {
     proposal: cause?.kind === 'apply' && secrets.length > 0 ? { ...proposal, cause: { ...cause, secrets } } : proposal,
@@ -278,20 +223,10 @@ export const missingSecretRefusals = (application: string, revision: Revision): 
     .filter(({ version }) => version === undefined)
     .map(({ name, group }) => ({
       kind: 'missing-secret',
+      application,
+      secret: name,
       source: group.source,
-      ...(isBackupUnit(group.name)
-        ? {
-            line: 'Backup=',
-            text: `Backup= needs the secret ${name}, which ${application} does not have`,
-            reasons: [
-              "its lines are RESTIC_REPOSITORY=…, RESTIC_PASSWORD=…, and the keys of the repository's provider",
-            ],
-          }
-        : {
-            line: `Secret=${name}`,
-            text: `${group.name} needs the secret ${name}, which ${application} does not have`,
-          }),
-      hint: `set it first: fleetctl secret set ${application}/${name} < FILE`,
+      ...(isBackupUnit(group.name) ? { line: 'Backup=' } : { line: `Secret=${name}`, group: group.name }),
     }))
 
 /** The proposal of `scale`. It makes no revision, because the count is no part of an instance's text. */
@@ -299,11 +234,8 @@ export function proposeScale(stored: StoredApplication, group: string, count: nu
   const { name, application } = stored
   const revision = wantedRevision(stored)
   const replicas = revision?.groups.find((each) => each.name === group)?.replicas
-  if (application?.state === 'destroying') return notPossible(`${name} is being destroyed`, 'apply it again first')
-  if (revision === undefined || replicas === undefined) {
-    const hint = 'only a template with Replicas= in [X-Fleet] can be scaled: add that line, and apply it'
-    return notPossible(`${group} of ${name} has no Replicas=`, hint)
-  }
+  if (application?.state === 'destroying') return err({ kind: 'destroying', application: name })
+  if (revision === undefined || replicas === undefined) return err({ kind: 'not-scalable', application: name, group })
   const tied = tiedGroups(revision, group)
   const others = Object.entries(application?.scale ?? {}).filter(([each]) => !tied.includes(each))
   const own = count === replicas ? [] : tied.map((each) => [each, count] as const)
@@ -381,13 +313,8 @@ export function commitProposal(
 export function promoteApplication(name: string, application: Application): Result<Application, Refusal> {
   if (application.state === 'paused') return ok({ ...application, state: 'rolling', isPromoted: true })
   if (application.state === 'rolling' && application.isPromoted) return ok(application)
-  return notPossible(
-    `${name} is not paused for a canary: its state is ${application.state}`,
-    `see: fleetctl status ${name}/`,
-  )
+  return err({ kind: 'not-paused', application: name, state: application.state })
 }
-
-const notPossible = (text: string, hint: string) => err<Refusal>({ kind: 'not-possible', text, hint })
 
 const isUnderWay = ({ state }: Application): boolean => ['rolling', 'paused', 'rolling-back'].includes(state)
 

@@ -25,12 +25,12 @@ export {
   proposeApply,
   proposeRollback,
   proposeScale,
-  type Refusal,
 } from './commit.ts'
 export { isBackupUnit } from './data/backup-set.ts'
 export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
 export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
 export type { RebootEvent } from './facts/reboot-event.ts'
+export { describeRefusal, type Refusal, type RefusalPlace, type RefusalText } from './facts/refusal.ts'
 export { type Blocker, describeWait, type StepWait, type Wait } from './facts/wait.ts'
 export {
   type InstanceReport,

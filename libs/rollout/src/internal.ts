@@ -22,7 +22,6 @@ export { findHiddenUnitDirectory, readUnitSources } from './build/read-units.ts'
 export { walkTree } from './build/source-tree.ts'
 export { expandUnitPath } from './build/unit-paths.ts'
 export {
-  downgradeCommand,
   historyLength,
   isGoodDataTakenOver,
   missingSecretRefusals,
@@ -69,6 +68,7 @@ export { isEligibleMachine } from './eligibility.ts'
 export { secretsOfCause } from './facts/cause.ts'
 export { factKey, type Stored } from './facts/fact.ts'
 export { quoteLengthMax } from './facts/failure.ts'
+export { downgradeCommand } from './facts/refusal.ts'
 export { findDowngrades, keptAfterFailure, withKeptGroups } from './kept-groups.ts'
 export { mayGatherAdditions, onlyAdds } from './name-growth.ts'
 export {

@@ -9,6 +9,7 @@ import { isInAutomaticPortRange, parseFleetName } from '@cluster/unit-file/inter
 import * as v from 'valibot'
 import { sha256Hex } from './build/encoding.ts'
 import type { Stored } from './facts/fact.ts'
+import type { Refusal } from './facts/refusal.ts'
 import { groupOf } from './steps.ts'
 
 const portSchema = v.object({
@@ -120,16 +121,13 @@ const isPortOption = ({ section, name }: UnitOption): boolean => section === 'X-
 export function findNameConflict(
   unit: string,
   others: Iterable<readonly [name: string, { readonly options: readonly UnitOption[] }]>,
-): { readonly text: string; readonly hint: string } | undefined {
+): Refusal | undefined {
   const [name, group] = [nameOfUnit(unit), groupOf(unit)]
   const holders = [...others]
     .filter(([other, { options }]) => nameOfUnit(other) === name && hasName(other, options))
     .map(([other]) => groupOf(other))
-  if (holders.length === 0 || holders.includes(group)) return undefined
-  return {
-    text: `${group} and ${holders[0]} both have Port=, and would have the same DNS name "${name}"`,
-    hint: `rename the file of ${group}, or remove Port= from one of them`,
-  }
+  const [holder] = holders
+  return holder === undefined || holders.includes(group) ? undefined : { kind: 'name-taken', group, holder, name }
 }
 
 /** The next record of a name, from all its units and the stored record; `undefined` if the name is to be removed. */

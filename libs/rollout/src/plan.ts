@@ -14,8 +14,9 @@ import {
 import type { Application, StoredApplication } from './application.ts'
 import { withArchivesAsDirectories } from './build/archive.ts'
 import { imageDirectoryOf } from './build/oci-layout.ts'
-import { type Proposal, type Refusal, wantedRevision } from './commit.ts'
+import { type Proposal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
+import type { Refusal } from './facts/refusal.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
@@ -256,9 +257,7 @@ export function foreignUnitRefusals(
   for (const [unit, owner] of owners) if (owner !== application) foreign.set(groupOf(unit), owner)
   return groups.flatMap(({ name, source }) => {
     const owner = foreign.get(name)
-    if (owner === undefined) return []
-    const hint = `rename the file, or remove the unit from ${owner} first; to update ${owner} itself, add --name ${owner}`
-    return [{ kind: 'foreign-unit', source, text: `${name} belongs to the application ${owner}`, hint }]
+    return owner === undefined ? [] : [{ kind: 'foreign-unit', source, group: name, owner }]
   })
 }
 
@@ -286,7 +285,7 @@ function nameRefusals(
       name,
       first === group ? (claims.get(nameOfUnit(name)) ?? []) : [[first.name, first]],
     )
-    return conflict === undefined ? [] : [{ kind: 'not-possible', source, ...conflict }]
+    return conflict === undefined ? [] : [{ ...conflict, source }]
   })
 }
 
@@ -300,11 +299,7 @@ export function sharedResourceRefusals(
   const leaving = new Set(removed)
   const relevant = [...units].filter(([unit]) => leaving.has(unit) || owners.get(unit) !== application)
   const users = findResourceUsers(new Map(relevant.map(([unit, { options }]) => [unit, options])), removed)
-  return Array.from(users, ([unit, user]) => {
-    const owner = owners.get(user)
-    const hint = `remove it from the file of ${user} first, or: fleetctl destroy ${owner === undefined ? user : `${owner}/`}`
-    return { kind: 'not-possible', text: `${unit} cannot be removed: ${user} uses it`, hint }
-  })
+  return Array.from(users, ([unit, user]) => ({ kind: 'resource-in-use', unit, user, owner: owners.get(user) }))
 }
 
 /** How a stored text differs from the proposed one, and whether it is the text of no revision. */

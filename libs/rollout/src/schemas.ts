@@ -1,5 +1,5 @@
 /**
- * The schemas of waits, causes and failures, for the store's codecs and the API. This entry does not load the planner.
+ * The schemas of waits, causes, failures and refusals, for the store's codecs and the API. This entry does not load the planner.
  * These names may change in any release.
  * @packageDocumentation
  */
@@ -9,4 +9,5 @@ export { revisionCauseSchema, stepCauseSchema } from './facts/cause.ts'
 export { fact, factUnion } from './facts/fact.ts'
 export { instanceFailureSchema } from './facts/failure.ts'
 export { rebootFacts } from './facts/reboot-event.ts'
+export { refusalFacts } from './facts/refusal.ts'
 export { stepWaitSchema, waitSchema } from './facts/wait.ts'

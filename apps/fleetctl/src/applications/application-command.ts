@@ -23,6 +23,7 @@ import {
 } from '@cluster/fleet-ops'
 import { readKnownMachinesOrNone, unknownNameError } from '@cluster/fleet-ops/internal'
 import {
+  answerLines,
   backupProgressText,
   countReady,
   describeTransfer,
@@ -59,10 +60,9 @@ export const applicationCompletionArgs = 'list-apps --quiet'
  */
 export async function askAbout<Value>(context: FleetContext, name: string, request: Promise<Value>) {
   const reply = await request.catch(async (error: unknown) => {
-    const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
-    if (status >= 500 || message === '') throw error
-    const lines = forTerminal(`Nothing done: ${message}`.split('\n'), await readKnownMachinesOrNone(context))
-    throw refusal(...lines)
+    const answer = isFleetApiError(error) ? error.answer : undefined
+    if (answer === undefined || answer.status >= 500 || answer.message === '') throw error
+    throw refusal(...forTerminal(answerLines(answer, 'Nothing done: '), await readKnownMachinesOrNone(context)))
   })
   // The cast is safe, but the compiler does not narrow a type parameter.
   if (reply !== 'no-such-application') return reply as Exclude<Value, 'no-such-application'>

@@ -1,9 +1,8 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
 
 import { booleanFlag, confirm, confirmationFlags, exitCodes, type FlagValues, isInterruption } from '@cluster/cli'
-import type { ApplicationPlan } from '@cluster/fleet-api'
 import { commitRevision, hasDifferences, onlyAddsUnits } from '@cluster/fleet-ops'
-import { joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { joinTruncated, pruneRefusal } from '@cluster/fleet-ops/internal/text'
 import {
   askToChange,
   followApplication,
@@ -106,7 +105,8 @@ export async function applyDirectory(
   const { application: name, newStorage, areImagesCurrent } = plan
   // The question names the units that leave, so a typed answer covers their removal.
   const mayPrune = flags.prune || !flags.yes
-  const refusals = plan.refusals.length > 0 || mayPrune ? plan.refusals : pruneRefusals(plan)
+  const needsPrune = !mayPrune && plan.pruned.length > 0
+  const refusals = plan.refusals.length === 0 && needsPrune ? [pruneRefusal(plan)] : plan.refusals
   if (refusals.length > 0) {
     await printRefusals(context, planned.value, refusals)
     if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
@@ -153,8 +153,3 @@ export async function applyDirectory(
   if (exitCode === exitCodes.failed) await printFailedLine(context, planned.value)
   return exitCode
 }
-
-const pruneRefusals = ({ pruned }: ApplicationPlan): ApplicationPlan['refusals'] =>
-  pruned.length === 0
-    ? []
-    : [{ kind: 'needs-prune', text: `this would remove ${joinTruncated(pruned, 10)}`, hint: 'add --prune to do that' }]

@@ -29,6 +29,7 @@ import {
   withMovableData,
 } from '@cluster/fleet-ops'
 import {
+  answerLines,
   joinTruncated,
   leaveDataCommand,
   machineArgument,
@@ -162,7 +163,7 @@ async function carryOut(drain: Drain): Promise<number> {
       if (event.kind === 'transferring') return progress.showTransfer(event)
       if (event.kind !== 'draining') progress.clear()
       if (event.kind === 'transfer-refused')
-        return printStderr(context, ...forTerminal(`Not moved: ${event.reason}`.split('\n'), snapshot.knownMachines))
+        return printStderr(context, ...forTerminal(answerLines(event.answer, 'Not moved: '), snapshot.knownMachines))
       if (event.kind === 'transfer-ended') {
         transfers.push(event.outcome)
         return void printTransferOutcome(context, event.outcome, snapshot.knownMachines, flags)

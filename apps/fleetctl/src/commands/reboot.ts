@@ -26,7 +26,7 @@ import {
   waitForReboots,
 } from '@cluster/fleet-ops'
 import {
-  conflictReason,
+  conflictAnswer,
   describeReboots,
   describeRemedy,
   formatUtcMinute,
@@ -147,8 +147,8 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
   const refusals: string[] = []
   for await (const { machineId, state, source, refusal } of cancelReboots(context, queued, { isForced: flags.force })) {
     if (refusal !== undefined) {
-      const reason = refusal.replaceAll(machineId, machineArgument(machineId, machines))
-      refusals.push(`Not cancelled: ${reason.replace('\n', '\n  -> ')}`)
+      const hint = refusal.hint.replaceAll(machineId, machineArgument(machineId, machines))
+      refusals.push(`Not cancelled: ${refusal.text}`, `  -> ${hint}`)
       continue
     }
     cancelled.push(machineId)
@@ -181,7 +181,9 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
     if (ended !== undefined) return ended
     await requestReboots(context, ids, { isForced: flags.force })
   } catch (error) {
-    return printErrorLines(context, conflictReason(error).replace(/^/gm, 'Nothing done: '))
+    const { refusals } = conflictAnswer(error)
+    if (refusals === undefined) throw error
+    return printErrorLines(context, ...refusals.map(({ text, hint }) => `Nothing done: ${text}: ${hint}`))
   }
   if (!flags.noBlock) return await watch(call, targets, own)
   if (flags.output === 'json') printJson(io, { rebooted: [], cancelled: [], pending: ids })

@@ -14,7 +14,8 @@ import {
 } from '@cluster/fleet-ops'
 import { timeLeftMs, unknownNameError } from '@cluster/fleet-ops/internal'
 import {
-  conflictReason,
+  answerLines,
+  conflictAnswer,
   describeTransfer,
   describeTransferPlan,
   renderTransferOutcome,
@@ -44,7 +45,7 @@ export async function askAboutTransfer(
 ): Promise<FleetBackup> {
   const argument = await requireOneUnit(context, typed)
   const reply = await send(argument.name).catch((error: unknown) => {
-    throw refusal(...forTerminal(`Nothing done: ${conflictReason(error)}`.split('\n'), machines))
+    throw refusal(...forTerminal(answerLines(conflictAnswer(error), 'Nothing done: '), machines))
   })
   if (reply === 'no-such-unit') throw await unknownNameError(context, argument)
   return reply

@@ -6,12 +6,13 @@ import { createSourceTree, type SourceEntry, type SourceTree } from '@cluster/ro
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'
 import type { ApplicationEvent } from '../effects/rollout.ts'
-import { FleetOpsError } from '../errors.ts'
+import { FleetOpsError, refusedError } from '../errors.ts'
 import { buildApplication } from '../files/build-application.ts'
 import { runOperation } from '../wait/poll.ts'
 import { type CommitOptions, commitRevision } from './commit-revision.ts'
 import { renderApplicationOutcome } from './outcome-text.ts'
 import type { PlanOptions } from './plan-revision.ts'
+import { pruneRefusal } from './plan-revision.ts'
 import { type ApplicationPreview, previewApplication } from './preview.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 import { watchApplication } from './watch-application.ts'
@@ -53,14 +54,9 @@ export async function commitFiles(
   options: CommitOptions,
 ): Promise<ApplicationPlan> {
   const { plan, content, secrets } = await previewFiles(context, name, files, options)
-  if (plan.refusals.length > 0) {
-    const lines = plan.refusals.map(({ text, reasons = [] }) => [text, ...reasons].join('\n  '))
-    throw new FleetOpsError('fleet-ops/refused', lines.join('\n'), { hint: plan.refusals[0]?.hint })
-  }
-  if (plan.pruned.length > 0 && !options.mayPrune) {
-    const hint = 'pass mayPrune to do that'
-    throw new FleetOpsError('fleet-ops/refused', `this would remove ${plan.pruned.join(', ')}`, { hint })
-  }
+  if (plan.refusals.length > 0) throw refusedError(plan.refusals)
+  if (plan.pruned.length > 0 && !options.mayPrune)
+    throw refusedError([{ ...pruneRefusal(plan), hint: 'pass mayPrune to do that' }])
   return await commitRevision(context, plan, content, { ...options, isNamed: true, secrets })
 }
 

@@ -1,10 +1,8 @@
 /** Plans a revision, with the digests of the image tags that it needs. See docs/decisions/054-image-digests.md. */
-import type { ApplicationPlan } from '@cluster/fleet-api/browser'
-import type { Revision } from '@cluster/rollout'
+import type { ApplicationPlan, FleetRefusal } from '@cluster/fleet-api/browser'
+import { describeRefusal, type Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import type { CommitOptions } from './commit-revision.ts'
-
-type Refusal = ApplicationPlan['refusals'][number]
 
 /** The options of `planRevision`: those of the commit, and how to treat images. */
 export type PlanOptions = CommitOptions & {
@@ -28,12 +26,11 @@ export async function planRevision(
 ): Promise<ApplicationPlan> {
   const request = { ...options, revision, secrets: Object.keys(secrets).map((name) => ({ name })) }
   const first = await fleet.planApplication(application, request, signal)
-  if (options.isPull && first.images === undefined) return { ...first, refusals: [tooOld] }
   if (!options.isPull && (isDryRun || first.refusals.length > 0)) return first
 
   const digests: { image: string; digest: string }[] = []
   const problems = new Map<string, string>()
-  const refusals: Refusal[] = []
+  const refusals: FleetRefusal[] = []
   for (const { group, image, before, resolve } of first.images ?? []) {
     if (resolve === undefined) continue
     onPull?.(image)
@@ -46,6 +43,8 @@ export async function planRevision(
     const otherwise = `--force goes on with ${before === undefined ? 'the bare tag' : 'the digest that it has'}`
     refusals.push({
       kind: 'image',
+      image,
+      detail: text,
       source,
       text: `the image ${image} cannot be pulled: ${text}`,
       reasons: [otherwise],
@@ -60,8 +59,8 @@ export async function planRevision(
   return { ...plan, images, refusals: [...refusals, ...plan.refusals] }
 }
 
-const tooOld: Refusal = {
-  kind: 'not-possible',
-  text: 'this fleetd is too old for --pull',
-  hint: 'upgrade it; "fleetctl list-machines" shows the versions',
+/** The refusal with which fleetd would answer the commit of this plan without `mayPrune`. */
+export function pruneRefusal({ pruned }: ApplicationPlan): FleetRefusal {
+  const refusal = { kind: 'needs-prune', units: pruned } as const
+  return { ...refusal, ...describeRefusal(refusal) }
 }

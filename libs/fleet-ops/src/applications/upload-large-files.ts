@@ -86,7 +86,8 @@ function explain(error: unknown): FileRefusal {
     return { why: 'this fleetd takes no file above 1 MiB', remedy: 'upgrade all machines first' }
   if (answer?.status === 422)
     return { why: 'it has changed during the upload', remedy: 'wait until it is complete, and try again' }
-  if (answer?.refusal !== undefined) return { why: answer.refusal.text, remedy: answer.refusal.hint }
+  const [refusal] = answer?.refusals ?? []
+  if (refusal !== undefined) return { why: refusal.text, remedy: refusal.hint }
   const [why = '', ...rest] = answer?.message ? [answer.message] : describeError(error)
   return { why, remedy: rest.join('\n') }
 }

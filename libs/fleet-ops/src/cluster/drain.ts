@@ -1,7 +1,7 @@
 /** Drains machines: sets the cordons, and waits until every unit that fits elsewhere is ready there. */
 
-import type { FleetBackup } from '@cluster/fleet-api/browser'
-import { conflictReason, type OpsContext } from '../context.ts'
+import type { FleetBackup, FleetErrorResponse } from '@cluster/fleet-api/browser'
+import { conflictAnswer, type OpsContext } from '../context.ts'
 import { findActiveTransfer } from '../data/backups.ts'
 import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'
 import { createDrainCheck, type DrainResult, type DrainState } from '../effects/drain.ts'
@@ -17,7 +17,7 @@ export type DrainEvent =
   | TransferEvent
   | { readonly kind: 'transfer-ended'; readonly outcome: TransferOutcome }
   /** The unit stays with its data. `reason` is fleetd's, with the remedy on a second line. */
-  | { readonly kind: 'transfer-refused'; readonly unit: string; readonly reason: string }
+  | { readonly kind: 'transfer-refused'; readonly unit: string; readonly answer: FleetErrorResponse }
 
 /** The options of `drain`. */
 export type DrainOptions = {
@@ -93,7 +93,7 @@ async function* moveData(
         : await context.fleet.startTransfer(unit, { kind: 'move', isForced }, context.signal)
       if (reply !== 'no-such-unit') started.push(reply)
     } catch (error) {
-      yield { kind: 'transfer-refused', unit, reason: conflictReason(error) }
+      yield { kind: 'transfer-refused', unit, answer: conflictAnswer(error) }
     }
   }
   for (const backup of started)

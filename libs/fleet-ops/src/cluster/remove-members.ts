@@ -15,8 +15,6 @@ export type CopiesPendingEvent = { readonly kind: 'copies-pending'; readonly mes
 
 /** Repeats a request while fleetd refuses it for that reason. */
 async function* sendAfterCopies(context: OpsContext, send: () => Promise<unknown>, timeoutMs = Infinity) {
-  const isRetryable = (error: unknown): boolean =>
-    isFleetApiError(error) && error.answer?.code === 'fleet/copies-pending'
   let isReported = false
   yield* poll<CopiesPendingEvent>(context, {
     async *attempt() {
@@ -24,16 +22,23 @@ async function* sendAfterCopies(context: OpsContext, send: () => Promise<unknown
         await send()
         return true
       } catch (error) {
-        if (isReported || !isFleetApiError(error) || !isRetryable(error)) throw error
+        const pending = findPendingCopies(error)
+        if (isReported || pending === undefined) throw error
         isReported = true
-        yield { kind: 'copies-pending', message: error.answer?.refusal?.text ?? error.message }
+        yield { kind: 'copies-pending', message: pending.text }
         throw error
       }
     },
-    isRetryable,
+    isRetryable: (error) => findPendingCopies(error) !== undefined,
     outageMsMax: timeoutMs,
   })
 }
+
+/** Copies that are under way are worth a wait. Those that a member has failed to make are not. */
+const findPendingCopies = (error: unknown) =>
+  isFleetApiError(error)
+    ? error.answer?.refusals?.find((refusal) => refusal.kind === 'copies-pending' && refusal.failures.length === 0)
+    : undefined
 
 /**
  * Revokes machines, given by full ID, and waits until the others refuse their certificates. `pending` are the machines that

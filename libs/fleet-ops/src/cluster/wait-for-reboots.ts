@@ -1,7 +1,8 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
 
+import type { FleetRefusal } from '@cluster/fleet-api/browser'
 import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
-import { conflictReason, type OpsContext } from '../context.ts'
+import { conflictAnswer, type OpsContext } from '../context.ts'
 import { judgeReboot } from '../effects/reboot.ts'
 import type { ClusterProblem } from '../health/problem.ts'
 import { rebootProblem } from '../health/reboot-checks.ts'
@@ -128,10 +129,16 @@ export async function* cancelReboots(
   { fleet, signal }: OpsContext,
   queued: readonly FleetReboot[],
   { isForced }: { readonly isForced?: boolean | undefined } = {},
-): AsyncGenerator<FleetReboot & { readonly refusal: string | undefined }, void> {
+): AsyncGenerator<FleetReboot & { readonly refusal: FleetRefusal | undefined }, void> {
   // The end of the queue goes first. Otherwise the leader would give a freed slot to a machine that is to be cancelled.
   for (const reboot of queued.toReversed()) {
     const request = fleet.cancelReboot(reboot.machineId, isForced ? { isForced } : {}, signal)
-    yield { ...reboot, refusal: await request.then(() => undefined, conflictReason) }
+    yield { ...reboot, refusal: await request.then(() => undefined, refusalOf) }
   }
+}
+
+function refusalOf(error: unknown): FleetRefusal {
+  const [refusal] = conflictAnswer(error).refusals ?? []
+  if (refusal === undefined) throw error
+  return refusal
 }

@@ -2,7 +2,9 @@
  * The routes that change an application, an extension of fleet's API. Each checks everything first, and then commits
  * with one compare-and-set of the application's key. The leader does the rest.
  */
+
 import type { ApplicationPlan } from '@cluster/fleet-api'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type Application,
@@ -10,12 +12,10 @@ import {
   describeRevisionCause,
   groupOf,
   isInstanceAffected,
-  type Plan,
   type Proposal,
   proposeApply,
   proposeRollback,
   proposeScale,
-  type Refusal,
   type Revision,
   revisionInstances,
   type SecretVersions,
@@ -44,11 +44,11 @@ import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterFeature } from '../registry/cluster-features.ts'
 import { featuresOfUnits } from '../registry/cluster-version.ts'
-import type { ClusterView } from '../registry/cluster-view.ts'
+import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import type { IndexedSecret } from '../registry/secret-codecs.ts'
 import { effectiveVersions, findVersion, nextVersion, versionsForRollback } from '../secrets/versions.ts'
 import { runYielding } from '../yielding.ts'
-import { planInCluster, readForeignGroups } from './application-plan.ts'
+import { type ClusterPlan, planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
 import { blobQuotaReply } from './blobs.ts'
 import { checkInstanceLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
@@ -56,7 +56,8 @@ import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { enableFeatures, featureRefusal, planVersionRaise } from './features.ts'
 import { compareDigests, type PlannedImage, pinImages } from './image-plan.ts'
 import { keepLargeFiles, lostFileRefusals, planUploads } from './large-files.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
+import { toFleetRefusal } from './refusal-text.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
 
 /** Limit on attempts when the leader changes the application's state during a commit. */
@@ -66,7 +67,7 @@ type Planned = {
   readonly stored: ApplicationEntry
   readonly view: ClusterView
   readonly proposal: Proposal
-  readonly plan: Plan
+  readonly plan: ClusterPlan
   readonly restores: readonly NamedBackupRecord[]
   readonly features: readonly ClusterFeature[]
   readonly uploads: ApplicationPlan['uploads']
@@ -99,19 +100,19 @@ type Command = {
 type BoundVersion = { readonly version: number; readonly only: readonly string[] }
 type Proposed = {
   readonly proposal: Proposal
-  readonly refusals?: readonly Refusal[]
+  readonly refusals?: readonly RefusalFact[]
   readonly images?: readonly PlannedImage[] | undefined
 }
 
 export const planApplication: RouteHandler<'planApplication'> = async (context, call) => {
   const invalid = await runYielding(checkRevisionUnits(call.input.revision), call.signal)
-  if (invalid.length > 0) return refusalReply(invalid, 400)
+  if (invalid.length > 0) return refusalReply(invalid, { status: 400 })
   const command = applyCommand(call.input)
   const planned = await planCommand(context, call, command)
   if (!planned.ok) return planned.error
   // Anybody may plan. The denial is reported now, so that `apply` neither asks nor uploads in vain.
   const denial = authorizePlan(call, command, planned.value)
-  const forbidden = denial && { kind: 'forbidden', text: denial.message, hint: '' }
+  const forbidden = denial && toFleetRefusal({ kind: 'forbidden', detail: denial.message })
   const reply = toReply(planned.value)
   return { ...reply, refusals: [...reply.refusals, ...(forbidden === undefined ? [] : [forbidden])] }
 }
@@ -119,14 +120,11 @@ export const planApplication: RouteHandler<'planApplication'> = async (context, 
 export const commitApplication: RouteHandler<'commitApplication'> = async (context, call) => {
   const { revision, basedOn, mayPrune } = call.input
   const invalid = await runYielding(checkRevisionUnits(revision), call.signal)
-  if (invalid.length > 0) return refusalReply(invalid, 400)
+  if (invalid.length > 0) return refusalReply(invalid, { status: 400 })
   const committed = await commitCommand(context, call, applyCommand(call.input), ({ stored, proposal, plan }) => {
     // A commit that is sent again finds its own content, which makes no revision.
     if (proposal.cause !== undefined && newestNumber(stored.application) !== basedOn) return [conflict(stored)]
-    if (mayPrune || plan.pruned.length === 0) return []
-    return [
-      { kind: 'needs-prune', text: `this would remove ${plan.pruned.join(', ')}`, hint: 'add --prune to do that' },
-    ]
+    return mayPrune || plan.pruned.length === 0 ? [] : [{ kind: 'needs-prune', units: plan.pruned }]
   })
   return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
 }
@@ -159,7 +157,8 @@ export async function checkSecretChange(
     versionsOf: (index, stored) => new Map<string, BoundVersion>([...effectiveVersions(index, stored), ...given]),
   })
   if (!planned.ok) return planned.error === secretNotNamed ? undefined : planned.error
-  return planned.value.plan.refusals.length > 0 ? refusalReply(planned.value.plan.refusals) : undefined
+  const { plan, view } = planned.value
+  return plan.refusals.length > 0 ? refusalReply(plan.refusals, { nameOf: machineNamer(view) }) : undefined
 }
 
 /** Gives the units that name these secrets the versions that hold now. The value is `undefined` if no unit names one. */
@@ -245,24 +244,12 @@ export const destroyApplication: RouteHandler<'destroyApplication'> = async (con
       application.state === 'destroying' || call.input.isForced ? undefined : destroyRefusal(call.name, view)
     if (unsafe !== undefined) return err(unsafe)
     if (application.state !== 'destroying' && secrets.some(({ name }) => name === backupSecretName))
-      return err(backupPasswordRefusal(call.name))
+      return err({ kind: 'deletes-backup-password', application: call.name })
     const [refusal] = sharedResourceRefusals(call.name, owned, { units, owners: records.owner })
     return refusal === undefined ? ok({ ...application, state: 'destroying' }) : err(refusal)
   })
   call.noteRequest('application', call.name, 'destroy')
   return changed.ok ? undefined : changed.error
-}
-
-export const backupPasswordRefusal = (application: string): Refusal => ({
-  kind: 'not-possible',
-  text: `this would delete the secret ${application}/${backupSecretName}, without which no backup of ${application} can be read`,
-  hint: 'if you have a copy of it, or need the backups no more, add --have-backup-password',
-})
-
-const nothingToRestore: Refusal = {
-  kind: 'not-possible',
-  text: '--restore is for new units with Backup=, and this revision has none',
-  hint: 'for a unit that exists: fleetctl data restore UNIT',
 }
 
 /** `version` is a staged one. A plan has none, and stands for any new value. */
@@ -286,7 +273,7 @@ const applyCommand = ({ revision, secrets: given = [], ...options }: ApplyInput)
   propose(stored, view, secrets) {
     const names = given.map(({ name }) => name)
     const lost = names.find((name) => !secrets.has(name))
-    if (lost !== undefined) return err(refusalReply([lostSecret(lost)]))
+    if (lost !== undefined) return err(refusalReply({ kind: 'secret-not-staged', secret: lost }))
     const { revision: pinned, images } = pinImages(stored, view, bindSecrets(revision, stored.name, secrets), options)
     const proposed = proposeApply(stored, view.units, pinned, options)
     return ok({ ...withGivenSecrets(stored, proposed, names), images })
@@ -298,18 +285,12 @@ const applyCommand = ({ revision, secrets: given = [], ...options }: ApplyInput)
   isRestore: options.isRestore,
 })
 
-const lostSecret = (name: string): Refusal => ({
-  kind: 'conflict',
-  text: `the staged value of the secret ${name} is no longer stored`,
-  hint: 'run the command again',
-})
-
 const ofExisting =
-  (propose: (...given: Parameters<Command['propose']>) => Result<Proposal, Refusal>): Command['propose'] =>
+  (propose: (...given: Parameters<Command['propose']>) => Result<Proposal, RefusalFact>): Command['propose'] =>
   (stored, view, secrets) => {
     if (stored.application === undefined) return err(applicationNotFoundReply())
     const proposed = propose(stored, view, secrets)
-    return proposed.ok ? ok({ proposal: proposed.value }) : err(refusalReply([proposed.error]))
+    return proposed.ok ? ok({ proposal: proposed.value }) : err(refusalReply(proposed.error))
   }
 
 async function planCommand(
@@ -328,7 +309,7 @@ async function planCommand(
   const { proposal, refusals = [], images } = proposed.value
   // A count from `scale` outlives revisions, so it can take any command over the limits.
   const tooLarge = checkInstanceLimits(proposal.revision, proposal.scale)
-  if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
+  if (tooLarge !== undefined) return err(refusalReply(tooLarge, { status: 400 }))
   const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
   const maySubmit = (units: readonly string[]) => authorizeUnits(call, 'submit', view, units) === undefined
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, maySubmit, signal })
@@ -337,7 +318,8 @@ async function planCommand(
   const isRepeated =
     proposal.cause === undefined &&
     [...view.records.backup.values()].some(({ set, transfer }) => set.application === name && transfer?.isInitial)
-  const unrestored = isRestore && restores.length + missing.length === 0 && !isRepeated ? [nothingToRestore] : []
+  const unrestored: readonly RefusalFact[] =
+    isRestore && restores.length + missing.length === 0 && !isRepeated ? [{ kind: 'nothing-to-restore' }] : []
   const unsafe = isForced ? [] : transferRefusals(name, proposal, view)
   const features = featuresOf(content)
   const tooEarly = [featureRefusal(view, features) ?? []].flat()
@@ -372,21 +354,22 @@ async function commitCommand(
   context: ApiContext,
   call: RouteRequest,
   command: Command,
-  check: (planned: Planned) => readonly Refusal[] = () => [],
+  check: (planned: Planned) => readonly RefusalFact[] = () => [],
 ): Promise<Result<Planned, ErrorReply>> {
   let { basedOn } = command
   for (let attempt = 1; ; attempt++) {
     const planned = await planCommand(context, call, command)
     if (!planned.ok) return planned
-    const { stored, proposal, plan } = planned.value
+    const { stored, view, proposal, plan } = planned.value
     const newest = newestNumber(stored.application)
     basedOn ??= newest
     // A new value of a secret belongs in whichever revision is the newest.
     const isOutdated = newest !== basedOn && proposal.cause !== undefined && command.action !== 'secret'
-    if (attempt > attemptsMax || isOutdated) return err(refusalReply([conflict(stored)]))
+    if (attempt > attemptsMax || isOutdated) return err(refusalReply(conflict(stored)))
     const refusals = [...check(planned.value), ...plan.refusals]
     const objection =
-      authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
+      authorizePlan(call, command, planned.value) ??
+      (refusals.length > 0 ? refusalReply(refusals, { nameOf: machineNamer(view) }) : undefined)
     if (objection !== undefined) return err(objection)
     if (command.isDryRun) return planned
     const tooEarly = await enableFeatures(context, planned.value.features, call.signal)
@@ -426,9 +409,9 @@ async function writeProposal(
   if (proposal.cause === undefined) return ok(await commitIfChanged(context, stored, next))
 
   const files = await checkRevisionFiles(blobs, proposal.revision, signal)
-  if (files.kind === 'invalid') return err(refusalReply([files.refusal], 400))
+  if (files.kind === 'invalid') return err(refusalReply(files.refusal, { status: 400 }))
   if (files.kind === 'missing') return err(missingBlobsReply(files.blobs))
-  if (content !== undefined && files.unlisted !== undefined) return err(refusalReply([files.unlisted], 400))
+  if (content !== undefined && files.unlisted !== undefined) return err(refusalReply(files.unlisted, { status: 400 }))
   const had = new Set(wantedRevision(stored)?.groups.map((group) => group.name))
   const added = proposal.revision.groups.filter((group) => !had.has(group.name))
   const { taken, release } = await applications.reserve(
@@ -457,7 +440,7 @@ async function writeProposal(
   }
 }
 
-const stoppedUnits = ({ groups }: Plan): readonly string[] =>
+const stoppedUnits = ({ groups }: ClusterPlan): readonly string[] =>
   groups.flatMap(({ instances }) => instances.filter(({ isStopped }) => isStopped).map(({ unit }) => unit))
 
 const commitIfChanged = async (
@@ -472,12 +455,12 @@ async function changeState(
   context: ApiContext,
   call: RouteRequest<{ readonly isDryRun?: boolean | undefined }>,
   action: 'run' | 'submit',
-  change: (application: Application, view: ClusterView, owned: readonly string[]) => Result<Application, Refusal>,
+  change: (application: Application, view: ClusterView, owned: readonly string[]) => Result<Application, RefusalFact>,
 ): Promise<Result<Application, ErrorReply>> {
   for (let attempt = 1; ; attempt++) {
     const stored = await context.registry.applications.read(call.name, call.signal)
     if (stored.application === undefined) return err(applicationNotFoundReply())
-    if (attempt > attemptsMax) return err(refusalReply([conflict(stored)]))
+    if (attempt > attemptsMax) return err(refusalReply(conflict(stored)))
     const view = await context.readView(1, call.signal)
     const owned = [...view.records.owner].filter(([, owner]) => owner === call.name).map(([unit]) => unit)
     const denial = authorizeUnits(call, action, view, [
@@ -486,7 +469,7 @@ async function changeState(
     ])
     if (denial !== undefined) return err(denial)
     const next = change(stored.application, view, owned)
-    if (!next.ok) return err(refusalReply([next.error]))
+    if (!next.ok) return err(refusalReply(next.error))
     if (call.input.isDryRun || (await commitIfChanged(context, stored, next.value))) return next
   }
 }
@@ -548,6 +531,7 @@ function toReply({ stored, view, proposal, plan, features, uploads, images }: Pl
   const revision = proposal.cause === undefined ? basedOn : basedOn + 1
   return {
     ...plan,
+    refusals: plan.refusals.map((refusal) => toFleetRefusal(refusal, machineNamer(view))),
     application: stored.name,
     basedOn,
     revision,
@@ -559,23 +543,10 @@ function toReply({ stored, view, proposal, plan, features, uploads, images }: Pl
   }
 }
 
-function conflict({ name, application }: ApplicationEntry): Refusal {
-  const { number, user } = application?.revisions.at(-1) ?? {}
-  const change = number === undefined ? 'it was destroyed' : `${user} has made revision ${number}`
-  return {
-    kind: 'conflict',
-    text: `${name} has changed since the plan was made: ${change}`,
-    hint: 'run the command again',
-  }
+function conflict({ name, application }: ApplicationEntry): RefusalFact {
+  const newest = application?.revisions.at(-1)
+  return { kind: 'conflict', application: name, newest: newest && { number: newest.number, user: newest.user } }
 }
-
-const refusalReply = (refusals: readonly Refusal[], status = 409): ErrorReply =>
-  errorReply(
-    status,
-    refusals
-      .flatMap(({ text, reasons = [], hint }) => [text, ...[...reasons, hint].map((line) => `  ${line}`)])
-      .join('\n'),
-  )
 
 const missingBlobsReply = (blobs: readonly string[]): ErrorReply =>
   errorReply(424, `the store lacks ${blobs.length} of the revision's files, such as ${blobs[0]}: upload them first`)

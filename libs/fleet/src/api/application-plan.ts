@@ -2,6 +2,7 @@
 
 import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { unitStatusOf } from '@cluster/fleet-api/browser'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import {
   type GroupPlan,
@@ -10,7 +11,6 @@ import {
   type Plan,
   type Proposal,
   planProposal,
-  type Refusal,
   revisionInstances,
   type StoredApplication,
 } from '@cluster/rollout'
@@ -24,7 +24,7 @@ import {
   verdictText,
 } from '@cluster/scheduler/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
+import { findImpliedNeeds } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
 import {
   type ClusterView,
@@ -40,6 +40,9 @@ import { createDataPlanner } from './data-plan.ts'
 import { findChangedHostPaths, surveyHostPaths } from './host-path-plan.ts'
 import { knownMachines } from './inventory.ts'
 import { withRunningJobs } from './plan-jobs.ts'
+
+/** A plan with the refusals that depend on the cluster's machines and data, too. */
+export type ClusterPlan = Omit<Plan, 'refusals'> & { readonly refusals: readonly RefusalFact[] }
 
 /** The explanation of a refusal can take a step for each unit of the cluster, so a plan stops after this many. */
 const refusedGroupsMax = 10
@@ -61,7 +64,7 @@ export async function planInCluster(
   context: ApiContext,
   { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
   request: PlanRequest,
-): Promise<Plan> {
+): Promise<ClusterPlan> {
   const { isForced, group: only, maySubmit, signal } = request
   const foreignGroups = await readForeignGroups(context, stored.name, signal)
   const { owner, application } = view.records
@@ -161,12 +164,12 @@ export async function planInCluster(
   const mustFit = (unit: string): boolean =>
     instances.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
   const options = { textOf: (unit: string) => after.units.get(unit)?.text, rebooting: rebootingMachines(view) }
-  const refusals: Refusal[] = []
+  const refusals: RefusalFact[] = []
   const findRefusals = forEachYielding(groups, 16, (group) => {
     if (refusals.length >= refusedGroupsMax) return
     const refusal =
       data.refusalOf(group) ??
-      noMachineRefusal(group, planner, mustFit, options, data.adviceOnHome) ??
+      noMachineRefusal(group, planner, mustFit, options, data.waysFromHome) ??
       oversizedGlobalRefusal(group, planner, needsMore)
     if (refusal !== undefined) refusals.push(refusal)
   })
@@ -212,21 +215,14 @@ function oversizedGlobalRefusal(
   { instances, isGlobal, source }: GroupPlan,
   planner: Planner,
   needsMore: (unit: Unit) => boolean,
-): Refusal | undefined {
+): RefusalFact | undefined {
   const unit = isGlobal ? planner.unitByName(instances[0]?.unit ?? '') : undefined
   if (unit === undefined || !needsMore(unit)) return undefined
   const hosts = planner.machines().filter((machine) => matchesMetadata(unit, machine))
   for (const { resource, amount } of hardNeeds(unit.needs, fleetRankOnly)) {
     const most = hosts.reduce((max, { capacity }) => Math.max(max, capacity?.[resource] ?? 0), 0)
-    if (amount <= most) continue
-    const [needed, offered] = [amount, most].map((each) => renderAmount(resource, each))
-    return {
-      kind: 'no-machine',
-      text: `${unit.name} would fit on no machine`,
-      source,
-      reasons: [`it needs ${resource}=${needed}, and the largest of its machines has ${offered}`],
-      hint: 'change the unit or the machines, or add --force: it then runs on overcommitted machines',
-    }
+    if (amount > most)
+      return { kind: 'machines-too-small', source, unit: unit.name, resource, needed: amount, largest: most }
   }
   return undefined
 }
@@ -237,8 +233,8 @@ function noMachineRefusal(
   planner: Planner,
   mustFit: (unit: string) => boolean,
   options: ExplainOptions,
-  adviceOnHome: ReturnType<typeof createDataPlanner>['adviceOnHome'],
-): Refusal | undefined {
+  waysFromHome: ReturnType<typeof createDataPlanner>['waysFromHome'],
+): RefusalFact | undefined {
   const fitsNowhere = (unit: string): boolean =>
     isGlobal ? !planner.ableToRun(unit).some(({ verdict }) => verdict.kind === 'fits') : planner.isUnplaced(unit)
   const [first, ...others] = instances.map(({ unit }) => unit).filter((unit) => mustFit(unit) && fitsNowhere(unit))
@@ -248,15 +244,16 @@ function noMachineRefusal(
     groupBy(machines, ({ verdict }) => verdictText(verdict)),
     ([text, all]) => `${all.length > 1 ? `${all.length} machines` : all[0]?.machine}: ${text}`,
   )
-  const advice = adviceOnHome(first, (machine) =>
+  const home = waysFromHome(first, (machine) =>
     planner.failedRules(first, machine).some(({ kind }) => kind === 'max-per'),
   )
   return {
     kind: 'no-machine',
-    text: `${first}${others.length === 0 ? '' : ` and ${others.length} more`} would fit on no machine`,
+    unit: first,
+    others: others.length,
     source,
     line: machines.find(({ line }) => line !== undefined && groupOf(line.unit) === groupOf(first))?.line?.text,
-    reasons: [...verdicts.slice(0, 5), ...summary.slice(1), ...(advice?.reasons ?? [])],
-    hint: advice?.hint ?? 'change the unit or the machines, or add --force: it then waits for a machine',
+    explanation: [...verdicts.slice(0, 5), ...summary.slice(1)],
+    home,
   }
 }

@@ -1,10 +1,10 @@
 /** Validates a revision that a client has sent. fleetctl makes no invalid one, but the API trusts no client. */
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import {
   type FileEntry,
   groupInstances,
   groupOf,
   type Proposal,
-  type Refusal,
   type Revision,
   type RevisionGroup,
 } from '@cluster/rollout'
@@ -24,65 +24,47 @@ const globLength = 64
 /** Characters of unit text that are checked between two yields. */
 const checkedLengthPerYield = 4096
 
-const invalid = (text: string, hint: string, source?: string): Refusal => ({ kind: 'invalid', text, hint, source })
-const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
+const invalid = (detail: string): RefusalFact => ({ kind: 'invalid', detail })
 
 /** Refuses more instances, or more text in all of them, than the API and the leader can parse. `scale` has counts by group. */
-export function checkInstanceLimits({ groups }: Revision, scale: Proposal['scale'] = {}): Refusal | undefined {
+export function checkInstanceLimits({ groups }: Revision, scale: Proposal['scale'] = {}): RefusalFact | undefined {
   const countOf = ({ name, replicas, instances = [] }: RevisionGroup): number =>
     (replicas === undefined ? 1 : (scale[name] ?? replicas)) + instances.length
   const instances = groups.reduce((sum, group) => sum + countOf(group), 0)
-  if (instances > instancesMax)
-    return invalid(`${instances} units are more than ${instancesMax}`, 'use fewer instances, or split the application')
-  const { totalBytesMax } = revisionLimits
-  if (groups.reduce((sum, group) => sum + group.text.length * countOf(group), 0) <= totalBytesMax) return undefined
-  return invalid(
-    `the texts of all instances have more than ${totalBytesMax} bytes`,
-    'use fewer instances, or move data from the template into a file (File=)',
-  )
+  if (instances > instancesMax) return { kind: 'too-large', limit: 'instances', count: instances, max: instancesMax }
+  const max = revisionLimits.totalBytesMax
+  const count = groups.reduce((sum, group) => sum + group.text.length * countOf(group), 0)
+  return count <= max ? undefined : { kind: 'too-large', limit: 'instance-texts', count, max }
 }
 
 /** Refuses more placement rules than the scheduler can index. It may test each glob with wildcards against every unit. */
-export function checkRuleLimits(instances: readonly RegistryUnit[]): Refusal | undefined {
-  const tooMany = (subject: string, count: number, limit: number): Refusal =>
-    invalid(
-      `${subject} ${count} values of Conflicts=, Replaces=, MachineOf=, MachineMetadata= and Port=, and at most ${limit} are allowed`,
-      'use one pattern for several names, or fewer instances',
-    )
+export function checkRuleLimits(instances: readonly RegistryUnit[]): RefusalFact | undefined {
   let total = 0
   for (const { name, requirements, settings } of instances) {
     const { conflicts, replaces, machineOf, metadata } = requirements
     const lists = [conflicts, replaces, machineOf, ...metadata.values(), settings?.ports ?? []]
     const count = lists.reduce((sum, { length }) => sum + length, 0)
-    if (count > rulesMax.unit) return tooMany(`${name} has`, count, rulesMax.unit)
+    if (count > rulesMax.unit) return { kind: 'too-large', limit: 'rules', count, max: rulesMax.unit, unit: name }
     total += count
   }
-  if (total > rulesMax.total) return tooMany('all instances have', total, rulesMax.total)
+  if (total > rulesMax.total) return { kind: 'too-large', limit: 'rules', count: total, max: rulesMax.total }
   const globs = new Set(instances.flatMap(({ requirements: { conflicts, replaces } }) => [...conflicts, ...replaces]))
   const count = [...globs].reduce(
     (sum, glob) => sum + (/[*?[\\]/.test(glob) ? Math.ceil(glob.length / globLength) : 0),
     0,
   )
-  if (count <= globsMax) return undefined
-  return invalid(
-    `Conflicts= and Replaces= of all instances have ${count} different patterns, and at most ${globsMax} are allowed`,
-    'use one pattern for all instances, such as Conflicts=web@*, or names without wildcards',
-  )
+  return count <= globsMax ? undefined : { kind: 'too-large', limit: 'patterns', count, max: globsMax }
 }
 
 /** The faults of a revision: invalid units, and exceeded size limits. Pure. */
-export function* checkRevisionUnits(revision: Revision): YieldingComputation<readonly Refusal[]> {
+export function* checkRevisionUnits(revision: Revision): YieldingComputation<readonly RefusalFact[]> {
   const { groups } = revision
   const tooLarge = checkInstanceLimits(revision)
   if (tooLarge !== undefined) return [tooLarge]
   const [sizeBytes, { fileBytesMax }] = [encodeRevision(revision).length, revisionLimits]
-  if (sizeBytes > fileBytesMax) {
-    const text = `the unit texts and file names have ${sizeBytes} bytes together, and at most ${fileBytesMax} are stored`
-    return [invalid(text, 'split the application')]
-  }
-  if (new Set(groups.map(({ name }) => name)).size < groups.length)
-    return [invalid('a group is listed twice', rebuildHint)]
-  const refusals: Refusal[] = []
+  if (sizeBytes > fileBytesMax) return [{ kind: 'too-large', limit: 'revision', count: sizeBytes, max: fileBytesMax }]
+  if (new Set(groups.map(({ name }) => name)).size < groups.length) return [invalid('a group is listed twice')]
+  const refusals: RefusalFact[] = []
   const progress = { checkedLength: 0 }
   for (const group of groups) {
     const refusal = yield* checkGroup(group, progress)
@@ -94,9 +76,14 @@ export function* checkRevisionUnits(revision: Revision): YieldingComputation<rea
 function* checkGroup(
   group: RevisionGroup,
   progress: { checkedLength: number },
-): YieldingComputation<Refusal | undefined> {
+): YieldingComputation<RefusalFact | undefined> {
   const { name, source, replicas, instances = [] } = group
-  const refuse = (text: string, hint = rebuildHint) => invalid(`${name}: ${text}`, hint, source)
+  const refuse = (detail: string, remedy?: string): RefusalFact => ({
+    kind: 'invalid',
+    source,
+    detail: `${name}: ${detail}`,
+    remedy,
+  })
   const isTemplate = parseFleetName(name)?.isTemplate === true
   if (groupOf(name) !== name) return refuse('an instance belongs to the group of its template')
   if (!isTemplate && (replicas !== undefined || instances.length > 0)) return refuse('only a template has instances')
@@ -125,9 +112,9 @@ function* checkGroup(
 /** The blobs that a revision names, or those that are missing, or what is wrong with its file sets. */
 export type RevisionFiles =
   /** `unlisted`: a file set has a large file that `sources` lacks. Only a rollback that keeps some groups makes that. */
-  | { readonly kind: 'complete'; readonly blobs: readonly string[]; readonly unlisted: Refusal | undefined }
+  | { readonly kind: 'complete'; readonly blobs: readonly string[]; readonly unlisted: RefusalFact | undefined }
   | { readonly kind: 'missing'; readonly blobs: readonly string[] }
-  | { readonly kind: 'invalid'; readonly refusal: Refusal }
+  | { readonly kind: 'invalid'; readonly refusal: RefusalFact }
 
 /** Checks that the store has every file of a revision but the large ones, and that together they are within the limit. */
 export async function checkRevisionFiles(
@@ -135,7 +122,7 @@ export async function checkRevisionFiles(
   revision: Revision,
   signal: AbortSignal,
 ): Promise<RevisionFiles> {
-  const refuse = (text: string, hint = rebuildHint) => ({ kind: 'invalid', refusal: invalid(text, hint) }) as const
+  const refuse = (detail: string) => ({ kind: 'invalid', refusal: invalid(detail) }) as const
   const index = await store.readIndex(signal)
   const isStored = (sha256: string): boolean => index.get(sha256)?.sizeBytes !== undefined
   const fileSets = [...fileSetsOf(revision)]
@@ -154,17 +141,16 @@ export async function checkRevisionFiles(
   const blobs = [...new Set([...fileSets, ...files])]
   if (!blobs.every(isStored)) return { kind: 'missing', blobs: blobs.filter((sha256) => !isStored(sha256)) }
   const totalBytes = [...files].reduce((sum, sha256) => sum + (index.get(sha256)?.sizeBytes ?? 0), 0)
-  if (totalBytes <= revisionLimits.totalBytesMax)
-    return { kind: 'complete', blobs, unlisted: checkListed(revision, lists) }
-  const text = `the files have ${totalBytes} bytes, and a revision has at most ${revisionLimits.totalBytesMax}`
-  return refuse(text)
+  const max = revisionLimits.totalBytesMax
+  if (totalBytes <= max) return { kind: 'complete', blobs, unlisted: checkListed(revision, lists) }
+  return { kind: 'invalid', refusal: { kind: 'too-large', limit: 'files', count: totalBytes, max } }
 }
 
 /** The quota, the cluster version and `status` go by `sources` alone. */
-function checkListed({ sources }: Revision, lists: readonly (readonly FileEntry[])[]): Refusal | undefined {
+function checkListed({ sources }: Revision, lists: readonly (readonly FileEntry[])[]): RefusalFact | undefined {
   const sizes = new Map(sources.filter(isLargeFile).map(({ sha256, sizeBytes }) => [sha256, sizeBytes]))
   const unlisted = lists.flat().find((file) => isLargeFile(file) && sizes.get(file.sha256) !== file.sizeBytes)
-  return unlisted && invalid(`the large file ${unlisted.path} is not among the sources`, rebuildHint)
+  return unlisted && invalid(`the large file ${unlisted.path} is not among the sources`)
 }
 
 function findPathClash(entries: readonly FileEntry[]): string | undefined {

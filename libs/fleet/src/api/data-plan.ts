@@ -1,7 +1,8 @@
 /** What the plan of a proposal says about data: where new units find it, and when they must not start. Pure. */
 
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import { isPathWithin } from '@cluster/prelude/internal'
-import { type GroupPlan, groupOf, type Plan, type Refusal } from '@cluster/rollout'
+import { type GroupPlan, groupOf, type Plan } from '@cluster/rollout'
 import { isEligibleMachine } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import {
@@ -39,7 +40,7 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     return keysOf(after.units.get(name)).filter((key) => !isCovered(key, had))
   }
 
-  function checkCopies(unit: Unit, data: string): Pick<Refusal, 'text' | 'hint'> | undefined {
+  function checkCopies(unit: Unit, data: string): RefusalFact | undefined {
     const { name } = unit
     const all = copies.overlapping(data)
     const taken = all.filter((copy) => belongsToPeer(unit, copy, after.units)).map(({ machine }) => machine)
@@ -47,24 +48,15 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     const here = meant.filter(({ machine }) => machine === homeOf(name))
     if (here.length === 0 && meant[0] !== undefined) {
       const { unit: holder, machine, data: theirs } = meant[0]
-      const text = `${name} would start without the data that ${holder} has on ${machine} (${theirs})`
-      return { text, hint: `${name} has other data on another machine: split the unit, or add --force to start empty` }
+      return { kind: 'data-elsewhere', unit: name, holder, machine, data: theirs }
     }
-    const holder = here.find((copy) => isRival(name, copy.unit, data))?.unit
-    if (holder !== undefined) {
-      const owner = view.records.owner.get(holder)
-      const removal = owner === undefined ? `fleetctl destroy ${holder}` : `remove it from the application ${owner}`
-      return {
-        text: `${name} names ${data}, which ${holder} uses on ${homeOf(name)}`,
-        hint: `give the data another name, or share it with MachineOf=${holder}; to replace ${holder}, first: ${removal}`,
-      }
+    const rival = here.find((copy) => isRival(name, copy.unit, data))
+    if (rival !== undefined) {
+      const { unit: holder, machine } = rival
+      return { kind: 'data-in-use', unit: name, holder, machine, data, owner: view.records.owner.get(holder) }
     }
     const partner = here.find((copy) => takesFrom(name, copy.unit) && takesFrom(copy.unit, name))?.unit
-    if (partner === undefined) return undefined
-    return {
-      text: `${name} and ${partner} would swap their data`,
-      hint: 'change one of them, apply, then change the other',
-    }
+    return partner === undefined ? undefined : { kind: 'data-swapped', unit: name, partner }
   }
 
   const willUse = (unit: string, data: string): boolean =>
@@ -83,14 +75,15 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
   }
 
   /** `scale` and files of single instances add instances that lint has not seen. */
-  function checkInstances(group: GroupPlan): Pick<Refusal, 'text' | 'hint'> | undefined {
+  function checkInstances(group: GroupPlan): RefusalFact | undefined {
     const all = group.instances.flatMap(({ unit }) => after.units.get(unit) ?? [])
     for (const unit of stickyUnitsOf(group)) {
       const [data] = newKeysOf(unit).length === 0 ? [] : findSharedInstanceData(unit.name, unit.options)
       const shares = (each: Unit) =>
         each !== unit && keysOf(each).includes(data?.key ?? '') && !areKeptApart(unit, each)
       const other = data && all.find(shares)
-      if (data && other) return { text: `${other.name} and ${unit.name} would both use ${data.key}`, hint: data.remedy }
+      if (data && other)
+        return { kind: 'data-shared', unit: unit.name, other: other.name, data: data.key, remedy: data.remedy }
     }
     return undefined
   }
@@ -117,18 +110,15 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     }),
 
     /** Refuses a group that would start away from its data, or on data that another unit uses. */
-    refusalOf(group: GroupPlan): Refusal | undefined {
+    refusalOf(group: GroupPlan): RefusalFact | undefined {
       const found =
         checkInstances(group) ??
         stickyUnitsOf(group).flatMap((unit) => newKeysOf(unit).flatMap((data) => checkCopies(unit, data) ?? []))[0]
-      return found && { kind: 'not-possible', source: group.source, ...found }
+      return found && { ...found, source: group.source }
     },
 
-    /** What to add to the refusal of a unit that fits nowhere, if it has a home. */
-    adviceOnHome(
-      name: string,
-      isAtLimit: (machine: string) => boolean,
-    ): { readonly reasons: readonly string[]; readonly hint: string } | undefined {
+    /** For a unit that fits nowhere and has a home: where it could go, which units would have to move, and their backup. */
+    waysFromHome(name: string, isAtLimit: (machine: string) => boolean) {
       const [home, group] = [homeOf(name), withCompanions(after, name).flatMap((each) => after.units.get(each) ?? [])]
       if (home === undefined) return undefined
       const fits = (machine: ReturnType<typeof toSchedulerMachine>): boolean =>
@@ -140,21 +130,12 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
         return homeOf(unit) === home && view.records.home.get(holder) === home ? holder : []
       })
       // One move takes all the companions of a unit along.
-      const moves = [...new Map(holders.map((unit) => [withCompanions(view, unit)[0], unit])).values()].map(
-        (unit) => `fleetctl move ${unit} ${to} --leave-data`,
-      )
+      const moving = [...new Map(holders.map((unit) => [withCompanions(view, unit)[0], unit])).values()]
       const isLost = !view.machines.has(home)
-      const first = isLost ? 'bring that machine back' : 'change the unit or the machines'
-      const way =
-        moves.length === 0 ? `add --force, then: fleetctl move ${name} ${to} --leave-data` : moves.join(' && ')
       const { set, latest } = backupRecordOf(view, holders[0] ?? name)?.record ?? {}
-      const withData = isLost
-        ? latest && `; or restore its backup first: fleetctl data restore ${set?.unit} ${to}`
-        : set && `; or move it with its data first: fleetctl move ${set.unit} ${to} --with-data`
-      return {
-        reasons: isLost ? [`its data is on ${home}, which is lost`] : [],
-        hint: to === undefined ? first : `${first}${withData ?? ''}; or, to start it without that data: ${way}`,
-      }
+      // Only a snapshot can bring the data of a lost machine.
+      const backup = isLost && latest === undefined ? undefined : set?.unit
+      return { machine: home, isLost, to, holders: moving, backup }
     },
   }
 }

@@ -1,6 +1,7 @@
 /** Refuses a feature until every machine has it, and raises the cluster version before its first use. */
+
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import type { Refusal } from '@cluster/rollout'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import type { ClusterFeature } from '../registry/cluster-features.ts'
 import { clusterVersionOf, findFeatureObstacle, versionFor } from '../registry/cluster-version.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
@@ -11,24 +12,19 @@ import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 const machinesNamedMax = 10
 /** A conflict means that another writer has raised the version, which happens only once for each version. */
 const attemptsMax = 4
-const downHint =
-  'If a machine is permanently gone: "fleetctl machine revoke MACHINE", or without a CA "fleetctl machine forget MACHINE"'
 
 /** The refusal of the first feature that some machine lacks. */
-export function featureRefusal(view: ClusterView, features: readonly ClusterFeature[]): Refusal | undefined {
+export function featureRefusal(view: ClusterView, features: readonly ClusterFeature[]): RefusalFact | undefined {
   const obstacle = findFeatureObstacle(view, features)
   if (obstacle === undefined) return undefined
   const { feature, machines } = obstacle
-  const nameOf = machineNamer(view)
-  const names = machines
-    .slice(0, machinesNamedMax)
-    .map((id) => `${nameOf(id)}${view.machines.has(id) ? '' : ' (down)'}`)
-  const more = machines.length > names.length ? ` and ${machines.length - names.length} more` : ''
-  const upgrade = `upgrade ${machines.length === 1 ? 'that machine' : 'those machines'} first; "fleetctl list-machines" shows the versions`
+  const named = machines.slice(0, machinesNamedMax).map((id) => ({ id, isUp: view.machines.has(id) }))
   return {
-    kind: 'not-possible',
-    text: `${feature.title} needs a newer fleetd on ${names.join(', ')}${more}`,
-    hint: machines.every((id) => view.machines.has(id)) ? upgrade : `${upgrade}. ${downHint}`,
+    kind: 'outdated-machines',
+    feature: feature.title,
+    machines: named,
+    others: machines.length - named.length,
+    isAnyDown: machines.some((id) => !view.machines.has(id)),
   }
 }
 
@@ -53,8 +49,9 @@ export async function enableFeatures(
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await key.get(signal)
     if ((stored ?? baseEngineVersion) >= version) return undefined
-    const refusal = featureRefusal(await readView(1, signal), features)
-    if (refusal !== undefined) return refusalReply(409, refusal)
+    const view = await readView(1, signal)
+    const refusal = featureRefusal(view, features)
+    if (refusal !== undefined) return refusalReply(refusal, { nameOf: machineNamer(view) })
     if ((await key.swap(stored, version, signal)) === undefined) continue
     events.clusterVersionRaised({ version, features: features.map(({ name }) => name).join() })
     return undefined

@@ -1,49 +1,36 @@
 /** The routes of large files, an extension of fleet's API, and what such files mean for plans, commits and membership. */
 
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
-import { errorCodeHeader } from '@cluster/fleet-api/internal'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { isMajority } from '@cluster/prelude/internal'
-import type { Refusal, Revision } from '@cluster/rollout'
+import type { Revision } from '@cluster/rollout'
 import { isLargeFile, type LargeFileEntry, revisionLimits, shownPath } from '@cluster/rollout/internal'
-import type { FleetErrorCode } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { renderBytes } from '../large-files/partial-copy.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { chargedBytes, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { customReply, type ErrorReply, errorReply, type Reason, refusalReply } from './reply.ts'
-
-const noMembers: Reason = {
-  text: "files above 1 MiB are kept on the members' disks, but this cluster has an external store",
-  hint: 'put the file into an image or a package, or use a cluster that "fleetctl cluster init" has made',
-}
+import { customReply, type ErrorReply, errorReply, refusalReply } from './reply.ts'
 
 function checkQuota(
   view: ClusterView,
   added: readonly { sizeBytes: number }[],
   quotaBytes: number,
-): Reason | undefined {
+): RefusalFact | undefined {
   const [usedBytes, addedBytes] = [chargedBytes(view.records.largeFile.values()), chargedBytes(added)]
   if (added.length === 0 || usedBytes + addedBytes <= quotaBytes) return undefined
-  return {
-    text: `${renderBytes(addedBytes)} more would exceed the quota of ${renderBytes(quotaBytes)} for large files, of which ${renderBytes(usedBytes)} are used`,
-    hint: 'raise large_files_quota in the fleet.conf of each member, or destroy an application. Unused files are deleted after about ten minutes',
-  }
+  return { kind: 'large-file-quota', addedBytes, usedBytes, quotaBytes }
 }
-
-const describeFailures = (view: ClusterView, failures: LargeFileRecord['failures']): string =>
-  failures.map(({ machine, text }) => `; on ${machineNamer(view)(machine)}, ${text}`).join('')
 
 export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name, input, request, user, signal }) => {
   const { largeFiles, largeFileQuotaBytes, readView } = context
   const { sizeBytes, offset } = input
-  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return refusalReply(409, noMembers)
+  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return refusalReply({ kind: 'no-members' })
   if (sizeBytes < 1 || sizeBytes > revisionLimits.largeFileBytesMax)
     return errorReply(413, `a large file has 1 to ${revisionLimits.largeFileBytesMax} bytes`)
   const admit = async (): Promise<ErrorReply | undefined> => {
     const excess = checkQuota(await readView(1, signal), [input], largeFileQuotaBytes)
-    return excess === undefined ? undefined : refusalReply(409, excess)
+    return excess === undefined ? undefined : refusalReply(excess)
   }
   const part = { sha256: name, sizeBytes, offset, user, body: request.body, admit }
   try {
@@ -58,21 +45,20 @@ export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name
       case 'wrong-content':
         return errorReply(422, `the content does not have the SHA-256 ${name} and ${sizeBytes} bytes`)
       case 'too-many':
-        return refusalReply(429, {
-          text: `${user} has ${outcome.uploadsMax} unfinished uploads`,
-          hint: 'they expire after five minutes',
-        })
+        return refusalReply({ kind: 'too-many-uploads', user, count: outcome.uploadsMax }, { status: 429 })
       case 'no-majority': {
-        const text = `no majority of the members can store it${describeFailures(await readView(1, signal), outcome.failures)}`
-        return refusalReply(409, { text, hint: 'correct that, or start the members that are down, and try again' })
+        const nameOf = machineNamer(await readView(1, signal))
+        return refusalReply({ kind: 'no-majority', failures: outcome.failures }, { nameOf })
       }
     }
   } catch (error) {
     if (!isClusterError(error, 'fleet/no-space')) throw signal.aborted ? signal.reason : error
-    const text = describeError(error).filter((line) => line !== error.hint)
-    const here = context.describeServer?.().hostName ?? 'the member'
+    const detail = describeError(error)
+      .filter((line) => line !== error.hint)
+      .join(': ')
+    const hostName = context.describeServer?.().hostName
     // After a status of 500 or more, a client with several endpoints asks the next member.
-    return refusalReply(507, { text: `on ${here}, ${text.join(': ')}`, hint: error.hint ?? '' })
+    return refusalReply({ kind: 'no-space', hostName, detail, remedy: error.hint }, { status: 507 })
   }
 }
 
@@ -104,30 +90,24 @@ export function planUploads(
   { largeFileQuotaBytes }: ApiContext,
   view: ClusterView,
   revision: Revision,
-): { readonly uploads: ApplicationPlan['uploads']; readonly refusals: readonly Refusal[] } {
+): { readonly uploads: ApplicationPlan['uploads']; readonly refusals: readonly RefusalFact[] } {
   const missing = findMissingLargeFiles(view, revision)
   const [largest] = missing.toSorted((one, other) => other.sizeBytes - one.sizeBytes)
   if (largest === undefined) return { uploads: undefined, refusals: [] }
   const added = missing.filter((file) => recordOf(view, file) === undefined)
-  const reason = largeFileQuotaBytes === undefined ? noMembers : checkQuota(view, added, largeFileQuotaBytes)
+  const refusal: RefusalFact | undefined =
+    largeFileQuotaBytes === undefined ? { kind: 'no-members' } : checkQuota(view, added, largeFileQuotaBytes)
   return {
     uploads: missing.map(({ path, sha256, sizeBytes }) => ({ path, sha256, sizeBytes })),
-    refusals:
-      reason === undefined
-        ? []
-        : [{ kind: 'not-possible', source: largest.path, ...reason, text: `${largest.path}: ${reason.text}` }],
+    refusals: refusal === undefined ? [] : [{ ...refusal, source: largest.path }],
   }
 }
 
 /** Refuses a rollback to a revision whose large files have been deleted. */
-export const lostFileRefusals = (view: ClusterView, revision: Revision): readonly Refusal[] =>
+export const lostFileRefusals = (view: ClusterView, revision: Revision): readonly RefusalFact[] =>
   findMissingLargeFiles(view, revision)
     .slice(0, 1)
-    .map(({ path }) => ({
-      kind: 'not-possible',
-      text: `the cluster no longer has the large file ${path} of that revision`,
-      hint: 'apply the directory as it was then',
-    }))
+    .map(({ path }) => ({ kind: 'large-file-lost', path }))
 
 /** Starts the grace period of a revision's large files again. Resolves to the hashes of those that the cluster lacks. */
 export async function keepLargeFiles({ registry }: ApiContext, { sources }: Revision, signal: AbortSignal) {
@@ -167,15 +147,7 @@ export async function checkCopiesWithout(
       !isMajority(others.filter((id) => holders.includes(id)).length, others.length),
   )
   if (pending.length === 0 || !view.machines.has(leaving)) return undefined
-  const name = machineNamer(view)(leaving)
   const failures = pending.find((record) => record.failures.length > 0)?.failures ?? []
-  const text = `the other members have yet to copy ${renderBytes(chargedBytes(pending))} of large files from ${name}${describeFailures(view, failures)}`
-  const reply = refusalReply(409, {
-    text,
-    hint: `wait for that, or give the copies up: fleetctl store remove --force ${name}`,
-  })
-  // A client waits for copies that are under way, but not for a member that cannot make them.
-  return failures.length > 0 ? reply : { ...reply, headers: [[errorCodeHeader, copiesPending]] }
+  const refusal = { kind: 'copies-pending', machine: leaving, sizeBytes: chargedBytes(pending), failures } as const
+  return refusalReply(refusal, { nameOf: machineNamer(view) })
 }
-
-const copiesPending: FleetErrorCode = 'fleet/copies-pending'

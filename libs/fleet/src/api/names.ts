@@ -1,7 +1,8 @@
 /** `GET names`, an extension of fleet's API, and the refusal of a unit whose name is taken. */
+
 import { clusterDomain } from '@cluster/dns/internal/zone'
 import { isClusterError } from '@cluster/prelude'
-import { groupOf, servesName } from '@cluster/rollout'
+import { describeRefusal, groupOf, servesName } from '@cluster/rollout'
 import { findNameConflict, hasName, nameOfUnit } from '@cluster/rollout/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import type { ApiContext, RouteHandler } from './context.ts'
@@ -37,5 +38,8 @@ export async function refuseTakenName(
   })
   if (holders?.includes(groupOf(name))) return undefined
   const conflict = findNameConflict(name, (await readView(1, signal)).units)
-  return conflict && errorReply(409, `${conflict.text}: ${conflict.hint}`)
+  if (conflict === undefined) return undefined
+  // This is one of fleet's original routes, whose errors have only a message.
+  const { text, hint } = describeRefusal(conflict)
+  return errorReply(409, `${text}: ${hint}`)
 }

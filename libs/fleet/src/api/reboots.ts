@@ -1,12 +1,14 @@
 /** The `reboots` routes, an extension of fleet's API. They write only requests; the leader gives the slots. */
+
 import type { FleetReboot } from '@cluster/fleet-api'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
 import { describeWait, type RebootRequest, type RebootSlot, type Wait } from '@cluster/rollout'
 import { isSlotOf, rebootQueue } from '@cluster/rollout/internal'
 import { locateStoreMembers } from '../leader/reboots/store-members.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { described } from './fact-message.ts'
-import { errorReply } from './reply.ts'
+import { type ErrorReply, refusalReply } from './reply.ts'
 
 const nameOf = ({ machines, records }: ClusterView, id: string): string | undefined =>
   (machines.get(id) ?? records.machineRecord.get(id))?.hostName
@@ -66,7 +68,7 @@ export const rebootHandlers: {
       if (request === undefined)
         return void (await api.keys.rebootRequest(name).delete({ onlyIf: { kind: 'present' } }))
       const refusal = input.isForced ? undefined : await goingDownRefusal(context, request, slot, signal)
-      if (refusal !== undefined) return errorReply(409, refusal)
+      if (refusal !== undefined) return refusal
       if ((await api.keys.rebootRequest(name).swap(request, undefined, signal)) === undefined) continue
       return void noteRequest('machine', name, 'cancellation of the reboot')
     }
@@ -82,7 +84,7 @@ async function goingDownRefusal(
   request: RebootRequest,
   slot: RebootSlot | undefined,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<ErrorReply | undefined> {
   if (slot?.state !== 'cleared' || slot.isOverdue || request.problem !== undefined) return undefined
   if (!request.hasBegun && request.source !== 'fleetlock') return undefined
   const [view, id] = [await readView(1, signal), slot.machine]
@@ -92,10 +94,7 @@ async function goingDownRefusal(
       ({ machines, isHealthy }) => isHealthy && machines.includes(id),
     )
   if (bootId === undefined ? !(await isMemberUp()) : bootId !== slot.bootId) return undefined
-  return (
-    `${nameOf(view, id) ?? id} has begun its reboot, and keeps its slot so that no other machine goes down beside it\n` +
-    `cancel it when it is down or back; if it does not go down: fleetctl reboot --cancel --force ${id}`
-  )
+  return refusalReply({ kind: 'reboot-begun', machine: id }, { nameOf: (each) => nameOf(view, each) ?? each })
 }
 
 type RequestOptions = { readonly isForced?: boolean | undefined; readonly isDryRun?: boolean | undefined }
@@ -105,7 +104,7 @@ async function requestReboots(context: ApiContext, call: RouteRequest<RequestOpt
   const { input, user, signal, noteChange, noteRequest } = call
   const view = await context.readView(1, signal)
   const refusals = ids.flatMap((id) => refusalOf(view, id) ?? [])
-  if (refusals.length > 0) return errorReply(409, refusals.slice(0, 10).join('\n'))
+  if (refusals.length > 0) return refusalReply(refusals.slice(0, 10), { nameOf: (id) => nameOf(view, id) ?? id })
   const warnings = await warningsOf(context, view, ids)
   const action = input.isForced ? 'reboot --force' : 'reboot'
   noteChange(`${action} of ${ids.slice(0, 20).join(', ')}`)
@@ -124,13 +123,12 @@ async function requestReboots(context: ApiContext, call: RouteRequest<RequestOpt
   return { warnings }
 }
 
-function refusalOf(view: ClusterView, id: string): string | undefined {
-  const [machine, name] = [view.machines.get(id), nameOf(view, id) ?? id]
+function refusalOf({ machines, records }: ClusterView, id: string): RefusalFact | undefined {
+  const machine = machines.get(id)
   if (machine === undefined)
-    return view.records.machineRecord.has(id) ? `${name} is down: start it` : `there is no machine ${id}`
-  if (machine.bootId === undefined) return `the fleetd of ${name} is too old to reboot it: upgrade that fleetd`
-  if (machine.rebootRefusal === undefined) return undefined
-  return `fleetd does not reboot ${name}, because ${machine.rebootRefusal}: drain it, and reboot it by other means`
+    return { kind: records.machineRecord.has(id) ? 'machine-down' : 'no-such-machine', machine: id }
+  const detail = machine.bootId === undefined ? 'it reports no boot ID' : machine.rebootRefusal
+  return detail === undefined ? undefined : { kind: 'reboot-disabled', machine: id, detail }
 }
 
 async function warningsOf(

@@ -1,18 +1,17 @@
 /** The results of a route's handler, and their HTTP form. Source: docs/rules/fleet.md §8 "Error body". */
-import { encodeWire, type Route, renderError } from '@cluster/fleet-api/internal'
+import type { FleetRefusal } from '@cluster/fleet-api'
+import { encodeWire, type RefusalFact, type Route, renderError, renderRefusals } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http/internal/portable'
 import { runYielding } from '../yielding.ts'
+import { toFleetRefusal } from './refusal-text.ts'
 import { renderGoJsonYielding } from './render-json.ts'
-
-/** Why a request is refused, and what to do. */
-export type Reason = { readonly text: string; readonly hint: string }
 
 /** A reply with an error status. */
 export type ErrorReply = {
   readonly kind: 'error-reply'
   readonly status: number
   readonly message: string
-  readonly refusal?: Reason
+  readonly refusals?: readonly FleetRefusal[]
   readonly headers: HttpHeaders
 }
 
@@ -23,11 +22,14 @@ export const errorReply = (status: number, message: string, headers: HttpHeaders
   headers,
 })
 
-/** The message has both parts, for clients that print it as it is. */
-export const refusalReply = (status: number, { text, hint }: Reason): ErrorReply => ({
-  ...errorReply(status, `${text}\n  ${hint}`),
-  refusal: { text, hint },
-})
+/** Status 409 unless another is given. The message has all sentences, for clients that print it as it is. */
+export function refusalReply(
+  facts: RefusalFact | readonly RefusalFact[],
+  { status = 409, nameOf }: { readonly status?: number; readonly nameOf?: (id: string) => string } = {},
+): ErrorReply {
+  const refusals = [facts].flat().map((fact) => toFleetRefusal(fact, nameOf))
+  return { ...errorReply(status, renderRefusals(refusals).join('\n')), refusals }
+}
 
 /** A route's reply with extra headers, or with a status other than 200 (204 if it has no body). */
 export type CustomReply<Value> = {
@@ -48,10 +50,10 @@ const hasKind = <Reply extends { readonly kind: string }>(value: unknown, kind: 
 
 export const jsonContentType = ['Content-Type', 'application/json'] as const
 
-export const errorResponse = ({ status, message, refusal, headers }: ErrorReply): HttpResponse => ({
+export const errorResponse = ({ status, message, refusals, headers }: ErrorReply): HttpResponse => ({
   status,
   headers: [jsonContentType, ...headers],
-  body: renderError(status, message, refusal),
+  body: renderError(status, message, refusals),
 })
 
 /** Encodes a handler's result as its route declares. */

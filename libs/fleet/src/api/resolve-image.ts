@@ -16,8 +16,8 @@ import type { StreamHub } from '../streams/hub.ts'
 import { requestResolution } from '../streams/resolve-tag.ts'
 import { authorizeUnits } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
-import { openClusterKey, secretRefusal } from './secret-key.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
+import { openClusterKey } from './secret-key.ts'
 
 type Login = {
   readonly name: string
@@ -116,5 +116,5 @@ async function openLogin(
   if (!key.ok) return key
   const opened = await key.value.vault.openSecret({ application, name, version }, signal)
   if (opened.ok) return ok({ name, version, ...opened.value })
-  return err(secretRefusal(`the secret ${application}/${name} cannot be read`, 'set it again: fleetctl secret login'))
+  return err(refusalReply({ kind: 'login-unreadable', application, secret: name }))
 }

@@ -8,16 +8,10 @@ import { isLoginSecret } from '@cluster/unit-file'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, nextVersion, secretsInUse } from '../secrets/versions.ts'
-import {
-  authorizeSecrets,
-  backupPasswordRefusal,
-  checkSecretChange,
-  commitLoginRemoval,
-  commitSecretChange,
-} from './application-commands.ts'
+import { authorizeSecrets, checkSecretChange, commitLoginRemoval, commitSecretChange } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
-import { openClusterKey, secretRefusal } from './secret-key.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
+import { openClusterKey } from './secret-key.ts'
 
 const secretsPerApplicationMax = 256
 /** Limit on the staged values that wait for a commit or for their deletion. */
@@ -107,20 +101,20 @@ async function prepareValues(context: ApiContext, call: RouteRequest, request: R
 
   const stored = await registry.applications.read(application, signal)
   if (stored.application?.state === 'destroying')
-    return err(secretRefusal(`${application} is being destroyed, with its secrets`, 'set the secret when that is done'))
+    return err(refusalReply({ kind: 'secret-while-destroying', application }))
   const index = await registry.secrets.readIndex(application, signal)
   const versions = effectiveVersions(index, stored)
   const newCount = secrets.filter(({ name }) => !versions.has(name)).length
-  if (newCount > 0 && versions.size + newCount > secretsPerApplicationMax) {
-    const text = `${application} has ${versions.size} secrets, and the limit is ${secretsPerApplicationMax}`
-    return err(secretRefusal(text, 'remove one: fleetctl secret list'))
-  }
+  if (newCount > 0 && versions.size + newCount > secretsPerApplicationMax)
+    return err(
+      refusalReply({ kind: 'too-many-secrets', application, count: versions.size, max: secretsPerApplicationMax }),
+    )
   if (
     isStaged &&
     !isDryRun &&
     listVersions(index).filter(({ isPending }) => isPending).length >= pendingPerApplicationMax
   )
-    return err(secretRefusal(`${application} has too many staged values`, 'wait ten minutes, until they are deleted'))
+    return err(refusalReply({ kind: 'too-many-staged', application }))
 
   const values = []
   for (const { input, value } of inputs) {
@@ -154,10 +148,8 @@ export const removeSecret: RouteHandler<'removeSecret'> = async (context, call) 
     ? commitLoginRemoval(context, call, input.secret, input.isDryRun)
     : refuseIfNamed(context, call, input.secret))
   if (refusal !== undefined) return refusal
-  if (input.secret === backupSecretName && !input.hasBackupPassword) {
-    const { text, hint } = backupPasswordRefusal(application)
-    return secretRefusal(text, hint)
-  }
+  if (input.secret === backupSecretName && !input.hasBackupPassword)
+    return refusalReply({ kind: 'deletes-backup-password', application })
   if (input.isDryRun) return undefined
   const marked = await secrets.changeIndex(application, (index) =>
     index.map((secret) => (secret.name === input.secret ? { ...secret, current: undefined } : secret)),
@@ -178,13 +170,7 @@ async function refuseIfNamed(
   secret: string,
 ): Promise<ErrorReply | undefined> {
   const uses = secretsInUse(await registry.applications.read(application, signal), await readView(1, signal))
-  if (uses === undefined)
-    return secretRefusal(
-      `a revision of ${application} cannot be read`,
-      `apply it again: fleetctl apply ${application}/`,
-    )
+  if (uses === undefined) return refusalReply({ kind: 'revision-unreadable', application })
   const unit = uses.find(({ name }) => name === secret)?.unit
-  if (unit === undefined) return undefined
-  const hint = `take it out of Secret= in that unit's file, and let the update finish: fleetctl apply ${application}/`
-  return secretRefusal(`${unit} names the secret ${secret}`, hint)
+  return unit === undefined ? undefined : refusalReply({ kind: 'secret-in-use', application, secret, unit })
 }

@@ -9,23 +9,7 @@ import { listVersions } from '../registry/secret-values.ts'
 import { livingKeepers, registerKeeper, removeAbsentKeepers, sealKey, withNewestKey } from '../secrets/keepers.ts'
 import { parseIdentities, type Vault } from '../secrets/vault.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
-
-/** The refusal of a command about secrets, with its remedies. */
-export const secretRefusal = (text: string, ...hints: readonly string[]): ErrorReply =>
-  errorReply(409, [text, ...hints].join('\n  '))
-
-const noKeyReply = () => secretRefusal('the cluster has no key for secrets yet', 'make it: fleetctl secret init')
-
-const noKeeperReply = () =>
-  secretRefusal(
-    'this fleetd is no keeper of the key for secrets',
-    'run the command on a machine that may lead: one without disable_engine and agent_view = slice',
-  )
-
-const recoverHint = 'give the cluster its key: fleetctl secret recover < KEY_FILE'
-const startOverHint =
-  'if the key is permanently gone, make a new one and set all secrets again: fleetctl secret init --force'
+import { type ErrorReply, refusalReply } from './reply.ts'
 
 type OpenedKey = { readonly vault: Vault; readonly record: SecretKeyEntry; readonly identities: readonly string[] }
 
@@ -33,16 +17,12 @@ type OpenedKey = { readonly vault: Vault; readonly record: SecretKeyEntry; reado
 export async function openClusterKey(context: ApiContext, signal: AbortSignal): Promise<Result<OpenedKey, ErrorReply>> {
   const { vault, registry } = context
   const record = await registry.secrets.readKey(signal)
-  if (record === undefined) return err(noKeyReply())
-  if (vault === undefined) return err(noKeeperReply())
+  if (record === undefined) return err(refusalReply({ kind: 'no-key' }))
+  if (vault === undefined) return err(refusalReply({ kind: 'not-a-keeper' }))
   const identities = await vault.openKey(record)
   if (identities !== undefined) return ok({ vault, record, identities })
   const [keeper] = livingKeepers(record, await context.readView(1, signal))
-  return err(
-    keeper === undefined
-      ? secretRefusal('no machine that is up has the key for secrets', recoverHint, startOverHint)
-      : secretRefusal('this machine has yet to get the key for secrets', `try again, or run the command on ${keeper}`),
-  )
+  return err(refusalReply(keeper === undefined ? { kind: 'key-unavailable' } : { kind: 'key-pending', keeper }))
 }
 
 const noteKeyRequest = ({ noteRequest }: RouteRequest, action: string): void =>
@@ -51,22 +31,15 @@ const noteKeyRequest = ({ noteRequest }: RouteRequest, action: string): void =>
 export const createSecretKey: RouteHandler<'createSecretKey'> = async (context, call) => {
   const { vault, registry, authority } = context
   const { signal, input } = call
-  if (vault === undefined) return noKeeperReply()
+  if (vault === undefined) return refusalReply({ kind: 'not-a-keeper' })
   const keeping = { store: registry.secrets, vault }
   for (;;) {
     const record = await registry.secrets.readKey(signal)
     if (record !== undefined) {
       const hasKeeper = livingKeepers(record, await context.readView(1, signal)).length > 0
-      if (hasKeeper || (await vault.openKey(record)) !== undefined) {
-        const hint = authority ? 'to print it: fleetctl backup key' : 'to get a new one: fleetctl secret rotate-key'
-        return secretRefusal('the cluster has its key for secrets already', hint)
-      }
-      if (!input.isForced)
-        return secretRefusal(
-          'the cluster has a key for secrets, but no machine that is up can open it',
-          recoverHint,
-          startOverHint,
-        )
+      if (hasKeeper || (await vault.openKey(record)) !== undefined)
+        return refusalReply({ kind: 'key-exists', isBackupKey: authority !== undefined })
+      if (!input.isForced) return refusalReply({ kind: 'key-unopened' })
     }
     const backupKeys = await vault.readBackupKeys()
     const keys = backupKeys.length > 0 ? backupKeys : [(await vault.cipher.generateKey()).identity]
@@ -103,17 +76,14 @@ export const rotateSecretKey: RouteHandler<'rotateSecretKey'> = async (context, 
 export const recoverSecretKey: RouteHandler<'recoverSecretKey'> = async (context, call) => {
   const { vault, registry } = context
   const { signal, input } = call
-  if (vault === undefined) return noKeeperReply()
+  if (vault === undefined) return refusalReply({ kind: 'not-a-keeper' })
   const given = new Map<string, string>()
   for (const identity of parseIdentities(input).slice(0, 1000)) {
     await call.nextTurn()
     const recipient = await vault.cipher.recipientOf(identity)
     if (recipient !== undefined) given.set(recipient, identity)
   }
-  if (given.size === 0) {
-    const hint = 'give what "fleetctl secret init", "secret rotate-key" or "backup key" has printed'
-    return secretRefusal('this is not a key: expected one whole line that begins with AGE-SECRET-KEY-1', hint)
-  }
+  if (given.size === 0) return refusalReply({ kind: 'not-a-key' })
   const needed = new Set<string>()
   for (const application of await registry.secrets.listApplications(signal))
     for (const { recipient } of listVersions(await registry.secrets.readIndex(application, signal)))
@@ -124,15 +94,12 @@ export const recoverSecretKey: RouteHandler<'recoverSecretKey'> = async (context
     const missing = [...given].flatMap(([recipient, identity]) =>
       needed.has(recipient) && !record?.recipients.includes(recipient) ? [identity] : [],
     )
-    if (record === undefined && missing.length === 0) return noKeyReply()
+    if (record === undefined && missing.length === 0) return refusalReply({ kind: 'no-key' })
     const opened = record === undefined ? [] : await vault.unseal(record, [...given.values()])
     const held = opened ?? (record && missing.length > 0 ? await vault.openKey(record) : undefined)
     if (held === undefined) {
-      const isEarlier = record?.recipients.some((recipient) => given.has(recipient))
-      return secretRefusal(
-        isEarlier ? 'this key has been replaced by a newer one' : 'this is not the key of this cluster',
-        `give the key for which "age-keygen -y" prints ${record?.recipients[0]}`,
-      )
+      const isReplaced = record?.recipients.some((recipient) => given.has(recipient)) ?? false
+      return refusalReply({ kind: 'wrong-key', isReplaced, recipient: record?.recipients[0] })
     }
     await registerKeeper(keeping, signal)
     if ((await sealKey(keeping, record, [...held, ...missing], signal)) === 'conflict') continue

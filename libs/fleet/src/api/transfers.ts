@@ -1,11 +1,10 @@
 /** The routes of moves with data and of restores, an extension of fleet's API. They store a transfer; the leader does the rest. */
 import type { FleetBackup } from '@cluster/fleet-api'
-import type { RouteInput, Routes } from '@cluster/fleet-api/internal'
+import type { RefusalFact, RouteInput, Routes } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type Proposal, type Refusal, revisionInstances } from '@cluster/rollout'
+import { type Proposal, revisionInstances } from '@cluster/rollout'
 import {
   type BackupRecord,
-  destroyingRefusal,
   hasWayBack,
   isTransferring,
   isUntouched,
@@ -31,7 +30,7 @@ type Asked = RouteInput<Routes['startTransfer']>
 /** The leader writes a record at each phase, and after each backup. */
 const attemptsMax = 5
 
-const refuse = (text: string, hint: string) => err(refusalReply(409, { text, hint }))
+const refuse = (refusal: RefusalFact) => err(refusalReply(refusal))
 
 export const startTransfer: RouteHandler<'startTransfer'> = async (context, call) => {
   const { name, input, signal } = call
@@ -48,12 +47,9 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
     const wanted = revisionInstances(wantedRevision(stored), stored.application?.scale ?? {})
     const leaving = isUpdating(stored.application?.state) ? leavingWriter(view, record, wanted) : undefined
     if (leaving !== undefined && !keepsUnitsStopped(record))
-      return refuse(
-        `an update is removing or renaming ${leaving}`,
-        `wait for it: fleetctl status ${record.set.application}/`,
-      )
+      return refuse({ kind: 'writer-leaving', application: record.set.application, writer: leaving })
     const secret = secretOf(wanted.get(job)?.text ?? view.units.get(job)?.text ?? '')
-    if (secret === undefined) return noBackup(name)
+    if (secret === undefined) return refuse({ kind: 'no-backup', unit: name })
     const planned = planTransfer(view, context.policy, record, input)
     const nowMs = Math.floor(context.nowMs())
     // The agents tell transfers apart by their IDs.
@@ -66,20 +62,13 @@ export const cancelTransfer: RouteHandler<'cancelTransfer'> = (context, call) =>
   call.noteRequest('unit', call.name, 'data cancel')
   return changeRecord(context, call, call.input.isDryRun, async (_view, { record }) => {
     const { set, transfer } = record
-    if (!isTransferring(transfer))
-      return refuse(`no move or restore of ${set.unit} is under way`, 'see: fleetctl data list')
-    if (transfer.phase === 'switch') return refuse(`the data of ${set.unit} has arrived already`, 'wait until it runs')
-    if (!hasWayBack(transfer)) {
-      const remedy = `let the restore end, or restore other data: fleetctl data restore ${set.unit}`
-      return refuse(`${set.unit} has no complete data to go on with`, remedy)
-    }
+    if (!isTransferring(transfer)) return refuse({ kind: 'no-transfer', unit: set.unit })
+    if (transfer.phase === 'switch') return refuse({ kind: 'data-arrived', unit: set.unit })
+    if (!hasWayBack(transfer)) return refuse({ kind: 'no-way-back', unit: set.unit })
     const failure = { kind: 'canceled', text: `${call.user} has canceled it` } as const
     return ok(withFailedTransfer(record, transfer, failure, Math.floor(context.nowMs())))
   })
 }
-
-const noBackup = (name: string) =>
-  refuse(`${name} has no backup, and its data can only travel through one`, 'add Backup=daily to [X-Fleet], and apply')
 
 async function changeRecord(
   { registry, readView }: ApiContext,
@@ -91,11 +80,10 @@ async function changeRecord(
     const view = await readView(1, signal)
     const found = backupRecordOf(view, name)
     const application = view.records.owner.get(name) ?? found?.record.set.application ?? ''
-    if (view.records.application.get(application)?.state === 'destroying') {
-      const { text, hint } = destroyingRefusal(application)
-      return refuse(text, hint).error
-    }
-    if (found === undefined) return view.units.has(name) ? noBackup(name).error : unitNotFoundReply()
+    if (view.records.application.get(application)?.state === 'destroying')
+      return refusalReply({ kind: 'transfer-while-destroying', application })
+    if (found === undefined)
+      return view.units.has(name) ? refusalReply({ kind: 'no-backup', unit: name }) : unitNotFoundReply()
     const after = await change(view, found)
     if (!after.ok) return after.error
     const isStored = isDryRun || (await registry.api.keys.backup(found.job).swap(found.record, after.value, signal))
@@ -113,6 +101,8 @@ function secretOf(text: string): Transfer['secret'] | undefined {
 const keepsUnitsStopped = ({ transfer }: BackupRecord): boolean =>
   transfer !== undefined && transfer.phase !== 'done' && !hasWayBack(transfer)
 
+const activeKindOf = (transfer: Transfer | undefined) => (isTransferring(transfer) ? transfer.kind : undefined)
+
 const leavingWriter = (view: ClusterView, { set }: BackupRecord, wanted: ReadonlyMap<string, unknown>) =>
   set.writers.find((unit) => view.units.has(unit) && !wanted.has(unit))
 
@@ -120,32 +110,20 @@ const leavingWriter = (view: ClusterView, { set }: BackupRecord, wanted: Readonl
  * Refuses to remove or rename a unit whose data is on its way, or half replaced. The record would go with the unit, and a
  * successor would start on whatever is in the places.
  */
-export function transferRefusals(application: string, { revision, scale }: Proposal, view: ClusterView): Refusal[] {
-  return [...view.records.backup.values()].flatMap((record): Refusal[] => {
+export function transferRefusals(application: string, { revision, scale }: Proposal, view: ClusterView): RefusalFact[] {
+  return [...view.records.backup.values()].flatMap((record): RefusalFact[] => {
     const { set, transfer } = record
     const isUnsafe = isTransferring(transfer) || keepsUnitsStopped(record)
     // The unit of a failed `apply --restore` has never had data.
     if (set.application !== application || !isUnsafe || (transfer?.isInitial && transfer.phase === 'failed')) return []
-    const unit = leavingWriter(view, record, revisionInstances(revision, scale))
-    if (unit === undefined) return []
-    const [text, hint] = isTransferring(transfer)
-      ? [
-          `its data is being ${transfer.kind === 'move' ? 'moved' : 'restored'}`,
-          'wait until that is over: fleetctl data list',
-        ]
-      : ['a failed restore may have left its data incomplete', `restore it first: fleetctl data restore ${set.unit}`]
-    return [
-      {
-        kind: 'not-possible',
-        text: `${unit} cannot be removed or renamed, because ${text}`,
-        hint: `${hint}; or add --force`,
-      },
-    ]
+    const writer = leavingWriter(view, record, revisionInstances(revision, scale))
+    if (writer === undefined) return []
+    return [{ kind: 'removes-unsafe-data', unit: set.unit, writer, transfer: activeKindOf(transfer) }]
   })
 }
 
 /** Refuses to destroy an application whose data may be half replaced. Nothing would keep a later unit from starting on it. */
-export function destroyRefusal(application: string, { records }: ClusterView): Refusal | undefined {
+export function destroyRefusal(application: string, { records }: ClusterView): RefusalFact | undefined {
   for (const record of records.backup.values()) {
     const { set, transfer } = record
     if (
@@ -155,14 +133,7 @@ export function destroyRefusal(application: string, { records }: ClusterView): R
       isUntouched(transfer)
     )
       continue
-    const remedy = isTransferring(transfer)
-      ? 'wait until that is over: fleetctl data list'
-      : `restore it first: fleetctl data restore ${set.unit}`
-    return {
-      kind: 'not-possible',
-      text: `the data of ${set.unit} ${isTransferring(transfer) ? 'is being replaced' : 'may be incomplete after a failed restore'}`,
-      hint: `${remedy}; or add --force, and start no unit on that data`,
-    }
+    return { kind: 'destroys-unsafe-data', unit: set.unit, transfer: activeKindOf(transfer) }
   }
   return undefined
 }
@@ -178,29 +149,23 @@ function planTransfer(
   const { unit } = set
   const keepsStopped = keepsUnitsStopped(record)
   // A restore that cannot be canceled can be replaced, for example when its machine does not come back.
-  if (isTransferring(before) && (before.phase === 'switch' || !keepsStopped)) {
-    const remedy = `wait for its end, or: fleetctl data cancel ${unit}`
-    return refuse(`a ${before.kind} of ${unit} is under way`, remedy)
-  }
-  if (set.places.length === 0) return refuse(`BackupExclude= leaves out all data of ${unit}`, 'remove that line')
+  if (isTransferring(before) && (before.phase === 'switch' || !keepsStopped))
+    return refuse({ kind: 'transfer-under-way', unit, transfer: before.kind })
+  if (set.places.length === 0) return refuse({ kind: 'all-data-excluded', unit })
   const from = homeOfSet(view, set) ?? view.units.get(unit)?.machine
   const isHomeUp = from !== undefined && view.machines.has(from)
-  if (kind === 'move' && (!isHomeUp || keepsStopped)) {
-    const why = isHomeUp ? `${unit} has no complete data` : `the machine with the data of ${unit} is down`
-    return refuse(why, `restore its last backup: fleetctl data restore ${unit}`)
+  if (kind === 'move') {
+    if (!isHomeUp) return refuse({ kind: 'home-down', unit })
+    if (keepsStopped) return refuse({ kind: 'data-incomplete', unit })
+    if (asked.to === from) return refuse({ kind: 'already-there', unit, machine: from })
   }
-  if (kind === 'move' && asked.to === from) return refuse(`${unit} is on ${from} already`, 'name another machine')
   const staysHome = kind === 'restore' && isHomeUp && (asked.to ?? from) === from
   const moved = staysHome ? ok({ to: from }) : planMove(view, policy, unit, { to: asked.to, leavesData: true })
   if (!moved.ok) return moved
   const { to } = moved.value
-  if (to === undefined) return refuse(`${unit} does not exist`, 'apply its application again')
+  if (to === undefined) return refuse({ kind: 'unit-gone', unit })
   const rival = findTransferRival(view, set, { kind, from, to })
-  if (rival !== undefined)
-    return refuse(
-      `${unit} cannot have its data on ${to}: ${rival}`,
-      'stop that unit if it would stay behind, or else name another machine',
-    )
+  if (rival !== undefined) return refuse({ kind: 'data-rival', unit, machine: to, detail: rival })
   const common = { kind, from, to, isForced: asked.isForced || undefined }
   if (kind === 'move') return ok({ ...common, phase: 'live' })
   const known = [latest ?? [], lastRun?.snapshots ?? []].flat().filter(({ id }) => id.startsWith(named ?? ''))

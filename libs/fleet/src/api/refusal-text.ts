@@ -1,0 +1,336 @@
+/** The sentences that a reply adds to a refusal. */
+import type { FleetRefusal } from '@cluster/fleet-api'
+import type { RefusalFact } from '@cluster/fleet-api/internal'
+import { describeRefusal, type RefusalText } from '@cluster/rollout'
+import { backupSecretName, destroyingRefusal } from '@cluster/rollout/internal'
+import { renderAmount } from '@cluster/unit-file/internal'
+import { renderBytes } from '../large-files/partial-copy.ts'
+
+type Of<Kind extends RefusalFact['kind']> = RefusalFact & { readonly kind: Kind }
+type MachineNamer = (id: string) => string
+
+const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
+const repeatHint = 'run the command again'
+const recoverHint = 'give the cluster its key: fleetctl secret recover < KEY_FILE'
+const startOverHint =
+  'if the key is permanently gone, make a new one and set all secrets again: fleetctl secret init --force'
+
+/** The API form of a refusal. By default, machines are shown by ID. */
+export const toFleetRefusal = (refusal: RefusalFact, nameOf: MachineNamer = String): FleetRefusal => ({
+  ...refusal,
+  ...describe(refusal, nameOf),
+})
+
+function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
+  switch (refusal.kind) {
+    case 'invalid':
+      return { text: refusal.detail, hint: refusal.remedy ?? rebuildHint }
+    case 'too-large':
+      return describeLimit(refusal)
+    case 'forbidden':
+      return { text: refusal.detail, hint: '' }
+    case 'conflict': {
+      const { application, newest } = refusal
+      const change = newest === undefined ? 'it was destroyed' : `${newest.user} has made revision ${newest.number}`
+      return { text: `${application} has changed since the plan was made: ${change}`, hint: repeatHint }
+    }
+    case 'outdated-machines':
+      return describeOutdatedMachines(refusal, nameOf)
+
+    case 'no-machine':
+      return describeNoMachine(refusal)
+    case 'machines-too-small': {
+      const { unit, resource } = refusal
+      const [needed, largest] = [refusal.needed, refusal.largest].map((amount) => renderAmount(resource, amount))
+      return {
+        text: `${unit} would fit on no machine`,
+        reasons: [`it needs ${resource}=${needed}, and the largest of its machines has ${largest}`],
+        hint: 'change the unit or the machines, or add --force: it then runs on overcommitted machines',
+      }
+    }
+    case 'data-elsewhere': {
+      const { unit, holder, machine, data } = refusal
+      return {
+        text: `${unit} would start without the data that ${holder} has on ${machine} (${data})`,
+        hint: `${unit} has other data on another machine: split the unit, or add --force to start empty`,
+      }
+    }
+    case 'data-in-use': {
+      const { unit, holder, machine, data, owner } = refusal
+      const removal = owner === undefined ? `fleetctl destroy ${holder}` : `remove it from the application ${owner}`
+      return {
+        text: `${unit} names ${data}, which ${holder} uses on ${machine}`,
+        hint: `give the data another name, or share it with MachineOf=${holder}; to replace ${holder}, first: ${removal}`,
+      }
+    }
+    case 'data-swapped':
+      return {
+        text: `${refusal.unit} and ${refusal.partner} would swap their data`,
+        hint: 'change one of them, apply, then change the other',
+      }
+    case 'data-shared':
+      return { text: `${refusal.other} and ${refusal.unit} would both use ${refusal.data}`, hint: refusal.remedy }
+
+    case 'nothing-to-restore':
+      return {
+        text: '--restore is for new units with Backup=, and this revision has none',
+        hint: 'for a unit that exists: fleetctl data restore UNIT',
+      }
+    case 'deletes-backup-password':
+      return {
+        text: `this would delete the secret ${refusal.application}/${backupSecretName}, without which no backup of ${refusal.application} can be read`,
+        hint: 'if you have a copy of it, or need the backups no more, add --have-backup-password',
+      }
+    case 'transfer-while-destroying':
+      return destroyingRefusal(refusal.application)
+    case 'no-backup':
+      return {
+        text: `${refusal.unit} has no backup, and its data can only travel through one`,
+        hint: 'add Backup=daily to [X-Fleet], and apply',
+      }
+    case 'no-transfer':
+      return { text: `no move or restore of ${refusal.unit} is under way`, hint: 'see: fleetctl data list' }
+    case 'data-arrived':
+      return { text: `the data of ${refusal.unit} has arrived already`, hint: 'wait until it runs' }
+    case 'no-way-back':
+      return {
+        text: `${refusal.unit} has no complete data to go on with`,
+        hint: `let the restore end, or restore other data: fleetctl data restore ${refusal.unit}`,
+      }
+    case 'all-data-excluded':
+      return { text: `BackupExclude= leaves out all data of ${refusal.unit}`, hint: 'remove that line' }
+    case 'data-incomplete':
+      return { text: `${refusal.unit} has no complete data`, hint: restoreLastHint(refusal.unit) }
+    case 'home-down':
+      return { text: `the machine with the data of ${refusal.unit} is down`, hint: restoreLastHint(refusal.unit) }
+    case 'unit-gone':
+      return { text: `${refusal.unit} does not exist`, hint: 'apply its application again' }
+    case 'already-there':
+      return { text: `${refusal.unit} is on ${refusal.machine} already`, hint: 'name another machine' }
+    case 'transfer-under-way':
+      return {
+        text: `a ${refusal.transfer} of ${refusal.unit} is under way`,
+        hint: `wait for its end, or: fleetctl data cancel ${refusal.unit}`,
+      }
+    case 'data-rival':
+      return {
+        text: `${refusal.unit} cannot have its data on ${refusal.machine}: ${refusal.detail}`,
+        hint: 'stop that unit if it would stay behind, or else name another machine',
+      }
+    case 'writer-leaving':
+      return {
+        text: `an update is removing or renaming ${refusal.writer}`,
+        hint: `wait for it: fleetctl status ${refusal.application}/`,
+      }
+    case 'removes-unsafe-data': {
+      const { writer, transfer } = refusal
+      const reason =
+        transfer === undefined
+          ? 'a failed restore may have left its data incomplete'
+          : `its data is being ${transfer === 'move' ? 'moved' : 'restored'}`
+      return {
+        text: `${writer} cannot be removed or renamed, because ${reason}`,
+        hint: `${unsafeDataHint(refusal)}; or add --force`,
+      }
+    }
+    case 'destroys-unsafe-data':
+      return {
+        text: `the data of ${refusal.unit} ${refusal.transfer === undefined ? 'may be incomplete after a failed restore' : 'is being replaced'}`,
+        hint: `${unsafeDataHint(refusal)}; or add --force, and start no unit on that data`,
+      }
+
+    case 'no-members':
+      return {
+        text: `${fileOf(refusal)}files above 1 MiB are kept on the members' disks, but this cluster has an external store`,
+        hint: 'put the file into an image or a package, or use a cluster that "fleetctl cluster init" has made',
+      }
+    case 'large-file-quota': {
+      const [added, quota, used] = [refusal.addedBytes, refusal.quotaBytes, refusal.usedBytes].map(renderBytes)
+      return {
+        text: `${fileOf(refusal)}${added} more would exceed the quota of ${quota} for large files, of which ${used} are used`,
+        hint: 'raise large_files_quota in the fleet.conf of each member, or destroy an application. Unused files are deleted after about ten minutes',
+      }
+    }
+    case 'large-file-lost':
+      return {
+        text: `the cluster no longer has the large file ${refusal.path} of that revision`,
+        hint: 'apply the directory as it was then',
+      }
+    case 'too-many-uploads':
+      return { text: `${refusal.user} has ${refusal.count} unfinished uploads`, hint: 'they expire after five minutes' }
+    case 'no-majority':
+      return {
+        text: `no majority of the members can store it${describeCopyFailures(refusal, nameOf)}`,
+        hint: 'correct that, or start the members that are down, and try again',
+      }
+    case 'no-space':
+      return { text: `on ${refusal.hostName ?? 'the member'}, ${refusal.detail}`, hint: refusal.remedy ?? '' }
+    case 'copies-pending': {
+      const name = nameOf(refusal.machine)
+      return {
+        text: `the other members have yet to copy ${renderBytes(refusal.sizeBytes)} of large files from ${name}${describeCopyFailures(refusal, nameOf)}`,
+        hint: `wait for that, or give the copies up: fleetctl store remove --force ${name}`,
+      }
+    }
+
+    case 'no-key':
+      return { text: 'the cluster has no key for secrets yet', hint: 'make it: fleetctl secret init' }
+    case 'not-a-keeper':
+      return {
+        text: 'this fleetd is no keeper of the key for secrets',
+        hint: 'run the command on a machine that may lead: one without disable_engine and agent_view = slice',
+      }
+    case 'key-unavailable':
+      return { text: 'no machine that is up has the key for secrets', reasons: [recoverHint], hint: startOverHint }
+    case 'key-unopened':
+      return {
+        text: 'the cluster has a key for secrets, but no machine that is up can open it',
+        reasons: [recoverHint],
+        hint: startOverHint,
+      }
+    case 'not-a-key':
+      return {
+        text: 'this is not a key: expected one whole line that begins with AGE-SECRET-KEY-1',
+        hint: 'give what "fleetctl secret init", "secret rotate-key" or "backup key" has printed',
+      }
+    case 'key-pending':
+      return {
+        text: 'this machine has yet to get the key for secrets',
+        hint: `try again, or run the command on ${refusal.keeper}`,
+      }
+    case 'key-exists':
+      return {
+        text: 'the cluster has its key for secrets already',
+        hint: refusal.isBackupKey ? 'to print it: fleetctl backup key' : 'to get a new one: fleetctl secret rotate-key',
+      }
+    case 'wrong-key':
+      return {
+        text: refusal.isReplaced ? 'this key has been replaced by a newer one' : 'this is not the key of this cluster',
+        hint: `give the key for which "age-keygen -y" prints ${refusal.recipient}`,
+      }
+    case 'secret-while-destroying':
+      return {
+        text: `${refusal.application} is being destroyed, with its secrets`,
+        hint: 'set the secret when that is done',
+      }
+    case 'too-many-staged':
+      return {
+        text: `${refusal.application} has too many staged values`,
+        hint: 'wait ten minutes, until they are deleted',
+      }
+    case 'revision-unreadable':
+      return {
+        text: `a revision of ${refusal.application} cannot be read`,
+        hint: `apply it again: fleetctl apply ${refusal.application}/`,
+      }
+    case 'too-many-secrets':
+      return {
+        text: `${refusal.application} has ${refusal.count} secrets, and the limit is ${refusal.max}`,
+        hint: 'remove one: fleetctl secret list',
+      }
+    case 'secret-not-staged':
+      return { text: `the staged value of the secret ${refusal.secret} is no longer stored`, hint: repeatHint }
+    case 'login-unreadable':
+      return {
+        text: `the secret ${refusal.application}/${refusal.secret} cannot be read`,
+        hint: 'set it again: fleetctl secret login',
+      }
+    case 'secret-in-use':
+      return {
+        text: `${refusal.unit} names the secret ${refusal.secret}`,
+        hint: `take it out of Secret= in that unit's file, and let the update finish: fleetctl apply ${refusal.application}/`,
+      }
+
+    case 'no-such-machine':
+      return { text: `there is no machine ${refusal.machine}`, hint: 'see: fleetctl list-machines' }
+    case 'machine-down':
+      return { text: `${nameOf(refusal.machine)} is down`, hint: 'start it' }
+    case 'reboot-disabled':
+      return {
+        text: `fleetd does not reboot ${nameOf(refusal.machine)}, because ${refusal.detail}`,
+        hint: 'drain it, and reboot it by other means',
+      }
+    case 'reboot-begun':
+      return {
+        text: `${nameOf(refusal.machine)} has begun its reboot, and keeps its slot so that no other machine goes down beside it`,
+        hint: `cancel it when it is down or back; if it does not go down: fleetctl reboot --cancel --force ${refusal.machine}`,
+      }
+    default:
+      return describeRefusal(refusal)
+  }
+}
+
+function describeLimit({ limit, count, max, unit }: Of<'too-large'>): RefusalText {
+  switch (limit) {
+    case 'instances':
+      return { text: `${count} units are more than ${max}`, hint: 'use fewer instances, or split the application' }
+    case 'instance-texts':
+      return {
+        text: `the texts of all instances have more than ${max} bytes`,
+        hint: 'use fewer instances, or move data from the template into a file (File=)',
+      }
+    case 'revision':
+      return {
+        text: `the unit texts and file names have ${count} bytes together, and at most ${max} are stored`,
+        hint: 'split the application',
+      }
+    case 'files':
+      return { text: `the files have ${count} bytes, and a revision has at most ${max}`, hint: rebuildHint }
+    case 'rules':
+      return {
+        text: `${unit === undefined ? 'all instances have' : `${unit} has`} ${count} values of Conflicts=, Replaces=, MachineOf=, MachineMetadata= and Port=, and at most ${max} are allowed`,
+        hint: 'use one pattern for several names, or fewer instances',
+      }
+    case 'patterns':
+      return {
+        text: `Conflicts= and Replaces= of all instances have ${count} different patterns, and at most ${max} are allowed`,
+        hint: 'use one pattern for all instances, such as Conflicts=web@*, or names without wildcards',
+      }
+  }
+}
+
+function describeOutdatedMachines(
+  { feature, machines, others, isAnyDown }: Of<'outdated-machines'>,
+  nameOf: MachineNamer,
+): RefusalText {
+  const names = machines.map(({ id, isUp }) => `${nameOf(id)}${isUp ? '' : ' (down)'}`)
+  const upgrade = `upgrade ${machines.length === 1 ? 'that machine' : 'those machines'} first; "fleetctl list-machines" shows the versions`
+  const downHint =
+    'If a machine is permanently gone: "fleetctl machine revoke MACHINE", or without a CA "fleetctl machine forget MACHINE"'
+  return {
+    text: `${feature} needs a newer fleetd on ${names.join(', ')}${andMore(others)}`,
+    hint: isAnyDown ? `${upgrade}. ${downHint}` : upgrade,
+  }
+}
+
+function describeNoMachine({ unit, others, explanation, home }: Of<'no-machine'>): RefusalText {
+  const text = `${unit}${andMore(others)} would fit on no machine`
+  const change = 'change the unit or the machines'
+  if (home === undefined)
+    return { text, reasons: explanation, hint: `${change}, or add --force: it then waits for a machine` }
+  const { machine, isLost, to, holders, backup } = home
+  const reasons = isLost ? [...explanation, `its data is on ${machine}, which is lost`] : explanation
+  const first = isLost ? 'bring that machine back' : change
+  if (to === undefined) return { text, reasons, hint: first }
+  const withData = isLost
+    ? `or restore its backup first: fleetctl data restore ${backup} ${to}`
+    : `or move it with its data first: fleetctl move ${backup} ${to} --with-data`
+  const moveOf = (holder: string): string => `fleetctl move ${holder} ${to} --leave-data`
+  const withoutData = holders.length === 0 ? `add --force, then: ${moveOf(unit)}` : holders.map(moveOf).join(' && ')
+  const ways = [first, ...(backup === undefined ? [] : [withData]), `or, to start it without that data: ${withoutData}`]
+  return { text, reasons, hint: ways.join('; ') }
+}
+
+const andMore = (count: number): string => (count === 0 ? '' : ` and ${count} more`)
+
+const fileOf = ({ source }: RefusalFact): string => (source === undefined ? '' : `${source}: `)
+
+const restoreLastHint = (unit: string): string => `restore its last backup: fleetctl data restore ${unit}`
+
+const unsafeDataHint = ({ unit, transfer }: Of<'removes-unsafe-data' | 'destroys-unsafe-data'>): string =>
+  transfer === undefined
+    ? `restore it first: fleetctl data restore ${unit}`
+    : 'wait until that is over: fleetctl data list'
+
+const describeCopyFailures = ({ failures }: Of<'no-majority' | 'copies-pending'>, nameOf: MachineNamer): string =>
+  failures.map(({ machine, text }) => `; on ${nameOf(machine)}, ${text}`).join('')
