@@ -36,6 +36,20 @@ it('a clone reports its address for as long as it runs, and starts no unit', asy
   expect((await cluster.client.anomalies()).duplicateMachines).toEqual([])
 })
 
+it('the key that fleet 1.0 has left behind is no clone, although it lives for 30 s', async () => {
+  const cluster = await openCluster()
+  const { clock, store, client } = cluster
+  const late = createTestMachine({ clock, kv: store.connect(), index: 2 })
+  onTestFinished(late.kill)
+  const leftover = JSON.stringify({ ID: late.id, PublicIP: '10.0.0.3', Version: '1.0.0' })
+  await store.put(`/_coreos.com/fleet/machines/${late.id}/object`, leftover, { ttlSeconds: 30 })
+  await late.start()
+  await clock.advance(29_000)
+  expect((await client.anomalies()).duplicateMachines).toEqual([])
+  await clock.advance(20_000)
+  expect((await client.listMachines()).map((machine) => machine.id)).toContain(late.id)
+})
+
 it.each([{}, { drainOnStop: true }])('a clone that shuts down changes no key of the original: %j', async (config) => {
   const cluster = await openCluster()
   const clone = await startClone(cluster, config)

@@ -28,6 +28,8 @@ export type RegistrationStatus = 'joining' | 'registered' | 'displaced'
  */
 export const restartTtlSeconds = 20
 
+/** The longest TTL of a key that an earlier daemon leaves behind with the default `agent_ttl`: that of fleet 1.0. */
+const leftoverTtlSecondsMax = 30
 /** The machine key says that the unit states are stale when publishing them has not succeeded for this long. */
 const staleAfterMs = 10_000
 /** TTL of the key with which a displaced machine reports itself. */
@@ -176,7 +178,7 @@ export function createRegistration(options: RegistrationOptions) {
     const nowMs = clock.monotonicMs()
     const isFirst = refusedSinceMs === undefined
     refusedSinceMs ??= nowMs
-    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, restartTtlSeconds)) * 1000
+    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, leftoverTtlSecondsMax)) * 1000
     const isAlive = nowMs > expiredMs + 1000
     if (isDisplaced || (!isFirst && !isAlive)) return
     isDisplaced = isAlive
