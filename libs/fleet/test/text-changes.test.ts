@@ -1,6 +1,8 @@
 /** What the agent does when the text of a unit changes. */
-import { isUnitReady } from '@cluster/fleet-api'
+import { createHash } from 'node:crypto'
+import { isUnitReady, unitStatusOf } from '@cluster/fleet-api'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { hashOptions } from '@cluster/unit-file'
 import { loadableUnit } from '@cluster/unit-manager'
 import { describe, expect, it, vi } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../src/registry/codec.ts'
@@ -9,6 +11,24 @@ import { keyspace, put, startClusterWithView, startsOf, stateOf } from './update
 
 const oneshot = (program: string, ...fleet: readonly string[]): string =>
   ['[Service]', 'Type=oneshot', `ExecStart=${program}`, '[X-Fleet]', ...fleet].join('\n')
+
+it.each([
+  ['blanks around a value', '[Service]\nExecStart=  /bin/sleep infinity \n'],
+  ['a comment in a continued value', '[Service]\nExecStart=/bin/sleep \\\n# 5 \\\n  infinity\n'],
+])('a text that fleet 1.0 has stored with %s does not look outdated', async (_, text) => {
+  await using cluster = await startCluster({ size: 1 })
+  const [name, hash] = ['a.service', createHash('sha1').update(text).digest('hex')]
+  await cluster.store.put(keyspace.unitText(hash), encodeUnitText(text))
+  await cluster.store.put(keyspace.targetState(name), 'launched')
+  await cluster.store.put(keyspace.jobObject(name), encodeJobObject({ name, hash }))
+  await cluster.clock.advance(10_000)
+  const { options = [], ...unit } = (await cluster.client.getUnit(name)) ?? {}
+  const status = unitStatusOf({
+    state: await stateOf(cluster, name),
+    unit: { ...unit, options, isGlobal: false, hash: hashOptions(options) },
+  })
+  expect([status.kind, startsOf(cluster)]).toEqual(['running', ['start a.service']])
+})
 
 describe('a change of settings', () => {
   it('is loaded and restarts nothing, also if it came while fleetd was stopped', async () => {

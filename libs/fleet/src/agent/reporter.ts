@@ -1,9 +1,11 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { hashOptions, type UnitOption } from '@cluster/unit-file'
 import { diagnose, type UnitRuntimeState } from '@cluster/unit-manager'
 import { explainContainerError } from '@cluster/unit-manager/internal'
-import type { ClusterView } from '../registry/cluster-view.ts'
+import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
 import type { TimerStamp } from '../registry/timer-codec.ts'
@@ -170,7 +172,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         restartLoop,
         lastFailure:
           isRestartRecent && history?.failedAtRestarts === counted.restarts - 1 ? history.lastFailure : undefined,
-        machineText: machineTextHash(view, unit, machine),
+        machineText: machineTextHash(view, unit, machine) ?? (stored && hashOfIrregularText(stored)),
         timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
         ...(runtime && readHealth(unit, runtime)),
       }
@@ -259,3 +261,12 @@ const notLoadedYet = { loadState: 'stub', activeState: 'inactive', subState: 'de
 
 /** The systemd states that are reported for a unit that could not be loaded. */
 const notLoaded = { loadState: 'error', activeState: 'inactive', subState: 'dead' } as const
+
+const hashByOptions = new WeakMap<readonly UnitOption[], string>()
+
+/**
+ * Clients compute a unit's hash from its options. fleet 1.0 may have stored a text with another hash, such as one with
+ * blanks around a value (docs/rules/fleet.md trap 54). The report then names that hash, or the unit would look outdated.
+ */
+const hashOfIrregularText = ({ hash, options }: RegistryUnit): string | undefined =>
+  getOrCreate(hashByOptions, options, () => hashOptions(options)) === hash ? undefined : hash
