@@ -131,7 +131,7 @@ it('ends with 130 when interrupted while it waits, and says what stays', async (
   const endpoint = await serve((request, response) => {
     if (request.method === 'PUT') {
       isStored = true
-      response.writeHead(201).end()
+      response.end(JSON.stringify({ kind: 'created', warningKinds: [], warnings: [] }))
     } else if (request.url?.includes('/units/') === true) {
       if (isStored) child?.kill('SIGINT')
       const unit = { name: 'a.service', desiredState: 'launched', currentState: 'inactive' }

@@ -14,7 +14,7 @@ function clientOf(script: Script) {
     sent.push(request)
     const found = script[`${request.method} ${request.path}`] ?? ([404, '{"error":{"code":404,"message":""}}'] as const)
     const [status, body] = typeof found === 'string' ? ([200, found] as const) : found
-    return { status, body, warnings: status === 201 || status >= 500 ? ['odd'] : [] }
+    return { status, body, warnings: status >= 500 ? ['odd'] : [] }
   })
   return { client, sent }
 }
@@ -82,19 +82,13 @@ describe('the client', () => {
   })
 
   it('sends content and target state in one request, and returns the outcome', async () => {
-    const { client, sent } = clientOf({
-      'PUT /fleet/v1/units/a.service': [201, ''],
-      'PUT /fleet/v1/units/b.service': [204, ''],
-    })
+    const outcome = { hash: '1'.repeat(40), kind: 'created', warningKinds: ['unknown-key'], warnings: ['odd'] }
+    const { client, sent } = clientOf({ 'PUT /fleet/v1/units/a.service': JSON.stringify(outcome) })
     const options = [{ section: 'Service', name: 'ExecStart', value: 'a & b' }]
-    expect(await client.putUnit('a.service', { options, targetState: 'launched' })).toEqual({
-      kind: 'created',
-      warnings: ['odd'],
-    })
+    expect(await client.putUnit('a.service', { options, targetState: 'launched' })).toEqual(outcome)
     expect(sent[0]?.body).toBe(
       '{"desiredState":"launched","name":"a.service","options":[{"name":"ExecStart","section":"Service","value":"a \\u0026 b"}]}',
     )
-    expect((await client.putUnit('b.service', { targetState: 'loaded' })).kind).toBe('updated')
   })
 
   it('distinguishes a daemon without `why` from a missing unit', async () => {

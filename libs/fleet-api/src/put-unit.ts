@@ -5,7 +5,7 @@ import type { UnitOption } from '@cluster/unit-file'
 import { FleetApiError, isFleetApiError } from './errors.ts'
 import type { RouteCaller } from './route-caller.ts'
 import { routes } from './routes.ts'
-import type { PutUnitResult } from './schema.ts'
+import { type PutUnitResult, putUnitResultSchema } from './schema.ts'
 
 /** The whole content is given as `text` or as `options`. With neither, the content stays as it is. */
 export type UnitChange = {
@@ -68,9 +68,8 @@ async function putOptions(
   // RFC 7240. Without this header, fleetd answers 201 or 204 without a body, as the API v1 requires.
   const headers = { Prefer: 'return=representation', ...conditionHeaders(onlyIf) }
   const input = { ...change, name }
-  const { status, body, warnings, decode } = await send(routes.putUnit, { name, input, headers, signal })
-  const outcome = status === 200 ? decode(routes.putUnit.reply, body) : undefined
-  return outcome ?? { kind: status === 201 ? 'created' : 'updated', warnings }
+  const { body, decode } = await send(routes.putUnit, { name, input, headers, signal })
+  return decode(putUnitResultSchema, body)
 }
 
 const conditionHeaders = (onlyIf: UnitChange['onlyIf']): Readonly<Record<string, string>> =>

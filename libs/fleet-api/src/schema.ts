@@ -131,17 +131,13 @@ export const replacementFields = {
 export const putUnitResultSchema = wireObject({
   hash: withOpenApiDescription("SHA-1 of the unit's content, as its states have it", optionalString),
   kind: v.picklist(['created', 'replaced', 'requested', 'updated']),
-  warningKinds: withOpenApiDescription(
-    'A stable code for each of the warnings, in the same order',
-    v.optional(stringArray),
-  ),
+  warningKinds: withOpenApiDescription('A stable code for each of the warnings, in the same order', stringArray),
   warnings: withOpenApiDescription('About the content, such as an unknown [X-Fleet] key', stringArray),
 })
 
 /**
  * The result of `putUnit`. `updated`: only the target state was set. `hash` identifies the unit file in published unit
- * states. `requested`: the unit keeps its text
- * until the leader takes its step; `listSteps` shows the request.
+ * states. `requested`: the unit keeps its text until the leader takes its step; `listSteps` shows the request.
  */
 export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
 
@@ -235,7 +231,7 @@ export const agentUnitReportSchema = wireObject({
     v.optional(unitReason),
   ),
   machineText: withOpenApiDescription(
-    "The hash of the text that an update gives a global unit on this machine, instead of the unit's own",
+    "The hash of the text that this machine should have, if it is not that of the unit's options, as during the update of a global unit",
     optionalString,
   ),
   ports: withOpenApiDescription('The numbers of its ports, by name', v.optional(v.record(v.string(), v.number()))),

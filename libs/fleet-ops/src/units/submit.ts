@@ -210,5 +210,5 @@ function newWarnings(name: string, options: readonly UnitOption[], outcome: PutU
   if (outcome.warnings.length === 0) return []
   const checked = checkUnit(name, [{ path: name, text: renderOptions(options) }])
   const known = new Set<unknown>(checked.ok ? checked.value.warnings.map(({ kind }) => kind) : [])
-  return outcome.warnings.filter((_, index) => !known.has(outcome.warningKinds?.[index]))
+  return outcome.warnings.filter((_, index) => !known.has(outcome.warningKinds[index]))
 }

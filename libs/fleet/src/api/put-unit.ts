@@ -81,7 +81,7 @@ async function writeUnit(
   noteChange(state)
 
   const retarget = async (): Promise<Result<PutUnitResult, ErrorReply>> => {
-    if (asked === undefined) return ok({ kind: 'updated', hash: storedHash, warnings: [] })
+    if (asked === undefined) return ok({ kind: 'updated', hash: storedHash, warningKinds: [], warnings: [] })
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
@@ -92,7 +92,7 @@ async function writeUnit(
     const action = before === 'launched' && targetState.value === 'loaded' ? 'stop' : verbs[targetState.value]
     if (before !== targetState.value) noteRequest('unit', name, action === 'submit' ? 'unload' : action)
     await registry.api.setTargetState(name, targetState.value, unit, signal)
-    return ok({ kind: 'updated', hash: storedHash, warnings: [] })
+    return ok({ kind: 'updated', hash: storedHash, warningKinds: [], warnings: [] })
   }
   const checked = options.length === 0 ? undefined : validateUnitContent(name, options)
   if (checked?.ok === false) return checked

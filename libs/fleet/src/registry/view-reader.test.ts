@@ -129,7 +129,7 @@ describe('a view', () => {
       return reader.read([put('states/a.service/m1', stateIn(stateBoot)), up], toRevision(1)).states.has('a.service')
     }
     expect([hasState('b1', 'b1'), hasState('b1', 'b2'), hasState('b2', 'b2')]).toEqual([true, false, true])
-    // The original fleetd writes no boot ID.
+    // A state that fleet 1.0 has left behind has no boot ID.
     expect([hasState(undefined, 'b2'), hasState('b1', undefined)]).toEqual([true, true])
   })
 
