@@ -93,6 +93,7 @@ export const systemSuites = [
     'forged-backup',
     'getting-started',
     'health',
+    'from-fleet',
     'laptop',
     'lint',
     'local-store',
