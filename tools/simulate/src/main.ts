@@ -11,6 +11,7 @@ import { bundleSimulation } from './bundle.ts'
 import { drawScript } from './operator/draw-script.ts'
 import { parseScript, scriptLines } from './operator/script.ts'
 import { searchSeeds, showScript } from './operator-command.ts'
+import { isFailureKey, promises } from './oracle/promises.ts'
 import { runSeeds, type SeedsPlan, type SeedsRun } from './run-seeds.ts'
 import type { RangeResult } from './seed-worker.ts'
 
@@ -74,6 +75,8 @@ else if (unknown !== undefined) {
   refuse(`there is no bug ${unknown}${near === undefined ? '' : `, but there is ${near}`}`)
 } else if (values.operator && (values.rollouts || bugs.length > 1))
   refuse('--operator takes one bug at most, and no --rollouts')
+else if (values.find !== undefined && !isFailureKey(values.find))
+  refuse(`--find needs PROMISE/CAUSE, such as budget/step; the promises are ${Object.keys(promises).join(', ')}`)
 else if (values.operator) await simulateOperator()
 else if (values.script !== undefined || values.find !== undefined) refuse('--script and --find need --operator')
 else process.exitCode = bugs.length > 1 ? await findAll() : await findOne()

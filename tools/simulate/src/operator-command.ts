@@ -40,6 +40,7 @@ export async function searchSeeds(
     print(`${key.padEnd(42)} ${String(seeds.length).padStart(4)} times, first in seed ${Math.min(...seeds)}`)
   const seconds = (performance.now() - startMs) / 1000
   print(`${done} seeds in ${seconds.toFixed(0)} s: ${Math.round((done / seconds) * 3600)} an hour`)
+  if (failed === Infinity && search.find !== undefined) print(`no seed has a failure with the key ${search.find}`)
   if (failed === Infinity) return undefined
   await showScript(search, drawScript(failed))
   return failed

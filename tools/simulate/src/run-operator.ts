@@ -8,14 +8,22 @@ import { failureKey } from './oracle/promises.ts'
 
 export type ScriptRunner = AsyncDisposable & { readonly run: typeof runScript }
 
+/** A worker keeps about 4 MB of each run, so a long search replaces it after this many. */
+const runsPerWorker = 200
+
 /**
  * Scripts run only from a bundle. With modules, a command's first `import()` would take real time, during which virtual
  * time goes on. `run` rejects if a daemon or a command throws.
  */
 export function openScriptRunner(bundle: string): ScriptRunner {
-  const worker = new Worker(bundle, { eval: true })
+  let worker = new Worker(bundle, { eval: true })
+  let runs = 0
   return {
     async run(...request) {
+      if (++runs % runsPerWorker === 0) {
+        await worker.terminate()
+        worker = new Worker(bundle, { eval: true })
+      }
       worker.postMessage(request)
       const [outcome] = await once(worker, 'message').catch((cause: unknown) => {
         throw new Error(`an exception has ended this script:\n${request[0].join('\n')}`, { cause })

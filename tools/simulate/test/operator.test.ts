@@ -7,6 +7,7 @@ import { afterAll, expect, it } from 'vitest'
 import { bundleSimulation } from '../src/bundle.ts'
 import { drawScript } from '../src/operator/draw-script.ts'
 import { scriptLines } from '../src/operator/script.ts'
+import { isFailureKey } from '../src/oracle/promises.ts'
 import { openScriptRunner } from '../src/run-operator.ts'
 
 const bundle = await bundleSimulation(projectRoot, undefined, 'script')
@@ -37,7 +38,7 @@ it.each([
 ])('a job outlives a crash of the leader in %s', async (_, writes, change) => {
   // The first application fills the leader's machine. The change begins at 30 s, and the next leader takes over at 35 s.
   for (const write of writes) {
-    await expectNoFailure(`
+    const { transcript } = await expectNoFailure(`
       write shop/app@.service Port=8081 Replicas=1
       fleetctl apply --yes shop/
       write notes/db.service Port=5432
@@ -49,8 +50,16 @@ it.each([
       ${change}
       sleep 15
     `)
+    // Otherwise the leader makes fewer writes by now, or at other times, and the script misses the job's start at 34 s.
+    expect(transcript.join('\n'), `write ${write}`).toMatch(/^ *3[0-3]\.\d the fleetd of \w+ crashes$/m)
   }
 })
+
+it.each([
+  ['budget/step', true],
+  ['budgets/step', false],
+  ['budget', false],
+])('--find accepts %s: %s', (key, isValid) => expect(isFailureKey(key)).toBe(isValid))
 
 it('a seed gives the same run in a new worker as in one that has run others', async () => {
   await using fresh = openScriptRunner(bundle)

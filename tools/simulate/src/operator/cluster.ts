@@ -225,9 +225,10 @@ export function createCluster(
   }
 
   /** Kills the fleetd of this machine at one of its next writes. */
-  function crashAtWrite(machine: Machine, step: Extract<Step, { kind: 'crash-leader' }>): void {
+  function crashAtWrite(machine: Machine, step: Extract<Step, { kind: 'crash-leader' }>, onCrash: () => void): void {
     for (const cancel of cancelCrashes.splice(0)) cancel()
     const crash = (): void => {
+      onCrash()
       if (machine.outage === undefined)
         Object.assign(machine, { outage: 'kill-fleetd', restartAtMs: clock.nowMs() + step.downSeconds * 1000 })
       updateConnections()

@@ -193,7 +193,7 @@ function createRun(settings: Settings) {
 
 /** A step whose file, unit or machine does not exist does nothing, so that any line can be removed from a script. */
 const runStep = (
-  { cluster, operator, files, type, setFile, resolveMachine }: ReturnType<typeof createRun>,
+  { cluster, operator, files, log, type, setFile, resolveMachine }: ReturnType<typeof createRun>,
   step: Step,
 ): unknown =>
   match(step)
@@ -222,7 +222,7 @@ const runStep = (
     .with({ kind: 'crash-leader' }, async (crash) => {
       const engine = await operator.wait(queryJson(operator, 'engine'))
       const leader = cluster.machines.find(({ id }) => id === engine?.machine)
-      if (leader !== undefined) cluster.crashAtWrite(leader, crash)
+      if (leader !== undefined) cluster.crashAtWrite(leader, crash, () => log(`the fleetd of ${leader.name} crashes`))
     })
     .with({ kind: 'break-restic' }, cluster.breakRestic)
     .with({ kind: 'repair-restic' }, cluster.repairRestic)

@@ -8,6 +8,7 @@ import { checkDataList } from './backups.ts'
 import {
   commandsSince,
   findMachine,
+  hasFaultSince,
   isConnected,
   isGlobal,
   isServing,
@@ -47,7 +48,12 @@ async function readReports(observation: Observation) {
     queryJson(observation, 'names'),
   ])
   const applications = await Promise.all((listed ?? []).map(({ name }) => queryApplication(observation, `${name}/`)))
-  if (!status || !units || !files || !listed || !names || nowMs() !== askedMs) return undefined
+  if (nowMs() !== askedMs) return undefined
+  if (!status || !units || !files || !listed || !names) {
+    if (hadQuorum && hasQuorum() && !hasFaultSince(observation, askedMs))
+      report('agreement', 'no-report', 'a report of a cluster without faults prints nothing')
+    return undefined
+  }
   return { status, units, files, listed, names, applications: applications.filter((each) => each !== undefined) }
 }
 

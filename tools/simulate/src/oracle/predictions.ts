@@ -108,14 +108,15 @@ async function verifyPlan(operator: Operator, folder: string): Promise<void> {
   const { exit, startMs } = await operator.type(['apply', '--yes', '--prune', folder], 'prediction')
   if (plan?.groups === undefined || exit !== 0 || plan.groups.some(({ canary }) => canary)) return
   if (operator.machines.some(({ disconnectedMs }) => disconnectedMs >= startMs)) return
-  // The canary of an earlier revision may still wait for `promote`.
-  if ((await operator.wait(queryApplication(operator, folder)))?.state === 'paused') return
+  // The canary of an earlier revision may still wait for `promote`. Announced stops may then be outstanding.
+  const isPaused = (await operator.wait(queryApplication(operator, folder)))?.state === 'paused'
   const changes = new Map(plan.groups.flatMap(({ instances }) => instances.map(({ unit, change }) => [unit, change])))
   for (const unit of plan.groups.flatMap(({ interrupts = [] }) => interrupts)) changes.set(unit, 'restart')
   for (const server of servers) {
     const change = changes.get(server.unit) ?? 'none'
     const wasStopped = server.stopMs !== undefined
     if (server.isPaused || wasStopped === (change === 'restart' || change === 'remove')) continue
+    if (isPaused && !wasStopped) continue
     const cause = !wasStopped ? 'plan-not-carried-out' : `plan-says-${change}`
     operator.report(
       'predictions',

@@ -17,3 +17,6 @@ export type Failure = { readonly promise: PromiseName; readonly cause: string; r
 
 /** `budget/step`: identifies a failure for `--find`, and while a script is shrunk. */
 export const failureKey = ({ promise, cause }: Pick<Failure, 'promise' | 'cause'>): string => `${promise}/${cause}`
+
+/** Whether a failure could have this key. The causes are not listed, because some contain the kind of a problem. */
+export const isFailureKey = (key: string): boolean => Object.hasOwn(promises, /^(\w+)\/./.exec(key)?.[1] ?? '')

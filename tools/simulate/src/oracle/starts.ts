@@ -69,8 +69,10 @@ const startsStoppedUnit: Rule = (observation, process) => {
   )
   if (stop === undefined || (isJob && hasTimer(observation, unit))) return undefined
   // A sidekick stays launched when its main unit is stopped, and systemd starts both on the sidekick's next machine.
-  if (observation.processes.some(({ text }) => stemOf(readSetting(text, 'BindsTo') ?? '') === stemOf(unit)))
-    return undefined
+  const { systemd } = findMachine(observation, process.machine) ?? {}
+  const isLoadedSidekick = (each: Process): boolean =>
+    stemOf(readSetting(each.text, 'BindsTo') ?? '') === stemOf(unit) && systemd?.textOf(each.unit) !== undefined
+  if (observation.processes.some(isLoadedSidekick)) return undefined
   // A stop of a name that has never run promises nothing about a later spare of that name.
   if (!observation.processes.some((each) => each.unit === unit && (each.stopMs ?? 0) >= stop.startMs)) return undefined
   // Starting a unit also starts those that it needs, and an application replaces an instance that was destroyed.

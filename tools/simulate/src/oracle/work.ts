@@ -55,6 +55,8 @@ export function checkWork(observation: Observation, process: Process): void {
   const isOverdue = ageMs + (isJob ? 0 : 1000) >= readyTimeoutMs(process)
   const updates = ['apply', 'rollback', 'secret set']
   const moves = commandsSince(observation, 0, 'drain', 'reboot', 'move', 'machine label')
+  const movesData = ({ argv }: Command): boolean =>
+    argv.includes('--with-data') && argv.some((word) => findMachine(observation, word)?.name === machine)
   const detail = `${unit} is stopped on ${machine} after ${ageMs / 1000} s of its work`
   if (isJob) {
     const move = moves.findLast(({ endMs = Infinity }) => endMs >= startMs) ?? (isOverdue ? undefined : moves.at(-1))
@@ -71,7 +73,7 @@ export function checkWork(observation: Observation, process: Process): void {
     !isOutdated(process, named(0, 'apply').at(-1)) &&
     named(startMs, ...updates, 'move').length === 0 &&
     commandsSince(observation, startMs, 'reboot', 'data restore').length === 0 &&
-    !commandsSince(observation, startMs, 'drain').some(({ argv }) => argv.includes('--with-data'))
+    !commandsSince(observation, startMs, 'drain').some(movesData)
   ) {
     // A replay begins again without harm after a restart that the operator has asked for.
     observation.report('work', 'replay-deadline', detail)
