@@ -54,6 +54,12 @@ async function makeMesh({ lab, network, sh, type }: GuideLab): Promise<void> {
       await type(name, 'each:mesh', severalPlaces)
     }),
   )
+  // WireGuard repeats a failed handshake after 5 s, which is longer than some probes wait. Each line ends with its time.
+  for (const { name } of lab.machines)
+    await until(() => sh(name, 'wg show all latest-handshakes'), {
+      what: `a handshake of ${name} with each peer`,
+      is: (peers) => !/\s0$/m.test(peers),
+    })
 }
 
 /** Types the firewall of docs/several-places.md, with the name of the lab's public interface. */

@@ -40,8 +40,6 @@ it.each(containerEngines)('a port that %s publishes is open only to the mesh', a
   }
 
   const container = await publish()
-  // WireGuard repeats a failed handshake after 5 s, which is longer than a probe waits.
-  await until(() => sh('m2', get(`${meshAddress}:5432`)), { what: 'the mesh', is: (port) => port === 'open\n' })
   await sh('m1', `nft 'table inet usual { chain input { type filter hook input priority 0; tcp dport 5432 drop; }; }'`)
   expect(await openFromOutside(container)).toEqual(['public', 'mesh', 'meshProxy', 'container', 'proxy'])
   await sh('m1', 'nft delete table inet usual')

@@ -9,13 +9,13 @@ import { until } from '../src/until.ts'
 import { join, startFleetd } from './fleetd-host.ts'
 import { describeOverlay, networkOf, prefix } from './open-lab.ts'
 
-const endpointsFlag = (api = ''): string => `--etcd-endpoints=${api}${overlayStoreUrl}`
+const v3Endpoints = `--etcd-endpoints=v3+${overlayStoreUrl}`
 
 /** Writes the same configuration to both APIs, and lets host 1 take a lease in v3. */
 async function startV3Network(lab: OverlayLab): Promise<void> {
   const v3 = openStoreKeys(storeSocket(`${lab.folder}/store`), 'v3')
   for (const keys of [lab.store, v3]) await keys.put(`${prefix}/config`, JSON.stringify(networkOf({ Type: 'vxlan' })))
-  await lab.host(1).start([endpointsFlag('v3+')])
+  await lab.host(1).start([v3Endpoints])
   // flanneld records its API beside the subnet file, and the lab's hosts share that folder.
   rmSync(`${lab.folder}/store-api`)
 }
@@ -37,7 +37,7 @@ describeOverlay('a network in the v3 API of a store that also serves v2', () => 
     host.launch()
     await expectRefusal(lab, host.log, '-etcd-endpoints')
     await host.stop()
-    await host.start([endpointsFlag('v3+')])
+    await host.start([v3Endpoints])
     await untilReachable(lab)
   })
 

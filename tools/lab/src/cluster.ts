@@ -287,7 +287,16 @@ const joinedEnvironment = ({ address }: MachineIdentity): string =>
 function nodeBinds(write: (name: string, text: string, mode: number) => string) {
   const [prefix, to] = [dirname(dirname(process.execPath)), '/usr/local/bin/node']
   const libraries = existsSync(`${prefix}/lib`) ? readdirSync(`${prefix}/lib`) : []
-  if (!libraries.some((name) => name.startsWith('libnode.so'))) return [{ from: process.execPath, to }]
+  if (!libraries.some((name) => name.startsWith('libnode.so'))) {
+    if (Reflect.get(process.config.variables, 'node_shared') !== true) return [{ from: process.execPath, to }]
+    throw new LabError(
+      'lab/requirements',
+      `${process.execPath} needs libraries of this host, which the machines lack`,
+      {
+        hint: 'run the lab with a Node from nodejs.org, instead of that of your distribution',
+      },
+    )
+  }
   return [
     { from: prefix, to: '/opt/node' },
     { from: write('node', '#!/bin/sh\nexec /opt/node/bin/node "$@"\n', 0o755), to },
