@@ -100,11 +100,14 @@ async function runSuites(suites, targets, parallel) {
 
 async function runDefault() {
   // The type checker and esbuild are Go programs. With Go's default, they spend a quarter of their time collecting garbage.
+  const hasGoSetting = 'GOGC' in process.env
   process.env.GOGC ??= '400'
   const installed = ensurePackages()
   const fromDebian = requireNeed('tools').then(() => prepare([packagedCluster]))
   const [suites] = await Promise.all([fromDebian, installed, fromDebian.then(() => ensurePromtool(installed))])
   const results = await runSuites(suites, defaultTargets, availableParallelism())
+  // Under `all`, etcd and the other peers that are written in Go follow, and must run with their defaults.
+  if (!hasGoSetting) delete process.env.GOGC
   if (suites.length > 0) return { results }
   print('not run: the packaged cluster of three machines, which needs root on Debian')
   // A host that cannot have the lab passes without it. One on which its installation has failed does not.
