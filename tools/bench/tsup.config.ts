@@ -1,14 +1,12 @@
 import { defineConfig } from 'tsup'
 import { toolFiles } from '../../tools/config/tsup.program.config.ts'
 
-export default defineConfig({
-  ...toolFiles({
+export default defineConfig(
+  toolFiles({
     bench: 'src/main.ts',
     'bare-http2': 'src/kv3/bare-http2.ts',
     'peers-client': 'src/peers/client-process.ts',
     'scale-group': 'src/scale/group-process.ts',
     'overlay-machine': 'src/overlay/machine.ts',
   }),
-  noExternal: [/^(?!(x11|usocket)$)/],
-  external: ['x11', 'usocket'],
-})
+)

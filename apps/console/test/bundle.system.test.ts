@@ -24,7 +24,13 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     const page = await openPage(url)
     await page.locator('.page:not(:has(.skeleton)) h1').waitFor()
     // The worker loads the code for these two answers after the first picture. It must not count for the editor.
-    for (const text of ['checking…', 'Loading…']) await page.getByText(text).first().waitFor({ state: 'detached' })
+    for (const text of ['checking…', 'Loading…']) {
+      expect(
+        [...files.values()].some((file) => file.includes(text)),
+        `the console says ${text}`,
+      ).toBe(true)
+      await page.getByText(text).first().waitFor({ state: 'detached' })
+    }
     await page.evaluate('document.fonts.ready.then(() => true)')
     const first = [...requested].filter((path) => files.has(path))
     await visit(page, '/editor')

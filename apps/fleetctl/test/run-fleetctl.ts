@@ -25,7 +25,7 @@ export type Computer = {
   /** Folders of process managers on this computer, by machine ID, and what they have logged. */
   readonly processMachines: Map<string, string>
   readonly processLog: JournalEntry[]
-  /** What units are called there. */
+  /** The descriptions of those managers' units. */
   readonly processDescriptions: Map<string, string>
 }
 
@@ -59,11 +59,11 @@ export type FleetctlOptions = {
   readonly password?: string
   /** The computer's time when the command begins, in milliseconds since the Unix epoch. */
   readonly startMs?: number
-  /** What each look at the clock takes, for work that watches it. */
+  /** Virtual time that passes with each reading of the clock, for code that limits its work by time. */
   readonly lookMs?: number
 }
 
-/** What is around fleetctl, with any cluster that a client can talk to. */
+/** The computer, and the connection to a cluster of any kind. */
 export type AnyWorld = Computer & { readonly openFleet: CommandContext['openFleet'] }
 
 const globParts: Readonly<Record<string, string>> = { '**/': '(?:.*/)?', '*': '[^/]*', '.': '\\.' }

@@ -52,6 +52,9 @@ const setupCases = [
   'for another address',
 ]
 
+it('each of the cases about the set-up is in a table', () =>
+  expect([...refusedByAll, ...refusedByClients].map(([what]) => what)).toEqual(expect.arrayContaining(setupCases)))
+
 /** Those cases, and a sample of the rest. The libraries decide the rest, and handshakes.test.ts checks all of it. */
 function casesOf<Case extends readonly [string, ...unknown[]]>(table: readonly Case[]): readonly Case[] {
   const sample = sampleOf(table)

@@ -8,7 +8,7 @@ type Machine = { readonly id: string; readonly isRunning: () => boolean; readonl
 export type MemberNetwork = {
   /** The IDs of the members. At first these are all machines but the agents. */
   readonly members: Set<string>
-  /** Changes or breaks off what a member sends. Default: all arrives. */
+  /** This function changes or breaks off the data that a member sends. By default, the data arrives unchanged. */
   intercept?:
     | ((body: AsyncIterable<Uint8Array>, link: { from: string; to: string }) => AsyncIterable<Uint8Array>)
     | undefined
