@@ -16,7 +16,7 @@ import { repositoryFolder } from './repository.ts'
 const nextFeature = `{ name: 'next', title: '[X-Next]', version: 2, isUsedBy: (unit) => unit.some(({ section }) => section === 'X-Next') }`
 /** The start of the table of libs/fleet/src/registry/cluster-features.ts. Bundles keep their names. */
 const tableStart = /\bclusterFeatures\s*=\s*\[/
-const bundlesWithTable = ['apps/fleetd/dist/fleetd.cjs', 'tools/package/dist/package.js']
+const foldersWithTable = ['apps/fleetd/dist', 'tools/package/dist']
 /** What the packager reads besides `packageInputs`. */
 const linkedFiles = ['.git', 'node_modules', 'package.json', 'package-lock.json', 'CHANGELOG.md', 'LICENSE']
 
@@ -27,8 +27,7 @@ export function ensureNextPackage(environment: LabEnvironment): Promise<readonly
     const copy = mkdtempSync(join(tmpdir(), 'cluster-next-'))
     try {
       for (const file of linkedFiles) symlinkSync(join(repositoryFolder, file), join(copy, file))
-      for (const file of packageInputs().flatMap((input) => filesBelow(join(repositoryFolder, input))))
-        copyWithFeature(relative(repositoryFolder, file), copy)
+      for (const folder of packageInputs()) copyWithFeature(folder, copy)
       await runPackager(copy, '0.2.0', output)
     } finally {
       rmSync(copy, { recursive: true, force: true })
@@ -36,11 +35,15 @@ export function ensureNextPackage(environment: LabEnvironment): Promise<readonly
   })
 }
 
-function copyWithFeature(path: string, copy: string): void {
-  // Latin-1 keeps every byte of a binary file.
-  const content = readFileSync(join(repositoryFolder, path), 'latin1')
-  if (bundlesWithTable.includes(path) && !tableStart.test(content))
-    throw new Error(`${path} has changed: it no longer contains ${tableStart}`)
-  ensureDirectory(dirname(join(copy, path)))
-  writeFileSync(join(copy, path), content.replace(tableStart, `$&${nextFeature},`), 'latin1')
+function copyWithFeature(folder: string, copy: string): void {
+  let hasTable = false
+  for (const file of filesBelow(join(repositoryFolder, folder))) {
+    // Latin-1 keeps every byte of a binary file.
+    const content = readFileSync(file, 'latin1')
+    const target = join(copy, relative(repositoryFolder, file))
+    hasTable ||= tableStart.test(content)
+    ensureDirectory(dirname(target))
+    writeFileSync(target, content.replace(tableStart, `$&${nextFeature},`), 'latin1')
+  }
+  if (!hasTable && foldersWithTable.includes(folder)) throw new Error(`no bundle in ${folder} contains ${tableStart}`)
 }
